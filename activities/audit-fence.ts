@@ -5,6 +5,10 @@ import { type ActivityDependencies, sleep } from './effect.js';
 /*
  * During a major upgrade, the cluster that receives replicated changes is fenced against clients. An audit
  * reads that cluster's WAL to detect writes that bypassed the fence.
+ *
+ * `pair` holds both clusters, `side` selects the `source` or the target (`destination`), and `facet` is the
+ * database's implementation of major upgrades. There is nothing to audit before replication starts or during
+ * a cutover.
  */
 
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
@@ -36,7 +40,10 @@ async function tryAudit(
 }
 
 /**
- * Repeats the audit until its key differs from `known`. Returns `null` if the system does not support audits.
+ * Repeats the audit until its findings differ from those that the workflow has already recorded. Returns
+ * `null` if the system does not support audits.
+ * @param input.known The key of the recorded audit, which consists of its side, its result and the tables
+ * written to.
  */
 export async function watchFence(
   deps: Dependencies,

@@ -57,6 +57,8 @@ export async function changeLevel(
  * @throws `SYSTEM_UNREACHABLE`.
  */
 function throwIfUncertain(error: unknown, { spentMs = 0 }: EffectContext): void {
+  // `spentMs` is the time used by earlier attempts. Temporal retries `SYSTEM_UNREACHABLE`, but not
+  // `SYSTEM_REFUSED`.
   if (spentMs === 0 || !(error instanceof RollgateError) || error.code !== 'SYSTEM_REFUSED') return;
   const message = `${error.message} (an earlier request to change the feature level may still take effect)`;
   throw new RollgateError('SYSTEM_UNREACHABLE', message, error.remedy, { cause: error });

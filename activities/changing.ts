@@ -20,15 +20,22 @@ const handOverMs = 30_000;
  *
  * Activity names are stored in histories. "Scratch" means the temporary objects for canary writes, "borrow"
  * and "give back" mean override and restore, and the probe is a process that writes throughout the run.
+ *
+ * `deps.system` is the database's adapter, `deps.host` controls a node's process and files, and `deps.router`
+ * is the connection pooler or load balancer. A node's routing state is `not-managed` if no router controls
+ * its traffic. Gates are the conditions that the workflow awaits before a step. A switchover of kind `fence`
+ * stops the primary before it promotes a replica, as in PostgreSQL.
  */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
+    // Locks the data directories against other runs.
     holdData: (input, ctx) => lockData(deps, input, ctx),
     releaseData: (input, ctx) => unlockData(deps, input, ctx),
 
     createScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.create(cluster, ctx),
     dropScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.drop(cluster, ctx),
 
+    // `also` is the other cluster of a major upgrade, and `place` is where the run started the probe before.
     startProbe: ({ cluster, runId, probe, also, place }, ctx) =>
       deps.probe.start(cluster, runId, { ...probe, also, place }, ctx),
     stopProbe: ({ runId, place }, ctx) => deps.probe.stop(runId, ctx, place),
@@ -50,6 +57,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     },
 
     drainNode: async ({ cluster, node, timeoutMs = handOverMs }, ctx) => {
+      // Let a replica save its upstream setting for its next start.
       await deps.system(cluster).keepUpstream?.(cluster, node, ctx);
       return drain(deps, cluster, node, timeoutMs, ctx);
     },
@@ -59,6 +67,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
       if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
+      // The drain transferred the node's leaderships away. Allow it to lead again.
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
       // `staysOut` leaves the node drained.
       if (state === 'routed' || state === 'not-managed' || staysOut) return;
@@ -131,6 +140,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
             'The node was not started. The run continues once the group has a single primary.',
           );
         }
+        // Keep the replica's previous upstream if it is reachable, and otherwise use the primary.
         const previous = upstream === undefined ? undefined : findNode(view, upstream);
         const newUpstream = previous && !whyUnreachable(previous) ? previous.id : primary;
         await system.startAsReplica(cluster, node, newUpstream, ctx);
@@ -139,6 +149,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await verifyStartup(deps, cluster, node, ctx);
     },
 
+    // Does the slow work while primary `from` still accepts writes. Replicas in `staying` will keep their
+    // upstream. Returns the consumers (such as archivers and subscribers) to verify afterward, and the
+    // settings to override during the switchover.
     prepareSwitchover: async ({ cluster, from, candidates, staying, accept }, ctx) => {
       const switchover = requireSwitchover('fence', deps.system(cluster));
       // The old primary will be restarted as a replica, so check those activities too.
@@ -153,8 +166,12 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const overrides = await switchover.overrides?.(cluster, from, ctx);
       return (consumers ?? overrides) && { consumers, overrides };
     },
+    // Performs a switchover if one is requested, and leaves the group with one primary.
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
+    // The next three activities change the feature level, the protocol and storage version of the whole
+    // cluster. It rises either when the last node is upgraded (`by-last-node`, as in etcd) or on request
+    // (`by-command`).
     startDowngrade: ({ cluster, to }, ctx) =>
       requireVersionSwitch('by-last-node', deps.system(cluster)).lower(cluster, to, ctx),
     cancelDowngrade: ({ cluster }, ctx) =>
@@ -211,6 +228,7 @@ async function requireSafeToStop(
     const remedy = `The node was not stopped. ${wrongServer.remedy}`;
     throw new RollgateError('IDENTITY_CHANGED', wrongServer.message, remedy);
   }
+  // `stop` is the system's verdict on whether commits can continue without this node.
   const stop = findNode(view, node)?.stop;
   const role = valueOf(findNode(view, node)?.role ?? { kind: 'unknown', reason: 'not observed' });
   if (role === 'primary') {

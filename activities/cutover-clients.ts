@@ -19,6 +19,11 @@ import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './e
 /*
  * Pauses clients and routes them to the other cluster (side) during the cutover or rollback of a major
  * upgrade.
+ *
+ * `pair` holds the source and the target (`destination`), and `direction` determines which of them publishes
+ * changes to the other. That cluster is first fenced, so that it rejects all clients except rollgate. A
+ * router is a connection pooler or load balancer, and has a `hold` method if it can pause clients. A pause
+ * expires unless it is renewed.
  */
 
 /**
@@ -76,6 +81,7 @@ export async function fenceSide(
         (await acceptsClients(facet, pair, direction, ctx))
       )
         await clients.sendTo(open.primary).catch(() => undefined);
+      // Only router failures are retried here. At the deadline, `final` prevents further retries by Temporal.
       if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
       if (performance.now() + pauseMs >= deadline) throw toFailure(error, deps.secrets, { final: true });
     } finally {
@@ -95,6 +101,7 @@ async function acceptsClients(
   direction: Direction,
   ctx: EffectContext,
 ): Promise<boolean> {
+  // `open` is read-only. It reports whether each cluster accepts clients.
   const sides = await facet.open(pair, ctx).catch(() => undefined);
   return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
 }

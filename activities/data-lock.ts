@@ -14,6 +14,10 @@ import type { ActivityDependencies } from './effect.js';
 /*
  * A run locks each node's data directory on its host. This prevents concurrent runs on the same data, even
  * under different cluster names or Temporal namespaces.
+ *
+ * A run is one operation on a cluster, executed as a Temporal workflow. Locking also stops the host's timers
+ * for automatic package updates. Runs that need no host access set `accessibleOnly`, which skips inaccessible
+ * hosts and leaves those timers running.
  */
 
 /** Returns why an existing lock cannot be taken over, or `undefined` if its run is known to have ended. */
@@ -24,6 +28,8 @@ export async function lockConflict(
   lock: Holder,
 ): Promise<{ readonly message: string; readonly remedy: string } | undefined> {
   const caller = { cluster: cluster.name, temporal };
+  // A lock from another cluster name or Temporal namespace always conflicts. Any other lock conflicts while
+  // its workflow is running.
   if (isLockConflict(lock, caller)) return describeHolder(node, lock, caller);
   const workflowId = await workflows?.otherRunning(lock);
   return workflowId === undefined ? undefined : describeHolder(node, { ...lock, workflowId }, caller);
@@ -47,13 +53,15 @@ export async function lockData(
   const stale = new Map<NodeId, string>();
   for (const [node, lock] of existing) {
     if (!lock || lock.runId === runId) continue;
-    // The host rejects this case itself, and its error names the lock file that an operator may have to remove.
+    // The lock is from another cluster name or namespace. `acquire` rejects it below, with an error that
+    // names the lock file that an operator may have to remove.
     if (isLockConflict(lock, { cluster: cluster.name, temporal: deps.temporal })) continue;
     const conflict = await lockConflict(deps, cluster, node, lock);
     if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
     stale.set(node, lock.runId);
   }
-  // A terminated run leaves its probe running. A probe on another host stops when its time limit expires.
+  // A terminated run leaves its probe, the process that makes test writes, running. A probe on another host
+  // stops when its time limit expires.
   for (const ended of new Set(stale.values())) await deps.probe.stop(ended, ctx);
   const holder = {
     cluster: cluster.name,
@@ -62,6 +70,8 @@ export async function lockData(
     workflowId: deps.workflows?.ownId(),
     since: new Date().toISOString(),
   };
+  // The host takes over only the lock named in `replaces`, because another run may have locked the node since
+  // the check.
   const acquire = (node: NodeSpec): Promise<void> =>
     deps
       .host(node)
@@ -73,6 +83,10 @@ export async function lockData(
   return skipped;
 }
 
+/**
+ * Releases the run's locks. With `timersOnly`, which is used during long waits, it keeps them and only
+ * restarts the package update timers.
+ */
 export async function unlockData(
   deps: ActivityDependencies,
   { cluster, runId, timersOnly, accessibleOnly }: Parameters<Activities['releaseData']>[0],

@@ -80,6 +80,8 @@ export async function effect<T>(
       runId,
       identities,
       warn: (message) => void context.log.warn(secrets.redact(message)),
+      // These are the time used by earlier attempts, this worker's clock offset from Temporal, and the
+      // previous attempt's last heartbeat.
       spentMs: Math.max(0, scheduledAt - firstScheduledAt),
       clockAheadMs: Date.now() - scheduledAt,
       resumed: context.info.heartbeatDetails as unknown,
@@ -98,6 +100,9 @@ export async function effect<T>(
 
 interface RunReference {
   readonly runId: string;
+  /**
+   * The host and server identities that the run has recorded, to detect an address that now leads elsewhere.
+   */
   readonly identities?: Identities | undefined;
 }
 type AnyInput = RunReference & NotAfter;
@@ -119,6 +124,7 @@ const asActivities = <A, E>(deps: WrapperDeps, run: typeof effect, effects: E): 
       name,
       (input: AnyInput) =>
         run(input, deps.secrets, async (ctx) => {
+          // This throws if the step's maintenance window (`input.notAfter`) closed while the task was queued.
           await requireOpenWindow(deps, input, ctx);
           return body(input, ctx);
         }),

@@ -24,6 +24,12 @@ import { systemForPlan } from './required-ports.js';
  * Cluster formation converts a standalone node, the seed, into the first member of a cluster and then adds
  * the other members. A mode file next to each data directory records the progress. See R-FORM in
  * test/RULES.md.
+ *
+ * The modes are `standalone` (no file), `preparing` (the new data is being built, and the node must not
+ * start), `seeded` (the new data is in place) and `cluster` (the node is a member). The seed is stopped, and
+ * a snapshot of it is restored into a working copy and verified. `finalizeSeed` then swaps that copy into
+ * place, after which there is no automatic rollback. The nodes in `formation.expand` join as learners and are
+ * promoted.
  */
 
 /** Creates the read-only activities that inspect and plan a formation. */
@@ -43,6 +49,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         ),
         Promise.all(cluster.nodes.map((node) => checkHost(deps, cluster, node, ctx))),
       ]);
+      // Record the digest of the software to install, and require it to be the same on all hosts.
       const pinned = pinArtifacts(cluster.artifacts, artifacts);
       const plan = planFormation({
         cluster: { ...cluster, artifacts: pinned.artifacts },
@@ -62,6 +69,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         observedAt: new Date().toISOString(),
         digest: sha256,
       });
+      // Add the maintenance windows to the plan.
       return withCalendars({ ...plan, artifacts: pinned.artifacts }, [formation, cluster], Date.now());
     },
   });
@@ -76,6 +84,8 @@ export function createFormationChanging(deps: ActivityDependencies) {
   const membership = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'membership');
 
   return changing(deps, {
+    // `checkpoint` names the progress within the mode, and `resumeHint` is the command that resumes the
+    // formation.
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
       const host = deps.host(nodeSpec(cluster, node));
       const record = await host.data.readMode(ctx);
@@ -120,6 +130,7 @@ export function createFormationChanging(deps: ActivityDependencies) {
       return formation(cluster).finalize(cluster, seed, version, ctx);
     },
 
+    // Rolls back by removing the working copies and the mode file. The original data is still in place.
     restoreStandalone: async ({ cluster, seed, start, ...limits }, ctx) => {
       const host = deps.host(nodeSpec(cluster, seed));
       const mode = (await host.data.readMode(ctx))?.mode;
@@ -173,6 +184,10 @@ async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<voi
   );
 }
 
+/**
+ * Observes the members if the seed is already in a cluster, and otherwise the standalone node. `empty`
+ * reports whether each joining node has no data, and `patienceMs` limits the retries of the member query.
+ */
 async function inspect(
   deps: ActivityDependencies,
   { cluster, formation, patienceMs }: { cluster: ClusterSpec; formation: ClusterFormationSpec } & RetryPeriod,

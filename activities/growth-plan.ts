@@ -19,12 +19,18 @@ import { systemForPlan } from './required-ports.js';
 /**
  * Inspects the cluster and its hosts, and plans a cluster growth without changing anything. The nodes to add
  * or rebuild are called joiners, and `begun` lists those whose join an earlier run has started.
+ *
+ * `growth` is the operator's request. Nodes are classified from their observed state, so the request can be
+ * repeated after an interruption: `members` are already in the cluster, and `add` and `rebuild` remain to be
+ * done. Problems become obstacles (blockers) in the plan. An operator can acknowledge those that have
+ * `acceptAs`.
  */
 export async function makeGrowthPlan(
   deps: ActivityDependencies,
   { cluster, growth }: GrowthRunSpec,
   ctx: EffectContext,
 ): Promise<Plan> {
+  // Every host must support access to the data directory and running commands.
   const system = systemForPlan(deps, cluster, ['data', 'exec']);
   const [modes, empty, fullView] = await Promise.all([
     readModes(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
@@ -35,11 +41,12 @@ export async function makeGrowthPlan(
   const { members, rebuild, begun: started } = roles;
   // Exclude untouched new hosts, where a server that a package created would look like a second primary.
   const known = withOnly(cluster, [...members, ...rebuild, ...started]);
+  // Observe again only if that leaves some, but not all, of the nodes.
   const view = [0, cluster.nodes.length].includes(known.nodes.length)
     ? fullView
     : await system.observe(known, ctx);
-  // If each node reports its own feature level, a node that is down for a rebuild makes the group's level
-  // unknown.
+  // The feature level is the protocol and storage version of a group. If each node reports its own, a node
+  // that is down for a rebuild makes it unknown, so only the members are queried.
   const isLevelUnknown =
     members.length > 0 && view.groups.some((g) => g.featureLevel?.active.kind === 'unknown');
   const levels = isLevelUnknown ? await system.observe(withOnly(cluster, members), ctx) : view;
@@ -58,11 +65,13 @@ export async function makeGrowthPlan(
   );
   // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
+    // `undefined` and `false` skip the checks for installing software and saving a backup.
     gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),
     checkEmpty(deps, cluster, unreachable, ctx),
   ]);
+  // Record the exact software to install, and require it to be the same on all joiners.
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   const plan = planGrowth({
     cluster: { ...cluster, artifacts },
@@ -78,6 +87,7 @@ export async function makeGrowthPlan(
       installed: { ...facts.installed, ...joiners.installed },
     },
     hostObstacles: joiners.obstacles,
+    // These nodes are down and have no data, but the request neither adds nor rebuilds them.
     unlistedEmptyNodes: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
   });
   return { ...plan, artifacts };
@@ -96,6 +106,10 @@ export async function readModes(
   return Object.fromEntries(await Promise.all(read));
 }
 
+/**
+ * Checks the joiners' locks, services and routing, and that the primary's `version` is installed or available
+ * there. A running server blocks only a new node whose join has not started.
+ */
 async function inspectJoinerHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
@@ -106,6 +120,7 @@ async function inspectJoinerHosts(
   const [{ held: lockConflicts, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
     inspectHosts(deps, withOnly(cluster, joining), undefined, ctx),
     inspectServices(deps, cluster, joining, ctx),
+    // Proxies must list every node, but can log in only to the members.
     withLoginsAt(members, cluster, (subset) => checkRouting(deps, subset, ctx)),
     ...withOnly(cluster, joining).nodes.map((node) => checkHost(deps, cluster, node, ctx)),
   ]);

@@ -21,12 +21,19 @@ import { requireNoBlockers } from './preflight.js';
  * admitted, and finally marked as proven. Checkpoints in the mode file next to its data directory let a retry
  * or a later run resume. `withdrawNode` reverts a join, and `kept` is where previous data was moved. See
  * R-FORM 5 in test/RULES.md.
+ *
+ * The checkpoints, in order, are `clearing`, `cleared` (old data moved aside), `filled` (initial data
+ * provided), `caught-up`, `admitted` (a voter or synchronous standby) and `proven` (the restarts that end the
+ * run succeeded). A node is partially joined from `clearing` until it is admitted. The first two checkpoints
+ * have the mode `preparing`, in which rollgate does not start the node. `facet` performs the
+ * database-specific work.
  */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {
     makeGrowthPlan: async (input, ctx) =>
       withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
 
+    // Repeats the preflight checks before each node. `begun` lists the partially joined nodes.
     rehearseGrowth: async ({ cluster, wanted }, ctx) => {
       const modes = Object.entries(await readModes(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
       const started = modes.flatMap(([id, mode]) => (isPartiallyJoined(valueOf(mode)) ? [id] : []));
@@ -44,6 +51,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       // Ignore the checkpoint of a join that an earlier run completed.
       if (hasReached(record, 'cleared') && (isPartiallyJoined(record) || record?.runId === input.runId))
         return { kept: record?.kept };
+      // A new node must already be empty. A rebuild or an interrupted `clearing` has data to move aside.
       const isNew = input.how === 'add' && !isPartiallyJoined(record);
       if (isNew) await requireUnused();
       const { kept } = isNew ? {} : await retire('replaced', false);
@@ -60,6 +68,8 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
 
     startJoiner: async (input, ctx) => {
       const { facet, isPast } = await openJoiner(deps, input, ctx);
+      // A node that caught up in an earlier attempt may already be a voter, and the workflow does not wait
+      // for it again.
       const hasCaughtUp = isPast('filled');
       await facet.start(input.cluster, input.joining, ctx);
       await verifyStartup(deps, input.cluster, input.joining.node, ctx);
@@ -69,6 +79,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     admitNode: async (input, ctx) => {
       const { facet, record, isPast, reach } = await openJoiner(deps, input, ctx);
       if (hasReached(record, 'admitted')) return;
+      // The workflow calls this activity only after the node has caught up.
       if (!isPast('filled')) await reach('caught-up');
       await facet.admit(input.cluster, input.joining, ctx);
       await reach('admitted');
@@ -143,13 +154,16 @@ async function openJoiner(
       );
     },
 
+    // Stops the node, detaches it from the cluster, and moves its data to a name that includes `reason`.
+    // `permanently` also reverts its admission.
     retire: async (reason: string, permanently: boolean): Promise<{ readonly kept?: string }> => {
       await reach('clearing');
       const suffix = `${reason}-${runId.slice(-12)}`;
       try {
         return await facet.retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx);
       } catch (error) {
-        // These errors mean that the node was not changed, so its mode file must allow it to start again.
+        // The node is the primary (`PRIMARY_MOVED`), or removing it would block writes (`GATE_HELD`). It was
+        // not changed, so its mode file must allow it to start again.
         if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code)) {
           // A crashed attempt may have overwritten the original record. An added node then needs a new
           // record, so that it can still be withdrawn.

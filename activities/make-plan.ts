@@ -13,6 +13,11 @@ import { systemForPlan } from './required-ports.js';
 /*
  * These functions gather facts about a cluster and pass them to the pure planners in `core`. They change
  * nothing.
+ *
+ * A plan lists the steps of a run, or the obstacles (blockers) that prevent it. `systemForPlan` returns the
+ * database's adapter after checking that the hosts support the listed interfaces. `gatherFacts` runs the
+ * preflight checks, and verifies the artifacts (software) for the given versions unless they are `undefined`.
+ * The plan carries those artifacts, so that the run installs exactly what was checked.
  */
 
 /** Plans a rolling upgrade, either in place or by replacing members with new nodes (`by-membership`). */
@@ -28,6 +33,7 @@ export async function makePlan(
     const facts = await gatherFacts(deps, cluster, view, targets, ctx);
     return { ...planRollingUpgrade({ ...facts, upgrade }), artifacts: facts.cluster.artifacts };
   }
+  // `replacements` maps each old member to its new node.
   const joining = Object.values(upgrade.replacements).filter((id) => cluster.nodes.some((n) => n.id === id));
   const membership: MembersView = system.membership
     ? await observeMembers(deps, cluster, joining, ctx)
@@ -59,7 +65,10 @@ export async function makePlan(
   return { ...plan, artifacts: facts.cluster.artifacts };
 }
 
-/** Plans a node drain. A drain installs nothing, so no artifacts are checked. */
+/**
+ * Plans taking a node out of service. A drain installs nothing and saves no backup, so both checks are
+ * skipped.
+ */
 export async function makeDrainPlan(
   deps: ActivityDependencies,
   { cluster, drain }: Parameters<ReadingActivities['makeDrainPlan']>[0],
@@ -69,7 +78,10 @@ export async function makeDrainPlan(
   return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx, false)), drain });
 }
 
-/** Plans a change of the feature level, which installs no software. */
+/**
+ * Plans a version switch, which changes the feature level (the cluster's protocol and storage version) and
+ * installs no software.
+ */
 export async function makeSwitchPlan(
   deps: ActivityDependencies,
   { cluster, versionSwitch }: Parameters<ReadingActivities['makeSwitchPlan']>[0],
@@ -80,7 +92,8 @@ export async function makeSwitchPlan(
 }
 
 /**
- * Plans every stage of a pipeline. Upgrades and version switches of the same cluster share one inspection.
+ * Plans every stage of a pipeline, a sequence of rolling upgrades, version switches and major upgrades
+ * (`migration`). Rolling upgrades and version switches of the same cluster share one inspection.
  */
 export async function makePipelinePlan(
   deps: ActivityDependencies,

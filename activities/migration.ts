@@ -24,6 +24,12 @@ import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.j
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
  * (`destination`), replicates changes, compares the data and cuts over. A side is one of the two clusters,
  * and a cut is a consistent snapshot at which data is copied or compared. See R-MIG in test/RULES.md.
+ *
+ * `pair` holds both clusters. Replication runs `forward` to the target before the cutover, and `back`
+ * afterward to allow a rollback. The receiving cluster is fenced, so it rejects all clients except rollgate.
+ * The target gets its initial data either by copying rows or, with `start: 'standby'`, by upgrading a
+ * physical standby of the source. Most activities delegate to a facet, the database's implementation of these
+ * operations.
  */
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>
@@ -62,6 +68,8 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       return { tables: tables.slice(from, next), ...(next < tables.length && { next }) };
     },
 
+    // Adds up the row counts and hashes of each table's ranges. `void` marks a result as invalid because the
+    // table was truncated or rewritten after the cut.
     hashRanges: async ({ pair, cut, side, ranges }, ctx) => {
       const resumed = parseHashProgress(ctx.resumed);
       const sums = new Map<string, TableHash>(resumed.sums.map((s) => [s.table, s]));
@@ -103,6 +111,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       });
     },
 
+    // Returns the blockers for a cutover, except the risks that the operator has acknowledged.
     findObstacles: async (input, ctx) => {
       const { pair, direction, start, migration } = input;
       // The plan could not check the routers against a target cluster that did not exist yet.
@@ -114,15 +123,19 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       );
     },
 
+    // Returns once a commit has waited `forMs` for the other cluster.
     awaitStall: ({ pair, direction, forMs }, ctx) =>
       awaitStall(() => facetOf(deps, pair).stream(pair, direction, ctx), forMs, ctx.signal),
 
+    // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.
     auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),
     watchFence: (input, ctx) => watchFence(deps, facetOf(deps, input.pair), input, ctx),
 
+    // Returns the setting that would make replication synchronous, without applying it.
     synchronousRequest: ({ pair, direction }, ctx) =>
       facetOf(deps, pair).synchronousRequest(pair, direction, ctx),
 
+    // These report the progress of the base backups, and whether each cluster accepts clients.
     observeBackups: ({ pair }, ctx) => standbyOf(deps, pair).copied(pair, ctx),
 
     observeSides: ({ pair }, ctx) => facetOf(deps, pair).open(pair, ctx),
@@ -136,9 +149,12 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   const facet = (pair: Pair): MigrationFacet => facetOf(deps, pair);
   return {
     ...changing(deps, {
+      // Creates rollgate's bookkeeping objects and blocks DDL, which is not replicated.
       prepareMigration: (input, ctx) => seedingOf(deps, input).prepare(input.pair, ctx),
+      // Takes the snapshot from which rows are copied, and retains all later changes.
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
+      // Creates the indexes, constraints and triggers after the copy.
       finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
       startStream: ({ pair, direction, synchronous }, ctx) =>
         facet(pair).startStream(pair, direction, { synchronous }, ctx),
@@ -151,19 +167,26 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         // The clients are still paused for the cutover that is being reverted.
         return { node, ...(await redirectClients(deps, pair, node, ctx)) };
       },
+      // Enables writes on the receiving cluster, given proof that the sender is fenced and the data was
+      // validated.
       openSide: async ({ pair, direction, fence, validation }, ctx) => {
         const opening = await facet(pair).cutOver(pair, direction, fence, validation, ctx);
         return { ...opening, ...(await redirectClients(deps, pair, opening.node, ctx)) };
       },
+      // Enables writes on the source after the target is permanently lost.
       openSurvivor: async ({ pair }, ctx) => {
         const survival = await facet(pair).openSurvivor(pair, ctx);
         return { ...survival, ...(await redirectClients(deps, pair, survival.node, ctx)) };
       },
+      // Finalizes the upgrade, and returns tasks for the operator. `without` leaves out a lost source.
+      // `compared` states that both clusters were just found equal, so the source need not pass its audit.
       acceptMigration: async (input, ctx) => {
         const { pair, without, compared } = input;
         await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
         return without ? undefined : facet(pair).followUps?.(pair, ctx);
       },
+      // Removes rollgate's objects and the copy. Temporal retries an unreachable cluster until all attempts
+      // together have used `patienceMs`.
       discardMigration: async (input, ctx) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {
@@ -175,10 +198,12 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         }
       },
 
+      // The remaining activities seed the target from a standby, which this one creates.
       followSource: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).follow(pair, { maxRate }, ctx),
       promoteStandby: ({ pair, node }, ctx) => standbyOf(deps, pair).promote(pair, node, ctx),
       upgradeStandby: ({ pair, node, jobs }, ctx) => standbyOf(deps, pair).upgrade(pair, node, { jobs }, ctx),
       startDestination: ({ pair, node }, ctx) => standbyOf(deps, pair).start(pair, node, ctx),
+      // Rebuilds indexes whose sort order changed. `of` selects the replication keys or the other indexes.
       checkIndexes: ({ pair, of }, ctx) => standbyOf(deps, pair).checkIndexes(pair, of, ctx),
       gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
       addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
@@ -200,7 +225,11 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   };
 };
 
-/** Makes a cut. All attempts share one timeout, after which `CUT_REFUSED` is no longer retried. */
+/**
+ * Makes a cut. All attempts share one timeout, after which `CUT_REFUSED` is no longer retried.
+ *
+ * That error occurs, for example, when matching snapshots would pause writes for too long.
+ */
 async function cutBeforeDeadline(
   deps: ActivityDependencies,
   facet: MigrationFacet,

@@ -28,20 +28,25 @@ type UnchangedChecks = {
  * always runs.
  */
 const unchangedChecks: UnchangedChecks = {
+  // The node still receives traffic, or no proxy manages it.
   drainNode: async ({ router }, { cluster, node }, ctx) =>
     ['routed', 'not-managed'].includes(await router(cluster).state(cluster, nodeSpec(cluster, node), ctx)),
   stopNode: async ({ system }, { cluster, node }, ctx) => {
     const view = findNode(await system(cluster).observe(cluster, ctx), node);
     return view !== undefined && whyUnreachable(view) === undefined;
   },
+  // The switchover (`move`) has not started if the old primary is still the only one, in the same timeline or
+  // term.
   settlePrimary: async ({ system }, { cluster, group, move }, ctx) => {
     const view = (await system(cluster).observe(cluster, ctx)).groups.find((g) => g.id === group);
     return view !== undefined && view.primaries.join() === move?.from && valueOf(view.epoch) === move.epoch;
   },
+  // Every group's feature level (its protocol and storage version) is known and is not yet `to`.
   changeLevel: async ({ system }, { cluster, to }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.every(
       ({ featureLevel }) => ![undefined, to].includes(featureLevel && valueOf(featureLevel.active)),
     ),
+  // The cluster that a major upgrade is about to fence still accepts clients. `open` only reads that state.
   fenceSide: async ({ system }, { pair, direction }, ctx) => {
     const sides = await system(pair.source).migration?.open(pair, ctx);
     return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
@@ -66,6 +71,7 @@ export async function requireOpenWindow(
   const { attempt, activityType } = Context.current().info;
   // The casts are safe because each entry takes the input of the activity with the same name.
   const isUnchanged = unchangedChecks[activityType as keyof Activities];
+  // A retry proceeds despite the deadline, unless the cluster is known to be unchanged.
   if (attempt > 1 && (await isUnchanged?.(deps, input as never, ctx)) !== true) return;
   throw new RollgateError(
     'WINDOW_CLOSED',

@@ -37,7 +37,14 @@ import { checkRouting } from './routing-obstacles.js';
 import { combinedCluster } from './cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
 
-/* Read-only inspections of clusters and hosts that supply the planners in `core` with their input. */
+/*
+ * Read-only inspections of clusters and hosts that supply the planners in `core` with their input.
+ *
+ * A system is a database's adapter, and its facets are its optional groups of operations. A view is an
+ * observation of the cluster, an artifact is the software for one version, and an obstacle is a blocker that
+ * the plan reports. `observed` turns an error into an `unknown` value, for which `valueOf` returns
+ * `undefined`.
+ */
 
 /**
  * Gathers the facts common to all plans: installed software, locks, capabilities and preflight check results.
@@ -51,6 +58,7 @@ export async function gatherFacts(
   ctx: EffectContext,
   savesBackup = true,
 ): Promise<PlanFacts> {
+  // Mark the replicas that the cluster file excludes from promotion.
   const view = markSpecialReplicas(observation, declaredSpecialReplicas(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
@@ -63,8 +71,10 @@ export async function gatherFacts(
   // passed separately as `rehearsed`.
   const reported = [...held, ...preflight.others, ...(dependents?.obstacles ?? [])];
   const obstacles = withoutRedundant(view, reported);
+  // Record each artifact's digest, and require it to be the same on all hosts.
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
   const { versionRules: rules, ...offered } = await readCapabilities(system, cluster, ctx);
+  // The probe, which makes test writes during the run, may write to each replication group separately.
   const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
   const capabilities = { ...offered, ...(groups > 1 && { probedGroups: groups }) };
   return {
@@ -134,6 +144,10 @@ export const readCapabilities = async (
     membership: system.membership !== undefined,
   };
 
+/**
+ * Returns `handover` if a cluster manager such as Patroni performs the switchover. With `fence`, rollgate
+ * stops the primary and promotes a replica itself.
+ */
 function switchoverKind({ switchover }: DataSystem, cluster: ClusterSpec): OfferedCapabilities['switchover'] {
   const isHandedOver = switchover?.kind === 'fence' && switchover.handover?.(cluster) !== undefined;
   return isHandedOver ? 'handover' : switchover?.kind;
@@ -206,7 +220,8 @@ export async function inspectPair(
       cluster.nodes.map((node) => lockObstacles(deps, cluster, node, ctx)),
     ),
   );
-  // A router cannot check nodes that are not running yet. Those are checked before the cutover.
+  // `routed` has the nodes of both clusters, and is `undefined` if no proxy can pause clients. A proxy cannot
+  // check nodes that are not running yet, so those are checked before the cutover.
   const routed = combinedCluster(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },

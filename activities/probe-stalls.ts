@@ -16,6 +16,7 @@ export const createProbeStallActivities = (
 ): Pick<ReadingActivities, 'watchProbe' | 'tryWrites'> => ({
   watchProbe: (input) => effect(input, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
   ...reading(deps, {
+    // Tests once whether every group accepts writes. This is used only while the probe is not running.
     tryWrites: async ({ cluster, timeoutMs }, ctx) => {
       const stall = describeStall((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);
       return { stall: stall && { ...stall, what: deps.secrets.redact(stall.what) } };
@@ -26,6 +27,10 @@ export const createProbeStallActivities = (
 /**
  * Polls the probe until its stall differs from `known`. This fails on any host but the probe's, and Temporal
  * retries it until a worker on that host takes it.
+ *
+ * A stall means that a group has acknowledged no write for `forMs`. `known` is the stall that the workflow
+ * last recorded, and `place` is the probe's location. The result is `pass` if writes have resumed, or
+ * `unwatched` if the probe is not running.
  */
 async function watchProbe(
   { probe }: ActivityDependencies,

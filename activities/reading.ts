@@ -9,17 +9,26 @@ import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './mak
 import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
 
+/**
+ * The activities that upgrade or restart one node. Their preflight checks run together before the first of
+ * them.
+ */
 const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;
 
 /**
  * Creates the general read-only activities, which observe a cluster, make plans, wait for gates and verify
  * results. In the stored activity names, "rehearse" means a preflight check and "stand-by" means a backup
  * worker.
+ *
+ * A gate is a condition for the next step, whose verdict is `pass`, `hold` (not met) or `unknown`. An
+ * artifact is the software for one version. `withCalendars` adds the maintenance windows to a plan.
  */
 export const createReadingActivities = (deps: ActivityDependencies) =>
   reading(deps, {
     observeCluster: async ({ cluster, hosts }, ctx) => {
       const view = await deps.system(cluster).observe(cluster, ctx);
+      // `hosts` adds the blockers from preflight checks and dependent services. Those in `moving` concern a
+      // switchover, and `[]` means that no version is to be installed.
       if (hosts !== true) return view;
       const [{ moving, others }, dependents] = await Promise.all([
         runPreflight(deps, cluster, view, [], ctx),
@@ -51,6 +60,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 
+    // Consumers, such as WAL archivers and logical subscribers, must follow a switchover. These activities
+    // report what they left on previous primaries, and which of them have not resumed.
     findAbandonedConsumers: async ({ cluster, ...options }, ctx) =>
       (await deps.system(cluster).consumers?.findAbandoned?.(cluster, options, ctx)) ?? [],
     findStalledConsumers: ({ cluster, consumers, ...options }, ctx) =>
@@ -66,6 +77,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       return artifactVerdict(report, artifact?.sha256);
     },
 
+    // A plain restart must not change the node's version.
     rehearseRestart: async ({ cluster, node, version }, ctx) => {
       const installed = await deps.host(nodeSpec(cluster, node)).software.installedVersion(ctx);
       if (installed !== version) {
@@ -81,16 +93,19 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     readRouting: (input, ctx) =>
       deps.router(input.cluster).state(input.cluster, nodeSpec(input.cluster, input.node), ctx),
 
+    // Reads the value to restore after a temporary override.
     readSetting: async ({ cluster, request: { node, setting } }, ctx) => ({
       formerValue: await deps.system(cluster).settings.read(cluster, node, setting, ctx),
     }),
 
+    // Checks that the nodes hold identical data.
     compareCopies: async ({ cluster, without }, ctx) => {
       const backup = requireFacet(deps.system(cluster), 'backup');
       const { verdict, observed, required } = await backup.compare(cluster, ctx, without);
       return { name: 'copies-identical', verdict, observed, required, at: new Date().toISOString() };
     },
 
+    // Accounts for the test writes that the probe process, located at `place`, made during the run.
     readWriteLedger: (input, ctx) => deps.probe.ledger(input.cluster, input.runId, ctx, input.place),
   });
 

@@ -6,6 +6,7 @@ import type { ActivityDependencies } from './effect.js';
 /**
  * Runs the preflight checks of the cluster's connection poolers and load balancers. An error is returned as a
  * blocker.
+ * @param migrates Whether the run is a major upgrade, in which case `cluster` has the nodes of both clusters.
  */
 export async function checkRouting(
   { router }: Pick<ActivityDependencies, 'router'>,

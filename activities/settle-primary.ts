@@ -27,6 +27,8 @@ export async function settlePrimary(
   const system = deps.system(cluster);
   const { switchover } = system;
   const clients = createClientControl(deps.router(cluster), cluster, ctx);
+  // In systems such as PostgreSQL, a state machine pauses the clients, stops (fences) the primary and
+  // promotes a replica. It also repairs the group if no switchover is requested.
   if (switchover?.kind === 'fence') {
     const attempt = {
       ...input,
@@ -39,12 +41,14 @@ export async function settlePrimary(
     try {
       return await runSwitchover({ switchover, clients, input, ctx, journal }, attempt);
     } finally {
+      // If the clients are still paused, let the pause expire so that the proxy resumes them.
       clients.stopRenewing();
     }
   }
   // `attach` reconnects the replicas, except those in `leave`. `did` lists the events for the run's log.
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));
   if (!switchover || !move) return { did: await attach() };
+  // Systems such as etcd transfer leadership themselves. `epoch` is the new leader's term.
   const options = { ...move, group, pollMs };
   const { node, epoch, at, warning } = await switchover.transfer(cluster, move.from, options, ctx);
   await clients.sendTo(node);

@@ -14,6 +14,9 @@ import { systemForPlan } from './required-ports.js';
  * Creates the activities of a storage change. For each node, they build a copy of its data with new storage
  * settings, compare it, keep it up to date, cut over to it, and drop the unused copy. The `of` argument holds
  * the node and its new settings. See R-MIG 6 in test/RULES.md.
+ *
+ * The storage facet is the database's implementation of these steps. `reading` and `changing` wrap functions
+ * as Temporal activities, and the latter gives each attempt a fencing token.
  */
 export function createStorageActivities(deps: ActivityDependencies) {
   const facetOf = (cluster: ClusterSpec): StorageFacet => requireFacet(deps.system(cluster), 'storage');
@@ -49,6 +52,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
         const system = systemForPlan(deps, cluster);
         const nodes = changingNodes({ cluster, storageChange });
         const [facts, prospect, storages] = await Promise.all([
+          // `undefined` and `false` skip the checks for installing software and saving a backup.
           gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
           system.storage?.inspect(cluster, nodes, ctx),
           observe(cluster, nodes, ctx),
@@ -56,18 +60,25 @@ export function createStorageActivities(deps: ActivityDependencies) {
         const plan = planStorageChange({ facts, storageChange, prospect, storages });
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
+      // Repeats the plan's preflight checks (`prospect`) before each node.
       rehearseStorage: ({ cluster, of }, ctx) =>
         requireNoBlockers(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
       observeStorage: ({ cluster, nodes }, ctx) => observe(cluster, nodes, ctx),
+      // Returns the identity, protocols and formats that the node presents to its peers.
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
     }),
     ...changing(deps, {
+      // Exports the node's data and returns its replication position, which later steps receive as `at`.
       exportStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).export(cluster, of, ctx),
+      // Builds the new copy from the export.
       makeStorage: async ({ cluster, of, at }, ctx) =>
         (await claim(cluster, of, ctx)).make(cluster, of, at, ctx),
+      // Compares both copies at `at`, or at a current position if it is undefined.
       compareStorage: async ({ cluster, of, at }, ctx) =>
         (await claim(cluster, of, ctx)).compare(cluster, of, at, ctx),
+      // Starts applying all changes to the inactive copy too, and waits for it to catch up.
       feedStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).feed(cluster, of, ctx),
+      // `use` and `which` select the `old` or the `new` copy, so these two activities also serve a rollback.
       cutOverStorage: async ({ cluster, of, use }, ctx) =>
         (await claim(cluster, of, ctx)).cutOver(cluster, of, use, ctx),
       dropStorage: async ({ cluster, of, which }, ctx) =>

@@ -16,6 +16,10 @@ import { sha256 } from './plan-facts.js';
  * The activities of a release train, which upgrades a fleet by starting one run per cluster. `watchTrain`
  * polls runs and metrics until `decide` returns a decision, and `actForTrain` performs one of that decision's
  * actions.
+ *
+ * A run is a separate Temporal workflow. `runs.look` finds it by cluster, marker and `attempt` (the train's
+ * attempt number for that cluster). It returns `none` if the cluster is free, and `busy` if an unrelated run
+ * is in progress. `runs.steer` sends a control request to a run.
  */
 
 /** The watch returns after a day without a decision, so that the workflow can continue as new. */
@@ -64,6 +68,7 @@ async function watch(
   state: Omit<Train, 'requests'>,
   ctx: EffectContext,
 ): Promise<TrainDecision | undefined> {
+  // The workflow omits `requests` from the input. An empty list completes the type.
   const train = { ...state, requests: [] };
   ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
   const check = async (): Promise<TrainDecision | undefined> =>
@@ -134,7 +139,8 @@ export async function act(
     await runs.steer(cluster, runId, control, { by: owner, owner, token, ...input });
     return { kind: 'done' };
   };
-  // `pack` holds the encoded cluster definitions.
+  // `pack` holds the encoded cluster definitions. `isApproved` means that an operator approved the cluster's
+  // wave, which also approves a change of its feature level (protocol and storage version).
   const inputOf = (name: string, isApproved: boolean): RunInput => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);
@@ -154,10 +160,13 @@ export async function act(
       const query = { cluster, attempt, since: new Date(Date.parse(notAfter) - startWithinMs).toISOString() };
       const run = await runs.look(query, mark);
       if (run.kind !== 'none') return run;
+      // A start request expires at `notAfter`, so that a delayed activity does not act on an outdated
+      // decision.
       if (ports.now() >= Date.parse(notAfter)) return { kind: 'late' };
       const runId = await runs.start(inputOf(cluster, isApproved), mark, Date.parse(notAfter));
       if (runId !== undefined)
         return { kind: 'started', runId, startedAt: new Date(ports.now()).toISOString() };
+      // A run started concurrently. Determine whether it belongs to this train.
       const existing = await runs.look(query, mark);
       return existing.kind === 'none' ? { kind: 'busy' } : existing;
     }
@@ -166,6 +175,7 @@ export async function act(
     case 'release':
       return sendControl(action, 'resume', { reason: 'the release train resumed' });
     case 'reschedule': {
+      // A calendar holds maintenance windows and change freezes. `own` is the cluster's calendar.
       const calendars = { run: calendarOf(spec), cluster: action.own };
       return sendControl(action, 'reschedule', { reason: "the release train's schedule changed", calendars });
     }

@@ -33,6 +33,10 @@ const diagnoseEveryMs = 5000;
  * The workflow calls it repeatedly to learn that a stall has started, what caused it, and that it has ended.
  * Writers found by the first poll count as blocked from `known.since`, because nothing polled between the
  * calls.
+ *
+ * `known` is the stall that the workflow last recorded, and a router is a connection pooler or load balancer.
+ * The result is `stalled` for a new stall or newly found causes, `pass` once the stall has ended, or
+ * `unwatched` if neither the database nor the router can report blocked writers.
  */
 export async function watchWriters(
   deps: Dependencies,
@@ -77,6 +81,7 @@ export async function watchWriters(
       clients.soonUntil = performance.now() + fastPollingMs;
       clients.nextAt = Math.min(clients.nextAt, performance.now() + routerPollMs.soon);
     }
+    // Track when each writer was first seen waiting, and forget those that no longer wait.
     since = new Map(waiting.map(({ key }) => [key, since.get(key) ?? knownSince ?? now]));
     const sinceOf = ({ key }: WaitingWriter): number => since.get(key) ?? now;
     const stalled = waiting.find((w) => now - sinceOf(w) >= reportAfterMs);
@@ -88,6 +93,7 @@ export async function watchWriters(
       const stall = { since: new Date(sinceOf(stalled)).toISOString(), what, causes: [] };
       return { kind: 'stalled', stall: { ...stall, ...(relief && { relief }) } };
     }
+    // A stall is first reported without causes. The following calls search for them.
     if (known?.causes.length === 0 && performance.now() - diagnosedAt >= diagnoseEveryMs) {
       diagnosedAt = performance.now();
       const causes = await tryRead(() => findCauses(deps, cluster, stalled?.node, ctx));

@@ -21,6 +21,12 @@ import { type Journal, recordEvent, timestamped } from './journal.js';
 /*
  * Performs the side effects that the state machine in `core/switchover/reducer.ts` requests. The steps are
  * described in `core/switchover/next-step.ts`.
+ *
+ * A switchover pauses the clients at the proxy (`hold`), fences the primary by stopping it cleanly, promotes
+ * a candidate (`heir`) that has reached the primary's final position, resumes the clients (`release`), and
+ * rejoins the other nodes as replicas. In a `handover`, a cluster manager such as Patroni stops and promotes
+ * instead. An epoch is a timeline in PostgreSQL. `switchover` is the database's implementation, and `journal`
+ * collects the events (`did`) and timings for the workflow.
  */
 
 export interface SwitchoverDeps {
@@ -68,7 +74,8 @@ export async function execute(
     else await applyChange(deps, command);
     return { kind: 'completed', fence, stopRequestedAt };
   } catch (error) {
-    // The attempt ends if it was canceled or superseded, or if the error is unexpected.
+    // The attempt ends if it was canceled or superseded by a newer one (`EFFECT_OVERTAKEN`), or if the error
+    // is unexpected. Other errors are returned, so that the state machine can retry or revert.
     ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError) || error.code === 'EFFECT_OVERTAKEN') throw error;
     return { kind: 'completed', error, stopRequestedAt };
@@ -84,6 +91,7 @@ async function fencePrimary(
     if (!clients.arePaused) await clients.hold(node);
     onStopRequested();
   };
+  // A system that calls `beforeStop` itself does so after its checks, which shortens the pause.
   if (!switchover.callsBeforeStop) await beforeStop();
   const options = { timeoutMs, pollMs, epoch, heir: candidate, beforeStop };
   const fence = await switchover.fence(cluster, node, options, ctx);
@@ -109,6 +117,8 @@ async function applyChange(
     await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
   } else if (command.kind === 'clean-up') {
     await Promise.all(
+      // `tidy` removes leftovers such as unused slots. `reconcile` then updates other references to the
+      // primary, such as repmgr's metadata.
       command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(asides))),
     );
     journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
@@ -145,6 +155,7 @@ async function changeNode(
       break;
     }
     case 'promote': {
+      // `wasInterrupted` means that an earlier promotion of this node may already have started a new epoch.
       const { old, begun: wasInterrupted } = command;
       const options = { ...limits, begun: wasInterrupted, staying: cascadingReplicas(asides) };
       // Fencing is idempotent, so after a crash it returns the existing fence.
@@ -180,6 +191,7 @@ async function changeNode(
       break;
     }
     case 'recover':
+      // The primary crashed or was stopped externally while the cluster manager was suspended.
       await switchover.recover?.(cluster, node, limits, ctx);
   }
 }

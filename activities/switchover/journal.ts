@@ -6,12 +6,18 @@ import type { NodeChange, NodeId, ReconcileResult } from '../../core/index.js';
  */
 export interface Journal {
   readonly did: NodeChange[];
+  /** When the old primary stopped accepting writes, and its final replication position. */
   fenced?: ReconcileResult['fenced'];
   promotedAt?: string;
+  /** The longest time for which the proxy paused the clients. */
   clientsWaitedMs?: number;
 }
 
-/** The workflow receives events only when the activity returns, so each event carries its own time. */
+/**
+ * The workflow receives events only when the activity returns, so each event carries its own time.
+ *
+ * `isSentence` means that the text is printed without the node's name in front of it.
+ */
 export function recordEvent(journal: Journal, node: NodeId, text: string): void {
   journal.did.push({ node, text, isSentence: true, at: new Date().toISOString() });
 }

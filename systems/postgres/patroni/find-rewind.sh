@@ -3,7 +3,13 @@
 #
 # $1 is the data directory, and the included file provides `$config`. The exit code is nonzero if the
 # configuration cannot be found or read.
+#
+# While a storage change is in progress, nodes have different storage settings, and pg_rewind must not copy
+# pages between them.
 . ./patronictl.sh
+# `$config` is a file or a directory of YAML files. The awk program tracks the top-level key, and matches
+# uncommented true values. A quoted value (\047 is a single quote) counts too, because Patroni treats any
+# nonempty string as true.
 find -L "$config" -maxdepth 1 -type f \( -path "$config" -o -name '*.yml' -o -name '*.yaml' \) -exec awk '
   /^[a-z]/ { section = $1 }
   section != "bootstrap:" && tolower($0) ~ /^[^#]*use_pg_rewind.?: *(true|on|yes|1|"|\047)/ { print FILENAME }

@@ -28,6 +28,10 @@ type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
  * Adds and rebuilds nodes of a Patroni cluster. `retire` stops a node and moves its data away, `fill` creates
  * an empty data directory, `start` lets Patroni clone the primary into it, and `admit` enables synchronous
  * mode if planned. https://patroni.readthedocs.io/en/latest/replica_bootstrap.html
+ *
+ * `inspect` runs the preflight checks. `retire` precedes a rebuild, or with `forGood` rolls back an addition,
+ * and returns where the data was moved. `lock.claim` throws if a newer activity attempt has started, so it
+ * precedes changes to the shared configuration, which Patroni would accept from any attempt.
  */
 export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
   const { client, sessions } = deps;
@@ -47,6 +51,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       // three nodes (the primary and the two replicas that `admit` requires).
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
       const revertsSyncMode = permanently && becomesSynchronous && isLast;
+      // If strict synchronous mode stays enabled, removing the only eligible standby would block all commits.
       if (isSynchronous(shared) && revertsSyncMode) {
         await joiner.host.lock.claim(ctx);
         await patchConfig(client, others, { synchronous_mode: false });
@@ -61,6 +66,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       const launch = deps.launch(cluster, node);
       // `wholly` stops Patroni as well as its server.
       await joiner.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
+      // An interrupted clone may have left `pg_basebackup` running.
       await killBaseBackups(joiner);
       const kept = await moveDirectoriesAside(deps.host, joiner, suffix, launch);
       if (permanently) {
@@ -199,6 +205,7 @@ async function inspect(
     try {
       const { directories: places } = await inspectDiskLayout(joiner, primary.tablespaces);
       obstacles.push(
+        // An unfinished join may already occupy disk space, so its free space is not checked.
         ...cloneDirectoryObstacles(joiner, places, started.includes(id) ? undefined : sizes),
         ...(await joinerObstacles(deps, cluster, joiner, existing)),
       );
@@ -250,6 +257,7 @@ async function inspect(
       fill: ['leaves the data directory empty, so that Patroni creates the replica when it starts'],
       admit: becomesSynchronous ? ['enables synchronous_mode once two replicas are streaming'] : [],
     },
+    // The plan stores this value, and `retire` and `admit` read it with `decodeBaseline`.
     before: encodeBaseline({ added: [...add], becomesSynchronous }),
   };
 }

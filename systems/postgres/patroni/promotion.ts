@@ -24,5 +24,6 @@ export async function requestPromotion(
   if (!(await waitUntil(isDone, { timeoutMs, pollMs }, ctx)))
     return `the promotion candidate is still in recovery after ${timeoutMs} ms`;
   if (rejection === undefined) return undefined;
+  // The request may have taken effect even though it failed or timed out.
   return (await takesWrites()) ? undefined : rejection;
 }

@@ -27,6 +27,10 @@ import { isOn, isStrict, isSynchronous, DynamicConfig } from './status.js';
  * When Patroni finds existing data and its scope is not in the DCS, it creates a cluster from that data. It
  * takes the settings from `bootstrap.dcs` and creates no roles.
  * https://patroni.readthedocs.io/en/latest/existing_data.html
+ *
+ * rollgate copies the source to a target (`destination`) host, upgrades the copy, and only then starts
+ * Patroni there. The configuration is therefore read from each host's service definition (`nextStart`).
+ * Obstacles are the blockers that the plan reports, and `isManaged` is true for a Patroni cluster.
  */
 export function patroniAsManager(deps: {
   readonly client: PatroniClient;
@@ -47,6 +51,7 @@ export function patroniAsManager(deps: {
         hasFilesElsewhere: configDir !== undefined && configDir !== config.setting('postgresql.data_dir'),
       };
     },
+    // `primary` is the source's primary, and `nodes` are the target's hosts.
     async obstacles({ source, destination }, primary, nodes) {
       const obstacles = isManaged(source) ? await sideObstacles(deps, 'source', source) : [];
       if (!isManaged(destination)) return obstacles;
@@ -61,6 +66,8 @@ export function patroniAsManager(deps: {
     adaptRemedy: ({ source }, obstacle) =>
       withPatroniRemedy(obstacle, isManaged(source) ? source.nodes.map((n) => n.id) : []),
     ignoreSlots: (cluster, type, names, ignore) => ignoreSlots(deps.client, cluster, { type, names }, ignore),
+    // Removes a discarded target, whose system identifier is `identity`, from the DCS. All its members must
+    // be stopped.
     async forget(node, identity) {
       const config = await requireConfig(node);
       const listing = await runChecked(
@@ -117,6 +124,10 @@ async function bootObstacles({ id, host, ctx }: HostContext): Promise<Obstacle[]
 const BootstrapSettings = DynamicConfig.extend({ pause: z.unknown().optional().transform(isOn) });
 const Parameters = z.record(z.string(), z.coerce.string()).catch({});
 
+/**
+ * Checks that Patroni on one target node would create a new, writable cluster from the copy, with logical
+ * replication available.
+ */
 async function nodeObstacles(
   destination: ClusterSpec,
   primary: Member,

@@ -12,8 +12,12 @@ import { NodeStatus } from './status.js';
 import { dataDirOf } from './patronictl.js';
 
 /*
- * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted fence restarts the
- * server through Patroni, which must then undo the callback. That is assumed only if `on_start` and `on_restart` are the same script.
+ * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted
+ * fence restarts the server through Patroni, which must then undo the callback. That is assumed only if
+ * `on_start` and `on_restart` are the same script.
+ *
+ * The fence is the step of a switchover in which rollgate writes `standby.signal` on the primary and stops
+ * it. Reverting the fence removes that file.
  */
 
 type Deps = Pick<Dependencies, 'host' | 'client'>;
@@ -53,6 +57,7 @@ export async function findStopCallback(
   const callback = parseStopCallback(await runScript(deps, cluster, node, [printCallbacks], ctx));
   if (!callback?.isRunnable) return [];
   const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
+  // Patroni passes the action, the role and the cluster name to a callback.
   return [callback.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
 }
 

@@ -23,12 +23,20 @@ import { dataDirOf } from './patronictl.js';
 type Dependencies = StorageDependencies & { readonly client: PatroniClient };
 
 const findRewindScript = loadScript(import.meta.url, './find-rewind.sh');
+/**
+ * The slot of the shadow, a temporary standby that holds a node's second copy of the data. Patroni would drop
+ * the slot unless `ignore_slots` lists it.
+ */
 const slots = { names: [shadowName], type: 'physical' } as const;
 
 /**
  * Extends the storage change, which rebuilds each node's data with new storage settings, for Patroni
  * clusters. Patroni must ignore rollgate's replication slot, and must not run `pg_rewind` between nodes whose
  * settings differ.
+ *
+ * For each node, `export` starts the copy, `cutOver` switches to the `old` or `new` copy, and `drop` removes
+ * one. `inspect` runs preflight checks, and `look` observes a node's copies. `isManaged` is true for a
+ * Patroni cluster.
  */
 export function storageUnderPatroni(deps: Dependencies): StorageFacet {
   const { client } = deps;
@@ -38,6 +46,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
     async (cluster) => isManaged(cluster) && isStrict(await readDynamicConfig(client, cluster)),
   );
   const setIgnored = async (cluster: ClusterSpec, node: string, isIgnored: boolean, ctx: EffectContext) => {
+    // This throws if a newer activity attempt has started, which Patroni cannot check.
     await deps.host(nodeSpec(cluster, node)).lock.claim(ctx);
     await ignoreSlots(client, cluster, slots, isIgnored);
   };
@@ -78,6 +87,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
       const views = await Promise.all(
         cluster.nodes.map(({ id }) => base.look(cluster, { node: id, to: {} }, ctx)),
       );
+      // All nodes use the same slot name, so the entry stays until no node has a second copy.
       if (!views.some((view) => view.hasOther)) await setIgnored(cluster, change.node, false, ctx);
     },
   };

@@ -11,7 +11,14 @@ import { type Dependencies, maintenanceEnded } from './leader-lock.js';
 import { logFailure } from './log-failure.js';
 import { isLeader } from './status.js';
 
-/* The dependencies and maintenance mode checks shared by `switchover.ts` and `switchover-recovery.ts`. */
+/*
+ * The dependencies and maintenance mode checks shared by `switchover.ts` and `switchover-recovery.ts`.
+ *
+ * During a switchover, rollgate puts Patroni in maintenance mode (`pause`) and fences the primary by stopping
+ * it. A watchdog timer on each host ends that mode if no worker renews it. `ensureArmed` renews the timer, or
+ * returns false if it has fired. `wake` triggers a member's HA loop, and `end` affects only a pause that
+ * rollgate started.
+ */
 
 export interface PatroniSwitchoverDeps extends Dependencies {
   /** The same dependencies, except that stopping a server leaves its Patroni running. */
@@ -52,9 +59,12 @@ export const endMaintenance = async (
 ): Promise<void> => {
   const { pause, members } = await deps.maintenance.look(cluster);
   const leader = members.find(isLeader)?.name;
+  // Maintenance mode has already ended, but rollgate's marker in the DCS and the watchdogs may remain.
   if (pause !== true) return deps.maintenance.end(cluster, ctx);
   if (leader !== undefined && (await respondsAs(deps, cluster, leader, 'primary'))) {
-    // Patroni is about to restart the previous primary as a standby. An unreachable host must not prevent that, and `rejoin` tries again.
+    // Patroni is about to restart the previous primary as a standby, which would recycle its unarchived WAL,
+    // so save that first. An unreachable host must not prevent the restart, and the `rejoin` step tries
+    // again.
     const stopped = members.filter(
       ({ name, state }) =>
         name !== leader && state !== 'streaming' && cluster.nodes.some(({ id }) => id === name),
@@ -65,6 +75,7 @@ export const endMaintenance = async (
       );
     return deps.maintenance.end(cluster, ctx);
   }
+  // Let Patroni update the leader lock before the caller retries.
   await Promise.all(cluster.nodes.map(({ id }) => deps.maintenance.wake(cluster, id)));
   throw new RollgateError(
     'NO_PRIMARY',

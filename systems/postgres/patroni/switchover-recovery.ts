@@ -1,4 +1,10 @@
 // The switchover steps that restore a primary, or return a node to Patroni's control.
+//
+// During a switchover, Patroni is in maintenance mode, and rollgate fences the primary by writing
+// `standby.signal` and stopping it. A state machine selects these steps from the observed state of the nodes.
+// A watchdog timer on each host ends maintenance mode if no worker renews it. `requireMaintenance` throws
+// once that has happened, so that rollgate and Patroni never act concurrently. `maintenance.wake` triggers a
+// member's HA loop, and `maintenance.look` reads `/cluster`.
 import {
   type ClusterSpec,
   type EffectContext,
@@ -54,6 +60,7 @@ export const resume =
       await awaitLock(deps, cluster, node, options.timeoutMs, ctx);
       await requireMaintenance(deps, cluster, node, ctx);
       await requireNoOtherPrimary(idle, cluster, node, ctx);
+      // The fenced server may still be exiting, or may have been started as a standby.
       await stopLingering(idle, cluster, node, options, ctx);
       await host.files.remove(standbySignal, ctx);
       await client.send(cluster, node, 'POST', '/restart', {}, Math.max(options.timeoutMs, restartMs));
@@ -61,10 +68,15 @@ export const resume =
       await awaitLeader(deps, cluster, options.timeoutMs, ctx, node);
     }
     await host.files.remove(standbySignal, ctx);
+    // A primary that never stopped may also have had `standby.signal`. Remove the marker of an unfinished
+    // restart too.
     await clearResumeGuard(host, ctx);
   };
 
-/** Stops a replica. In maintenance mode only the server stops, and its Patroni keeps running. */
+/**
+ * Stops a replica, which also cancels a pending promotion. In maintenance mode only the server stops, and its
+ * Patroni keeps running.
+ */
 export const restrain =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
@@ -91,6 +103,7 @@ export const rejoin =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['rejoin'] =>
   async (cluster, node, upstream, { timeoutMs, pollMs }, ctx) => {
     await endMaintenance(deps, cluster, ctx);
+    // As a standby, a previous primary would recycle the WAL that it has not archived yet.
     await saveUnarchived(deps, cluster, { node, upstream }, ctx);
     const status = await deps.client
       .get(cluster, node, '/cluster', ClusterStatus)
@@ -106,6 +119,7 @@ export const recover =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['recover'] =>
   async (cluster, node, { pollMs }, ctx) => {
     const { client, idle, maintenance } = deps;
+    // Recovery is rollgate's task only while rollgate has suspended Patroni.
     if (!(await maintenance.isOwnedByRollgate(cluster))) return;
     // Another node that has the lock is being promoted.
     const holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;

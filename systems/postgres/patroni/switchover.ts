@@ -44,6 +44,11 @@ const reconnectMs = 8000;
  * The old primary's Patroni then releases the leader lock because its server is down. The candidate's Patroni
  * acquires the lock, promotes its server and runs its callbacks. Because the lock moves first, it agrees with
  * the primary whenever maintenance mode ends.
+ *
+ * A state machine observes the nodes (`look`) and calls these steps. To fence is to stop the primary cleanly
+ * so that it can restart only as a standby, and `heir` is the candidate. A watchdog timer on each host ends
+ * maintenance mode unless `maintenance.renew` resets it, and `requireMaintenance` throws once the mode has
+ * ended. With a `handover`, Patroni performs the whole switchover instead.
  */
 export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
   /** Patroni keeps running while its server is stopped. */
@@ -77,6 +82,9 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
       return postgres.promote(cluster, candidate, fence, options, ctx);
     },
 
+    // The recovery steps handle a hung shutdown (`abandon`), an interrupted promotion (`revive`), a return to
+    // the old primary (`resume`), a crashed primary (`recover`) and a promotion that must be canceled
+    // (`restrain`).
     async abandon(cluster, node, options, ctx) {
       await requireMaintenance(deps, cluster, node, ctx);
       await postgres.abandon(cluster, node, options, ctx);
@@ -93,6 +101,10 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
 
 const usesHandover = (cluster: ClusterSpec): boolean => settingsOf(cluster).patroni.switchover === 'patroni';
 
+/**
+ * Adjusts the servers' states for Patroni's view, and renews the watchdogs. Reporting nodes as `unknown`
+ * makes the state machine wait. `options.quick` is set while writes are blocked.
+ */
 const observe =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['look'] =>
   async (cluster, group, options, ctx) => {
@@ -143,6 +155,9 @@ const prepare =
     if (!usesHandover(cluster)) await maintenance.begin(cluster, ctx);
   };
 
+/**
+ * Runs immediately before clients are paused, after `prepare` and the canary write that tests replication.
+ */
 const makeReady =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['makeReady'] =>
   async (cluster, primary, candidate, ctx) => {
@@ -187,6 +202,10 @@ const fence =
     return fence;
   };
 
+/**
+ * Runs Patroni's `on_stop` callback, which Patroni skips when it did not stop the server itself. The cache is
+ * empty if another worker ran `makeReady`.
+ */
 const notifyStopped = async (
   deps: PatroniSwitchoverDeps,
   cluster: ClusterSpec,

@@ -16,6 +16,7 @@ export interface NodeFacts {
   readonly inRecovery: boolean;
   readonly version: string;
   readonly identity: string;
+  /** The current WAL LSN of a primary, or the replay LSN of a replica. */
   readonly position: string | null;
   /** The last LSN that a replica received, or `null` if it has not requested WAL since it started. */
   readonly received: string | null;
@@ -23,6 +24,7 @@ export interface NodeFacts {
   readonly senderHost: string | null;
   readonly senderPort: number | null;
   readonly receiverStatus: string | null;
+  /** The number of open client transactions, excluding rollgate's. `oldestMs` is the age of the oldest. */
   readonly inFlight: number;
   readonly oldestMs: number;
   readonly startedAt: Date;
@@ -122,6 +124,10 @@ interface Replication {
  * https://www.postgresql.org/docs/17/monitoring-stats.html
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL
  * https://www.postgresql.org/docs/17/functions-info.html#FUNCTIONS-INFO-CONTROLDATA
+ *
+ * `to_jsonb` and `current_setting(…, true)` tolerate columns and settings that older versions lack. A WAL
+ * sender's state is `hidden` if the role may not read it. `senders` is `pg_stat_replication` without
+ * rollgate's temporary standby. `baseBackups` also counts sessions that use the low-level backup API.
  */
 const statement = `
   SELECT r.in_recovery AS "inRecovery",
@@ -173,6 +179,10 @@ const statement = `
  * Reads the settings that a standby needs. `pg_file_settings` shows the values that a restart would apply.
  * https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN
  * https://www.postgresql.org/docs/17/view-pg-file-settings.html
+ *
+ * `readOnly` takes the database's setting first, then `ALTER ROLE ALL`, then the files. The session's own
+ * value is of no use, because rollgate overrides it. One collation of each provider supplies the library
+ * version.
  */
 const startStatement = `
   SELECT ${pidFileSql} AS "pidFile",

@@ -35,6 +35,10 @@ interface ObserveDependencies extends Pick<SystemDependencies, 'secrets' | 'host
 /**
  * Queries all nodes concurrently, and builds the cluster view that planners and gates evaluate. An
  * unreachable node yields `unknown` values instead of an exception.
+ *
+ * The view is independent of the database: `epoch` is the timeline, `position` the LSN, and `identity` the
+ * system identifier. `stop` says whether commits could continue without the node, and `aside` why it must not
+ * be promoted. Obstacles are blockers for a run, and gates are the conditions that it awaits between steps.
  */
 export async function observe(
   { sessions, secrets, host, usesIcu }: ObserveDependencies,
@@ -73,6 +77,8 @@ async function checkHostMatch(
   { spec, facts }: NodeReport,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  // Compare `postmaster.pid` as read through SQL with the host's file. `start` is available only to a
+  // superuser.
   const mismatch = facts?.start && (await findHostMismatch(host(spec), facts.start.pidFile, ctx));
   return mismatch ? [{ ...otherServerAt(spec.id, mismatch.message), ...mismatch }] : [];
 }
@@ -108,6 +114,8 @@ async function queryNodes(
             const lsn = await scalar<string | null>(client, 'SELECT pg_last_wal_replay_lsn()::text AS at');
             return { spec, facts, replayed: lsn ? parseLsn(lsn) : undefined };
           },
+          // A new connection proves that the node accepts sessions. `anyServer` skips the identity check, so
+          // that a wrong server is reported instead of rejected.
           { statementTimeoutMs: 3000, fresh: true, anyServer: true },
         );
       } catch (error) {

@@ -7,6 +7,11 @@ import { type NodeReport, type NodeFacts, replicationOf, standbyRuleOf } from '.
 /**
  * Returns the blockers in the status of a PostgreSQL cluster's nodes. Each code is documented in
  * `client/codes`.
+ *
+ * A blocker prevents a run, such as a rolling upgrade, unless the operator acknowledges it by its `acceptAs`
+ * name. `switchoverOnly` exempts runs that only add nodes. In a report, `facts` is absent if the node is
+ * unreachable, `facts.start` (the configuration for its next start) is absent without superuser privileges,
+ * and `aside` marks a replica that is never promoted.
  */
 export function clusterObstacles(reports: readonly NodeReport[]): Obstacle[] {
   const primary = reports.find((r) => r.facts?.inRecovery === false);

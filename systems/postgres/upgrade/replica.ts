@@ -59,6 +59,7 @@ export async function repoint(
     const conninfo = (await scalar<string>(client, "SELECT current_setting('primary_conninfo')")) ?? '';
     const wanted = connectionTo(cluster, node, upstream.id, conninfo);
     const isSame = isSameConnection(conninfo, wanted);
+    // An unchanged connection string proves the upstream only if it names a single host.
     if (isSame && targetsOf(parseConninfo(conninfo)).length === 1) return;
     await ready;
     if (isSame && (await streamsFrom(upstream.client, node))) return;

@@ -11,6 +11,10 @@ const setting = 'synchronous_standby_names';
  * Determines whether synchronous commits would still reach their quorum without this node. If not, the
  * verdict is `hold`, and `window` names the risk that an operator can acknowledge, with the temporary
  * overrides (`borrow`) that keep commits flowing.
+ *
+ * This is evaluated before a run stops a node. A report has no `facts` if its node is unreachable. A rule is
+ * a parsed `synchronous_standby_names`, whose `value` is undefined if the setting is empty. The overrides
+ * empty that setting, and `acknowledgesWrites` marks a standby on which commits currently depend.
  */
 export function stopSafety(
   node: NodeReport,

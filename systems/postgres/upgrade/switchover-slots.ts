@@ -11,6 +11,14 @@ import { queryBaseSetting, queryAutoSetting } from '../server/system-setting.js'
 /*
  * Prepares replication slots on promotion candidates before a switchover, and removes obsolete slots
  * afterward.
+ *
+ * Member slots serve the cluster's own replicas, and external slots serve other WAL consumers. The slot
+ * `shadowName` belongs to rollgate's temporary standby during a storage change, and is left alone.
+ *
+ * The cleanup also reverts two overrides in `postgresql.auto.conf`. The slot limit is a
+ * `max_slot_wal_keep_size` set on each candidate while its new slots have no reader. Slot synchronization is
+ * paused on the previous primary, because it would fail until that node's original failover slots are
+ * dropped.
  */
 
 /**
@@ -59,6 +67,10 @@ export const pausedSync = 'no';
 /** How long to wait for slot synchronization, which completes only after the subscriber has advanced. */
 const syncTimeoutMs = 30_000;
 
+/**
+ * Builds a query for failover slots. Columns added in PostgreSQL 17 are read through the JSON row `j`, so
+ * older versions return no rows.
+ */
 export const failoverSlots = (condition = 'true'): string =>
   `SELECT slot_name::text FROM pg_replication_slots s, to_jsonb(s) j
     WHERE slot_type = 'logical' AND (j->>'failover')::bool AND ${condition}`;
@@ -74,6 +86,7 @@ export async function awaitSlotSync(
   { from, candidate }: { readonly from: string; readonly candidate: string },
   ctx: EffectContext,
 ): Promise<void> {
+  // On a primary, `synced` marks the slots that it received as a standby, before an earlier switchover.
   const required = await sessions.on(cluster, from, (c) =>
     queryValues<string>(c, failoverSlots("(j->>'synced')::bool")),
   );
@@ -117,7 +130,8 @@ export async function cleanUpSlots(
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const memberSlots = await listMemberSlots(sessions, { ...cluster, nodes: moving });
   const primary = await primaryOrError(sessions, cluster);
-  // This comes before the slots are dropped, so that a repeated call still gets here.
+  // The new primary was a candidate, so it has the limit too. Remove that first, because a retry returns
+  // early once this node has no leftovers.
   if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
   // A logical or external slot is dropped below only if it has a counterpart on the current primary.
   const used =
@@ -141,6 +155,8 @@ export async function cleanUpSlots(
     const dropped = await dropIdle(client, "slot_type = 'physical' AND restart_lsn IS NOT NULL", external);
     for (const name of dropped) await ensureSlot(client, name, false);
     if ((await queryAutoSetting(client, slotSync)) !== pausedSync) return;
+    // Synchronization was on before the pause. If the other configuration files do not enable it, `ALTER
+    // SYSTEM` did.
     const isOnInConfig = /^(on|t|y|1)/i.test((await queryBaseSetting(client, slotSync)) ?? '');
     await client.query(`ALTER SYSTEM ${isOnInConfig ? `RESET ${slotSync}` : `SET ${slotSync} = on`}`);
     await client.query('SELECT pg_reload_conf()');

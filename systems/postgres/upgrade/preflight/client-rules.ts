@@ -40,6 +40,10 @@ export const clientRules = async (client: ClientBase): Promise<ClientRule[]> =>
 /**
  * Selects the rules in `$1` that no rule on this server covers. Rules for the server's own address, `$2`, are
  * skipped.
+ *
+ * A rule covers another if its connection type, databases, users and network include the other's. For
+ * networks, the mask must be no longer and the addresses must agree under it. Host names and keywords have no
+ * mask, and must be equal. Rule order and authentication methods are not compared.
  */
 const uncoveredQuery = `
   SELECT p.rule FROM json_to_recordset($1) AS p(rule text, type text, database text[], users text[], address text, netmask text)

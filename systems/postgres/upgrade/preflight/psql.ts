@@ -47,12 +47,15 @@ export async function createPsql(
 ): Promise<Psql> {
   const host = deps.host(spec);
   try {
+    // `artifact` is the installation directory, or empty if `executable` is a path on the host.
     const { artifact, executable } = await findServerBinary(deps, cluster, id, ctx);
     if (executable === '' || (artifact === '' && !isAbsolute(executable))) {
       return () =>
         Promise.resolve({ kind: 'untried', reason: 'the location of the PostgreSQL binaries is unknown' });
     }
     const binary = { artifact, executable: join(dirname(executable), 'psql') };
+    // A service such as a systemd unit sets its own environment. Otherwise, rollgate starts the server with
+    // that of `launch`.
     const env = host.lifecycle.usesServiceConfig ? await readEnvironment(pid) : deps.launch(cluster, id).env;
     return (conninfo, statements) => run(binary, env, conninfo, statements);
   } catch (error) {

@@ -14,6 +14,10 @@ import { DataDirectory } from '../../../data-directory.js';
 import { type ReplicaDependencies, findServerBinary } from '../replica.js';
 import { firstColumn, queryNodes } from './query-nodes.js';
 
+/**
+ * Runs `postgres -C` on a temporary directory of links to the data. This loads the configuration and exits,
+ * without affecting the running server.
+ */
 const tryStart = loadScript(import.meta.url, './try-start.sh');
 const timeoutMs = 20_000;
 /** These exit codes mean that the trial timed out (124), could not be set up (125), or was killed (137). */

@@ -26,16 +26,20 @@ export async function checkSwitchover(
     follower: PreflightNode,
     candidate: PreflightNode,
   ): Promise<LoginTest['connection']> => {
+    // A primary may have no `primary_conninfo`. It then inherits the candidate's options, as it would when it
+    // rejoins.
     const options = follower.conninfo || candidate.conninfo;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
     // Test only the first host of a list, because a fallback to another host would hide a failure.
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };
   // A connection through the virtual IP does not prove that the login works at the primary's own address.
+  // Such replicas are removed from `standbys`, so that `replicationPairs` does not skip them.
   const indirect = nodes.filter((n) => usesVirtualIp(cluster, n.conninfo)).map((n) => n.id.toLowerCase());
   const following = nodes
     .filter((n) => !staying.includes(n.id))
     .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
+  // Large clusters are tested with a sample of the pairs.
   const pairs = await pairsToTry(deps.sessions, cluster, replicationPairs(following, candidates), candidates);
   const [logins, clients] = await Promise.all([
     checkLogins(deps, cluster, pairs, connection, ctx),

@@ -7,6 +7,7 @@
 # Exits with 125 if the setup fails, 126 if $2 is unreadable, and otherwise with the status of postgres.
 # Errors go to stderr.
 data=$1 binary=$2/bin/postgres
+# Use the current binary if there is no target binary, but fail if a given target directory cannot be listed.
 if [ ! -x "$binary" ]; then
   [ -z "$2" ] || ls "$2" >/dev/null || exit 126
   binary=$3
@@ -14,6 +15,8 @@ fi
 shift 3
 trial_dir=$(mktemp -d) || exit 125
 trap 'rm -rf "$trial_dir"' EXIT
+# Link every entry, including hidden ones, except postmaster.*, so that the trial does not see the running
+# server's lock file.
 for entry in "$data"/* "$data"/.[!.]*; do
   case ${entry##*/} in postmaster.*) ;; *) ln -s "$entry" "$trial_dir" ;; esac
 done
@@ -24,4 +27,5 @@ libraries=$(tr '\0' '\n' 2>/dev/null <"/proc/$pid/environ" | sed -n 's/^LD_LIBRA
 # Since PostgreSQL 15, computing shared_memory_size loads the preloaded libraries, which tests them too.
 # https://www.postgresql.org/docs/15/runtime-config-preset.html
 [ "$(cat "$data/PG_VERSION")" -ge 15 ] && setting=shared_memory_size || setting=data_directory
+# -C prints one setting and exits.
 "$binary" "$@" -D "$trial_dir" -c "data_directory=$trial_dir" -C "$setting" >/dev/null

@@ -11,6 +11,9 @@ import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } fr
 /*
  * Consumers depend on the primary and must follow it after a switchover. They are WAL archiving, logical
  * subscribers, the virtual IP and repmgr.
+ *
+ * `accept` lists the risks that the operator has acknowledged. A consumer whose loss was acknowledged does
+ * not count as stalled.
  */
 
 /**
@@ -95,6 +98,7 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
       return (await yieldsRows(client, archivingWorks)) ? [{ kind: 'archive' }, ...consumers] : consumers;
     }),
 
+  // Returns cleanup tasks for the slots and unarchived WAL left on the previous primaries, `nodes`.
   findAbandoned: async (cluster, { nodes, accept }) => [
     ...(accept.includes('logical-slots-lost') ? await findAbandonedSlots(sessions, cluster, nodes) : []),
     ...(await findUnarchived(sessions, cluster, nodes)),
@@ -102,6 +106,8 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
 
   async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
     const primary = await locatePrimary(sessions, cluster);
+    // First archive the segments that were saved from the previous primary. `gap` is the reason if that
+    // fails.
     const gap = consumers.some(({ kind }) => kind === 'archive')
       ? await archiveSaved({ sessions, host }, cluster, ctx)
       : undefined;

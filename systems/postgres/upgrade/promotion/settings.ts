@@ -15,6 +15,10 @@ interface Difference {
   readonly values: readonly (readonly [NodeId, Setting | undefined])[];
 }
 
+/**
+ * Returns whether a promotion would change the setting. `value` is in effect, `configured` is in the files,
+ * and `isPending` means that a restart is needed to apply it.
+ */
 function differ(primary: Setting | undefined, candidate: Setting | undefined): boolean {
   // A setting that only one node knows, because of its minor version or its libraries, counts only if it was changed.
   if (!primary || !candidate) return (primary ?? candidate)?.isDefault === false;

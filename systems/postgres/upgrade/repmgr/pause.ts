@@ -30,6 +30,10 @@ export async function pauseRequests(
     .map(({ node }) => ({ node, setting: pauseSetting, value: 'on', restoreBy: 'repmgr service unpause' }));
 }
 
+/**
+ * Adds the pseudo-setting `repmgrd_paused` to the interface that reads and writes server settings. Unpausing
+ * waits until the daemon monitors the upstream recorded in `repmgr.nodes`.
+ */
 export const withRepmgrPause = (settings: SettingsFacet, sessions: Sessions): SettingsFacet => ({
   async read(cluster, node, setting, ctx) {
     if (setting !== pauseSetting) return settings.read(cluster, node, setting, ctx);

@@ -11,6 +11,10 @@ import { readSignal, writeGuard } from './guard.js';
  * Fences the primary and returns its final LSN. The step verifies the server's role and identity, writes the
  * guard (a `standby.signal` file that prevents a restart as primary), lets the caller pause clients, and
  * shuts the server down cleanly. Repeating it returns the existing fence.
+ *
+ * This is the first step of a switchover that blocks writes. The candidate (`heir`) is promoted only after it
+ * has replayed to that LSN. `epoch` is the timeline on which the primary was observed, and `cleanPrimary`
+ * means that `pg_control` shows a clean shutdown as a primary.
  */
 export const fence =
   (deps: SwitchoverDependencies): FencedSwitchover['fence'] =>
@@ -36,6 +40,8 @@ export const fence =
     // A retry skips the stop if the guarded server has already written its shutdown checkpoint.
     if (status.kind === 'running' && !(guard && (await isShutDown()))) {
       const pidFile = await requirePrimary(deps, cluster, primary, epoch);
+      // Compare `postmaster.pid` with the host's file, to ensure that the queried server is the one about to
+      // be stopped.
       const mismatch = await whyNotOnHost(host, pidFile, ctx);
       if (mismatch !== undefined) {
         const remedy = `Nothing was changed. Correct the address or data directory of ${primary} in the cluster file, then start a new run.`;
@@ -49,10 +55,12 @@ export const fence =
       try {
         await beforeStop?.();
       } catch (error) {
-        // The node remains the primary, so its next start must not make it a replica.
+        // The node remains the primary, so its next start must not make it a replica. A `standby.signal` that
+        // existed before this call is kept.
         if (!standby) await host.files.remove(standbySignal, ctx);
         throw error;
       }
+      // `enough` ends the wait before the process exits. It is polled frequently because writes are blocked.
       await host.lifecycle.stop(launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isShutDown }, ctx);
     }
     const control = finalControl ?? (await readControl(host, ctx));

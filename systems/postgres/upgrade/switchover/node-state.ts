@@ -23,6 +23,11 @@ import { readResumeGuard, readSignal } from './guard.js';
 /*
  * Determines each node's state for the switchover state machine, from a status query and from the files on
  * its host. A string in place of either result is the reason why it is unavailable.
+ *
+ * A node is a `primary`, a `replica`, `closing` (a primary that rollgate is shutting down), `closed` (a
+ * cleanly stopped primary, whose WAL ends at `position`), `down` (stopped in any other way) or `unknown`.
+ * `epoch` is the timeline, and `ours` means that rollgate stopped the node. A guard is the record that
+ * rollgate writes into `standby.signal` before it stops a node, so that the node cannot restart as a primary.
  */
 
 /** The minimum timeout of a status query. {@link queryInTime} extends it for slow nodes. */
@@ -114,6 +119,7 @@ function deriveState(
 interface HostFacts {
   readonly status: HostStatus;
   readonly control: ControlFile;
+  /** Whether `standby.signal` exists. */
   readonly standby: boolean;
   readonly guard?: Guard;
   readonly latest: number;
@@ -136,6 +142,8 @@ async function inspectHost(
   // https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
   const next = (control.timeline + 1).toString(16).toUpperCase().padStart(8, '0');
   const hasHistory = (await host.files.read(`pg_wal/${next}.history`, ctx)) !== undefined;
+  // While a node is being restored as the primary, it cannot have `standby.signal`, so its guard is in a
+  // separate file.
   const guard = signal.guard ?? resuming;
   return {
     status,
@@ -179,6 +187,7 @@ function stateFromHost(
       ours: status.ours,
     };
   }
+  // An unresponsive standby has no position, so it cannot be selected for promotion.
   if (inRecovery) return { ...base, kind: 'replica' };
   // `closing` is a guarded primary that has not written its shutdown checkpoint yet.
   if (standby && guard?.was === 'primary' && status.kind === 'running') return { ...base, kind: 'closing' };

@@ -28,6 +28,10 @@ const followWithinMs = 200;
  * Promotes the candidate and points the other replicas at it. The step first verifies that the fence is
  * intact, that no other node is a primary, and that the candidate has replayed exactly to the fence's LSN. A
  * retry accepts a candidate that was already promoted at that LSN.
+ *
+ * `fence` comes from the previous step of the switchover, which shut down the old primary (`fence.node`)
+ * cleanly at `fence.position`. That step also wrote a guard, a `standby.signal` file with rollgate's record
+ * in it, so that the node cannot restart as a primary.
  */
 export const promote =
   (deps: SwitchoverDependencies): FencedSwitchover['promote'] =>

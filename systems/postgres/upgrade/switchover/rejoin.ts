@@ -29,15 +29,21 @@ export const rejoin =
         repoint(sessions, cluster, node, { id: upstream, client }),
       );
     } else {
+      // The old primary may still be archiving or sending WAL. It gets `stopMs` to exit, unless commits on
+      // the new primary are blocked until it returns as a synchronous standby.
       const isNeeded = (): Promise<boolean> =>
         sessions.on(cluster, upstream, async (client) => !(await canCommit(client)));
-      // Each repmgrd rereads the metadata when the former primary returns. After a failure, `reconcile` tries again.
+      // If the cluster uses repmgr, update its metadata now, because each repmgrd rereads it when the
+      // previous primary returns. After a failure, the last step of the switchover tries again.
       await registerTopology(sessions, cluster, upstream).catch((error: unknown) =>
         ctx.warn?.(`could not update repmgr.nodes: ${messageOf(error)}`),
       );
       await ensureStopped(deps, cluster, node, { ...limits, lingerMs: stopMs, isNeeded }, ctx);
+      // A standby would recycle the WAL that it did not archive as the primary.
       await saveUnarchived(deps, cluster, { node, upstream }, ctx);
+      // This only writes `standby.signal` and the connection settings.
       await startAsReplica(deps, cluster, node, upstream, ctx);
+      // The node's original failover slots would make slot synchronization fail.
       await pauseSlotSync(deps, cluster, { node, upstream }, ctx);
       await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, node, 'replica', limits, ctx);
@@ -46,7 +52,11 @@ export const rejoin =
     const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
     if (!(await sessions.on(cluster, node, (client) => yieldsRows(client, delayQuery))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
+    // Drop obsolete slots and resume synchronization. The replicas in `staying` keep their upstream and their
+    // slots.
     await cleanUpSlots(sessions, cluster, node, staying);
+    // The guard is the content of `standby.signal`, or a separate file after an attempt to restore the node
+    // as the primary.
     await clearGuard(host, ctx);
     await clearResumeGuard(host, ctx);
   };

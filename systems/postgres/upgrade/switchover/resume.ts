@@ -9,6 +9,10 @@ import { requireNoPrimary } from './node-state.js';
 /*
  * The steps that recover from a failed or interrupted switchover. `core/switchover/next-step.ts` decides
  * which one applies.
+ *
+ * A fenced primary has been shut down with a guard, a `standby.signal` file whose content records that
+ * rollgate stopped the node and may restart it. The resume guard is the same record in a file that PostgreSQL
+ * ignores. `cleanPrimary` means that `pg_control` shows a primary's shutdown checkpoint.
  */
 
 /**
@@ -75,6 +79,7 @@ export const abandon =
 export const revive =
   (deps: SwitchoverDependencies): FencedSwitchover['revive'] =>
   async (cluster, node, limits, ctx) => {
+    // This only configures the node. There is no primary, so `undefined` keeps its connection settings.
     await startAsReplica(deps, cluster, node, undefined, ctx);
     await deps.host(nodeSpec(cluster, node)).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitRole(deps, cluster, node, 'replica', limits, ctx);

@@ -26,21 +26,30 @@ import { abandon, restrain, resume, revive } from './resume.js';
  * server ends all sessions, sends its WAL through the shutdown checkpoint to the replicas, and exits.
  * `pg_control` then gives the final LSN, and `standby.signal` ensures that a restart cannot create a second
  * primary. https://www.postgresql.org/docs/17/server-shutdown.html
+ *
+ * A state machine observes the nodes (`look`) and selects each step. The normal order is `rehearse`
+ * (preflight checks), `prepare`, `fence`, `promote`, `rejoin` (as a replica), `tidy` and `reconcile`.
+ * `staying` lists the replicas that keep their upstream.
  */
 export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover => ({
   kind: 'fence',
   look: observeNodes(deps),
   rehearse: (...input) => checkSwitchover(deps, ...input),
   prepare: (...input) => prepare(deps, ...input),
+  // `fence` tells the caller when to pause the clients.
   callsBeforeStop: true,
   fence: fence(deps),
   promote: promote(deps),
+  // The recovery steps force a hung shutdown (`abandon`), restart an interrupted candidate (`revive`),
+  // restore the old primary (`resume`) and cancel a pending promotion (`restrain`).
   abandon: abandon(deps),
   revive: revive(deps),
   resume: resume(deps),
   restrain: restrain(deps),
   rejoin: rejoin(deps),
   tidy: (cluster, node, _ctx, staying) => cleanUpSlots(deps.sessions, cluster, node, staying),
+  // If the cluster uses repmgr, its daemons are paused during the switchover, and `reconcile` updates its
+  // metadata.
   overrides: (cluster, primary) => pauseRequests(deps.sessions, cluster, primary),
   async reconcile(cluster, primary, ctx) {
     const registered = await registerTopology(deps.sessions, cluster, primary);
@@ -69,6 +78,7 @@ async function prepare(
   await Promise.all(
     candidates.map((candidate) => awaitSlotSync(sessions, cluster, { from, candidate }, ctx)),
   );
+  // A virtual IP can disappear before the last WAL is sent, so replicas connect directly until `reconcile`.
   await bypassVirtualIp(sessions, cluster, from, ctx);
   const externalSlots = await listExternalSlots(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};
@@ -94,6 +104,8 @@ async function prepare(
         async (client) => {
           for (const { id, slot } of required)
             if (id !== candidate && slot !== undefined) await ensureSlot(client, slot);
+          // Slots for consumers such as `pg_receivewal` reserve no WAL, because the consumer may never
+          // connect.
           for (const slot of externalSlots) await ensureSlot(client, slot, false);
           await client.query('CHECKPOINT');
         },
