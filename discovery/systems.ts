@@ -12,6 +12,7 @@ interface DiscoverOptions {
   /** Paths on the local host. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   readonly secrets: SecretResolver;
+  /** Replaces a virtual IP with the permanent address of the host that currently has it. */
   readonly findOwnAddress?: FindFixedAddress;
 }
 

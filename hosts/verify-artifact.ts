@@ -9,6 +9,10 @@ import {
 
 /* Checks on artifacts that all hosts share. An artifact is the directory or package set of one version. */
 
+/**
+ * Whether a version can be installed: `ok`, `absent` (its directory does not exist), `missing` (unavailable
+ * for the reason in `seen`), `differs` (wrong digest), `undeclared` (not in the cluster file) or `unknown`.
+ */
 export type ArtifactState = ArtifactReport['state'];
 
 /** The state of a version that cannot be installed. The remedy has no final period. */

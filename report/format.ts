@@ -4,7 +4,13 @@ import { kindNamed } from '../core/kinds/registry.js';
 import { stepName } from '../core/plan/step-name.js';
 import type { Summary } from './summary-schema.js';
 
-/* Formatting helpers and labels that the text and HTML reports share. Times are ISO 8601 strings in UTC. */
+/*
+ * Formatting helpers and labels that the text and HTML reports share. Times are ISO 8601 strings in UTC.
+ *
+ * The probe is a test client that writes throughout a run, and a gap is an interval without a successful
+ * request. A feature level is the cluster-wide version, such as etcd's cluster version, and `switches` are
+ * its changes.
+ */
 
 /** Formats a time as `2026-11-21 03:52:11`. */
 export const formatTime = (iso: string): string => iso.slice(0, 19).replace('T', ' ');
@@ -70,6 +76,7 @@ export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
  * `3.6.16, convert etcd-1 to a cluster` or `feature level 1 → 2`.
  */
 export function formatGoal(summary: Summary): string {
+  // `migration` is set for a major upgrade, and `seed` for the conversion of a standalone node to a cluster.
   const { seed, run, direction, migration } = summary;
   if (migration) {
     const versions = (['source', 'destination'] as const).map((side) => versionsOn(side, summary));

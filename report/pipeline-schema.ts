@@ -33,6 +33,10 @@ const Stage = z.strictObject({
     .describe('The run IDs of the stage and, if the stage was rolled back later, of its rollback.'),
 });
 
+/**
+ * The totals of the probe, a test client that writes throughout each stage. `unknown` counts writes without a
+ * response, and `resurrected` counts writes that were rejected but are present.
+ */
 const Writes = z.strictObject({
   acknowledged: Count,
   lost: Count.describe(

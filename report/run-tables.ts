@@ -19,6 +19,10 @@ export function nodeTable(summary: Summary): Row[] {
   }));
 }
 
+/**
+ * Lists the nodes of both clusters of a major upgrade. Here, `roleBefore` is `source` or `destination`,
+ * `authority` is the one that accepts writes, and the phase `accepted` means that the upgrade was finalized.
+ */
 const majorUpgradeNodeTable = (nodes: Summary['nodes'], migration: MigrationSummary): Row[] =>
   nodes.map((node) => ({
     Node: bold(node.id),
@@ -31,7 +35,10 @@ const majorUpgradeNodeTable = (nodes: Summary['nodes'], migration: MigrationSumm
         : migration.phase === 'accepted' && chip('', 'retired'),
   }));
 
-/** Describes the probe results per shard. The table is empty if shards were not probed separately. */
+/**
+ * Describes the results of the probe (a test client) per shard. A gap is an interval without a successful
+ * request. The table is empty if shards were not probed separately.
+ */
 export const shardTable = ({ writes }: Summary): Row[] =>
   (writes?.groups ?? []).map((shard) => {
     const gap = formatGap(shard.longestGapMs, shard.longestGapDuring);
@@ -51,6 +58,7 @@ export const shardTable = ({ writes }: Summary): Row[] =>
 function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
   if (node.from === node.to) return node.to;
   if (direction === 'forward') return `${node.from} → ${node.to}`;
+  // `swappedAt` is set once the run has changed the node's software.
   return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
 }
 

@@ -13,6 +13,12 @@ import { longest } from './summarize-writes.js';
 import { summarize } from './summarize.js';
 import type { Summary } from './summary-schema.js';
 
+/*
+ * A pipeline is a sequence of runs called stages. Each stage has its own probe, a test client whose writes
+ * are verified when the stage ends. A stage's `measurement` is `pending` until then, and `off` or `missing`
+ * if it will never have results.
+ */
+
 /** The state of a run that is one stage of a pipeline. It includes the states of the earlier stages. */
 export type StageState = RunState & { readonly pipeline: PipelineState };
 
@@ -50,6 +56,8 @@ export function summarizePipeline(state: StageState): PipelineSummary {
     asOf: last.asOf,
     onFailure: pipeline.onFailure,
     stages: pipeline.stages.map(({ name, kind, to, runId, outcome }, i) => {
+      // A stage that completed and was later rolled back has two runs, and the later one determines its
+      // outcome.
       const stageRuns = states.filter((s) => findChapterStage(s, pipeline).stage === i);
       const latest = stageRuns.at(-1);
       const latestOutcome = latest ? outcomeOf(latest) : outcome;
@@ -74,6 +82,7 @@ const tookNoStep = ({ steps, run }: Summary): boolean => steps.length === 0 && r
 function totalWrites(chapters: readonly Summary[]): PipelineSummary['writes'] {
   const measured = chapters.flatMap(({ run, writes }) => (writes ? [{ chapter: run.id, writes }] : []));
   if (measured.length === 0) return undefined;
+  // `unknown` writes received no response, and `resurrected` writes were rejected but are present.
   const sum = (field: 'acknowledged' | 'lost' | 'unknown' | 'resurrected'): number =>
     measured.reduce((n, { writes }) => n + writes[field], 0);
   const gaps = measured.flatMap(({ chapter, writes }) => {
@@ -89,6 +98,7 @@ function totalWrites(chapters: readonly Summary[]): PipelineSummary['writes'] {
     resurrected: sum('resurrected'),
     longestGapMs: gap?.ms ?? null,
     longestGapDuring: gap?.during ?? null,
+    // No probe runs between two stages, so these intervals are reported as unmeasured.
     between: measured.slice(1).map(({ chapter, writes }, i) => {
       // Because of `slice(1)`, `measured[i]` is the previous chapter.
       const previous = measured[i] ?? { chapter, writes };

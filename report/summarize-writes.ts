@@ -38,9 +38,16 @@ function neverProbed(state: RunState): boolean {
   const { steps, timeline, plan, direction, status } = state;
   const started = steps.some((s) => s.id === 'prepare') || timeline.some((e) => e.kind === 'probe');
   if (started || status.kind === 'ended') return !started;
+  // The run is still active, but will not reach `prepare` if it is rolling back or its plan lacks that step.
   return direction === 'back' || plan?.steps.every((s) => s.action.kind !== 'prepare') === true;
 }
 
+/**
+ * Adds the overlapping step to each gap of the ledger, for the whole run and for each shard (`groups`).
+ * `longestWait` is the slowest single write, and `unobserved` lists the periods in which the probe was
+ * stopped.
+ * @param asOf The latest time in the run's state.
+ */
 export function summarizeWrites(
   writes: WriteLedger,
   { steps }: RunState,

@@ -68,6 +68,7 @@ export function summarize(state: RunState): Summary {
     ...summarizeFormation(state),
     migration: summarizeMigration(state, asOf),
     gates: state.gates,
+    // These results come from the probe, a test client that writes throughout the run.
     measurement: measurementOf(state),
     writes: state.writes && summarizeWrites(state.writes, state, asOf),
     stall: stallOf(state),
@@ -75,6 +76,8 @@ export function summarize(state: RunState): Summary {
     waitingForWindow: awaitedWindow(state),
     windowWaits: state.waits,
     decisions: state.decisions,
+    // `borrowed` lists the temporary overrides still in effect, and `leftUndone` the undo actions that
+    // failed.
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
     followUps: state.followUps,
@@ -150,6 +153,7 @@ function latestTime(state: RunState): string {
   return times.reduce((a, b) => (Date.parse(b) > Date.parse(a) ? b : a));
 }
 
+/** Returns the condition that is currently blocking writes, if any. */
 function stallOf(state: RunState): Summary['stall'] {
   const stall = state.stall ?? state.probeStall;
   if (!stall) return undefined;

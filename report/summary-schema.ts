@@ -5,6 +5,9 @@ import { nodeStatuses } from '../core/run/state.js';
 /*
  * The schema of `summary.json`, the machine-readable report of a run. Fields may be added to version 1, but
  * are never changed or removed. A value that could not be determined is omitted or `null`, never 0.
+ *
+ * The probe is a test client that reads and writes throughout the run. A `group` is a shard, and `during`
+ * fields name a step. A feature level is the cluster-wide version, such as etcd's cluster version.
  */
 
 /** A time in ISO 8601 format, in UTC. */
@@ -255,6 +258,11 @@ const Migration = z.strictObject({
 
 /** The result of a gate (a health condition). `hold` means that the condition is not met. */
 const Verdict = z.enum(['pass', 'hold', 'unknown']);
+/**
+ * How a step is rolled back: by cleanup only (`free`), by repeating it with the previous version (`re-roll`),
+ * by switching back to an up-to-date copy (`cut-back`), by removing the new node (`take-out`), from a backup
+ * (`restore`), or not at all (`none`).
+ */
 const Reversibility = z.enum(['free', 're-roll', 'cut-back', 'take-out', 'restore', 'none']);
 
 const Run = z.strictObject({
@@ -270,6 +278,10 @@ const Run = z.strictObject({
   outcome: z.enum(['completed', 'rolled-back', 'aborted', 'failed', 'running']),
 });
 
+/**
+ * The kind `done` means that nothing needs to change. `refusals` are failed checks, and `acceptAs` is the
+ * name with which `--accept` acknowledges one.
+ */
 const Plan = z.strictObject({
   hash: z.string().describe('The plan hash. An approval is valid only for this hash.'),
   kind: z.enum(['possible', 'done', 'refused']),

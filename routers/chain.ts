@@ -40,6 +40,7 @@ export function chainRouters(routers: readonly Router[]): Router {
       combineStates(await Promise.all(routers.map((r) => r.state(cluster, node, ctx)))),
     obstacles: async (cluster, ...input) =>
       (await Promise.all(routers.map(async (r) => (await r.obstacles?.(cluster, ...input)) ?? []))).flat(),
+    // The chain has an optional method only if one of its proxies does. `waiting` lists the paused clients.
     ...(routers.some((r) => r.waiting) && {
       waiting: async (cluster, ctx) =>
         (await Promise.all(routers.map(async (r) => (await r.waiting?.(cluster, ctx)) ?? []))).flat(),

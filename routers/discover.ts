@@ -29,6 +29,7 @@ export async function detectRouters(
 ): Promise<readonly DetectedRouter[]> {
   const label = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
   const output = await routerHost(label, scriptsOn(machine).asLogin()).query(findScript, [], ctx);
+  // For each instance, the script prints `router NAME FILES` and then its configuration, prefixed with `| `.
   const [, ...sections] = `\n${output}`.split('\nrouter ');
   return sections.map((text) => {
     const [first = '', ...file] = text.split('\n');

@@ -14,6 +14,7 @@ seen=
 grep -lsxE 'pgbouncer|haproxy' /proc/[0-9]*/comm | while read -r comm; do
   proc=${comm%/comm}
   name=$(cat "$proc/comm" 2>/dev/null)
+  # PgBouncer's configuration file is its last argument. HAProxy's files each follow a `-f`.
   case $name in
     pgbouncer) files=$(tr '\0' '\n' <"$proc/cmdline" | tail -n 1) ;;
     haproxy) files=$(tr '\0' '\n' <"$proc/cmdline" | sed -n '/^-f$/{n;p;}') ;;

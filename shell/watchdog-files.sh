@@ -3,6 +3,8 @@
 # - NAME.lock: the lock that serializes changes to these files.
 # - NAME.alive: a file that the timer process keeps locked until it exits.
 # - NAME.runs: a marker that exists while the action runs.
+#
+# A watchdog is a detached timer process that undoes a temporary change unless a worker cancels it in time.
 
 set_watchdog_dir() {
   home=$(getent passwd "$(id -u)" | cut -d : -f 6); [ -w "$home" ] || home=/var/tmp

@@ -16,6 +16,10 @@ import type { InstalledHostSettings, PackageSettings } from './settings.js';
  * Defines the commands that a run executes as root, and generates the sudoers rules that permit exactly those
  * commands. The client imports this module for `rollgate host-access`, so it must not load the host
  * implementation.
+ *
+ * An artifact is the entry for one version in the cluster file: exact `packages`, or a directory (`path`).
+ * The `package` setting selects the installer: `apt`, `dnf`, `directory` (switches a symbolic link) or `file`
+ * (replaces standalone binaries, optionally downloaded from the URL in `from`).
  */
 
 /**
@@ -165,6 +169,8 @@ export function sudoers(
   // Escape twice: first for sudo's wildcard matching, and then for the sudoers syntax.
   const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
   const { package: installer } = settings;
+  // A run needs the following commands only in some cases, to download a version or to save the installed one
+  // for a rollback. The sudoers file permits all of them.
   const perVersion = Object.entries(artifacts).flatMap(([version, { path, packages }]) => {
     if (installer.kind === 'file' && installer.from !== undefined && path !== undefined)
       return downloadRelease(installer.from, version, path);

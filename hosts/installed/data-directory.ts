@@ -8,7 +8,14 @@ import type { InstalledNode } from './node.js';
 import { requireStopped } from './service/run.js';
 import { requireSuccess, unknownHost } from './errors.js';
 
-/* Measures, creates and renames the data directory on an installed host (the `NodeData` interface). */
+/*
+ * Measures, creates and renames the data directory on an installed host (the `NodeData` interface).
+ *
+ * A run moves old data aside instead of deleting it when it rebuilds or re-adds a node. `applyChange` runs a
+ * script as the owner of the data unless a newer operation has superseded this one. The script can call
+ * `flush` (fsync) and `append_journal "$line"`, which records the change. `host.record` is the state
+ * directory.
+ */
 
 const planMoveScript = loadScript(import.meta.url, './plan-move-aside.sh');
 const moveScript = loadScript(import.meta.url, './move-aside.sh');
@@ -42,9 +49,11 @@ export async function moveDataAside(
   const { dataDir } = host;
   const record = stateDirEntry(host);
   const output = (await host.queryAsOwner(`inspect ${dataDir}`, planMoveScript, [dataDir, record])).trim();
+  // The script prints `whole PATH` (rename the directory) or `contents PATH` (move its entries).
   const [method = '', ...path] = output.split(' ');
   const to = `${path.join(' ')}.${suffix}`;
   await requireStopped(host, launch, 'move the data directory');
+  // `stays` is a file whose presence keeps the service from starting, so it must remain in place.
   const args = [dataDir, to, stays === undefined ? method : 'contents', record, stays ?? ''];
   const refusals = { [targetExistsCode]: targetExistsError(host, to) };
   await applyChange(host, { action: 'move-data-aside', detail: { to }, refusals }, moveScript, args);

@@ -15,6 +15,10 @@ import { requireSuccess, unknownHost } from './errors.js';
  * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
  * the owner of the data. Each change to the data first checks the fencing token (`EffectContext.token`) under
  * a lock.
+ *
+ * The token increases with each operation, so a stalled worker cannot make a change after another has taken
+ * over. The state files are `token` (the latest token), `holder` (the lock that excludes other runs), `mode`
+ * (the node's progress in joining a cluster) and `journal` (one line for each change).
  */
 
 const absentCode = 44;
@@ -98,11 +102,13 @@ export async function applyChange(
   requireSuccess(host, actionText[entry.action], requireLatest(host, result));
 }
 
+/** Stores this operation's fencing token, so that older operations can no longer change the node. */
 export async function claimNode(host: InstalledNode): Promise<void> {
   const result = await host.asOwner(claimScript, claimArguments(host));
   requireSuccess(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
 }
 
+/** Returns undefined if the file does not exist. A missing data directory is an error. */
 export async function readDataFile(host: InstalledNode, path: string): Promise<Buffer | undefined> {
   requireRelativePath(host, path);
   const script = `[ -d "$1" ] || exit ${noDirectoryCode}; [ -e "$1/$2" ] || exit ${absentCode}; cat "$1/$2"`;
@@ -117,6 +123,10 @@ export async function readDataFile(host: InstalledNode, path: string): Promise<B
   return requireSuccess(host, `read ${path}`, result).stdout;
 }
 
+/**
+ * Reads the first bytes of the matching file whose name sorts last, such as etcd's latest WAL file. Returns
+ * undefined if no file matches.
+ */
 export async function readHead(
   host: InstalledNode,
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
@@ -160,12 +170,14 @@ function requireRelativePath({ node, dataDir }: InstalledNode, path: string): vo
 
 /** Returns the content of the run lock, or undefined if the node is not locked. */
 async function readLockFile(host: InstalledNode): Promise<string | undefined> {
+  // Fail if the parent of the data directory is missing, because the lock may be on an unmounted disk.
   const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absentCode}; cat "$1"`;
   const result = await host.asOwner(script, [statePaths(host).holder, host.dataDir]);
   if (result.code === absentCode) return undefined;
   return requireSuccess(host, "read rollgate's lock file (.rollgate-run)", result).stdout.toString('utf8');
 }
 
+/** Provides the run lock's file operations. `swap` is a compare-and-swap in which '' means no file. */
 export function lockFileOf(host: InstalledNode): LockFile {
   const { holder, token } = statePaths(host);
   return {

@@ -58,6 +58,8 @@ export async function discoverHost(
   };
   const spec: NodeSpec = { id: node.id, group: 'default', address: 'unknown:1', host: settings };
   const host = createNodeBinder()(spec, ctx);
+  // An empty argument means unknown. To find the data directory, the script uses `file`, which the server
+  // keeps open there, and `dataDirBy`, the option and environment variable that set it.
   const args = [
     process.pid === undefined ? '' : String(process.pid),
     process.program,
@@ -92,6 +94,11 @@ export async function discoverHost(
   return { host: detected, artifacts, decide };
 }
 
+/**
+ * Chooses the installer from the origin of the server binary: a symbolic link to a version directory
+ * (`link`), a Debian `package`, an `rpm`, or a standalone `file`. `releases` is the URL template of the
+ * upstream archives.
+ */
 function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): PackageSettings | undefined {
   const [link, deb, rpm, path] = ['link', 'package', 'rpm', 'file'].map((key) => facts(key)[0]);
   if (link !== undefined) return { kind: 'directory', link };
@@ -143,6 +150,7 @@ async function findArtifacts(
 ): Promise<FoundHost['artifacts']> {
   const artifacts: Record<string, ArtifactSpec> = {};
   if (installer.kind === 'directory') {
+    // `version` lists the installation directories next to the target of the link.
     for (const path of facts('version')) {
       const version = extractVersion(basename(path));
       const sha256 = version === undefined ? undefined : await digestOnHost(host, path);
@@ -167,6 +175,7 @@ async function findArtifacts(
     const sha256 = digestEntries(await listBinaries(host, file));
     if (node.version !== undefined)
       artifacts[node.version] = { path: defaultReleaseDir(file, node.version), sha256 };
+    // `kept` lists the releases that are already in /var/cache/rollgate.
     for (const path of facts('kept')) {
       const version = extractVersion(basename(path));
       if (version !== undefined) artifacts[version] ??= { path };

@@ -44,8 +44,10 @@ if [ -z "$pid" ]; then
 fi
 [ -n "$pid" ] && [ -e "/proc/$pid/cgroup" ] || exit 0
 owner=$(stat -c %U "/proc/$pid")
+# `as_owner` (shell/sudo.sh) runs a command as `$owner`, and fails if sudo does not permit that.
 is_privileged=$(as_owner echo yes 2>/dev/null) || echo "blind $(id -un)"
 if [ -n "$is_privileged" ]; then exe=$(as_owner readlink "/proc/$pid/exe"); else exe=$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1); fi
+# The kernel appends this suffix if the binary was replaced after the server started.
 exe=${exe% (deleted)}
 # The command line may name the binary through a symbolic link, which no package owns.
 case $exe in /*) exe=$(readlink -m "$exe") ;; esac
@@ -66,6 +68,7 @@ echo "data $data"
 [ -z "$data" ] || if [ -n "$is_privileged" ]; then as_owner test -w "$(dirname "$data")"
 else [ "$(stat -L -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
 start=''
+# `$start` is the executable in the unit's ExecStart, unless that is a supervisor.
 [ -z "$unit" ] || [ -n "$5" ] || start=$(systemctl show -p ExecStart --value "$unit" | sed -n 's/^{ path=\([^;]*\) ;.*/\1/p' | head -n 1)
 # The unit may start a wrapper such as `/bin/bash -c`, so also check the command line of the process. A
 # system directory is never a version link, although /bin is a symbolic link on most distributions.
@@ -88,6 +91,7 @@ elif command -v dpkg >/dev/null && package=$(dpkg -S "$exe" 2>/dev/null); then
   deb_dependents "$package" | sed 's/^/bound /'
   echo "package $package"
   echo "installed $(dpkg-query -W -f '${Version}' "$package")"
+  # `fresh_lists` points APT_CONFIG to a temporary download. If that fails, use the host's own lists.
   [ -z "$8" ] || fresh_lists >/dev/null 2>&1 || unset APT_CONFIG
   apt-cache madison "$package" | cut -d '|' -f 2 | tr -d ' ' | sed 's/^/available /'
 elif package=$(rpm -qf --qf '%{NAME}\n' "$exe" 2>/dev/null); then

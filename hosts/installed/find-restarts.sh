@@ -32,10 +32,13 @@ esac
 for packaged_unit in $(rpm -ql "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
   [ "$packaged_unit" = "$unit" ] || ! systemctl is-active -q "$packaged_unit" || echo "other $packaged_unit"
 done
+# Report the Debian package's other units that are enabled but not running. Templates (`name@`) are skipped.
 for packaged_unit in $(dpkg-query -L "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
   [ "$packaged_unit" = "$unit" ] || ! systemctl is-enabled -q "$packaged_unit" || systemctl is-active -q "$packaged_unit" || echo "starts $packaged_unit"
 done
 command -v pg_lsclusters >/dev/null || exit 0
+# Check the Debian clusters that have a unit other than the node's. With other data, an active cluster of this
+# version would be restarted. With the node's data, as under Patroni, `auto` in start.conf would start it.
 pg_lsclusters -h | while read -r version name _ _ _ directory _; do
   [ "$unit" != "postgresql@$version-$name" ] || continue
   if [ "$(readlink -m "$directory")" != "$data" ]; then

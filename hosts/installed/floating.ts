@@ -29,6 +29,8 @@ async function findFloatingAddress(
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   const output = (await run(listAddresses, [host])).stdout.toString();
   const lines = output.split('\n');
+  // The kinds are `used` (what `address` resolves to or SSH connected to), `virtual` (in the keepalived or
+  // vip-manager configuration) and `static` (in the network configuration).
   const isListed = (kind: string, ip: string): boolean =>
     lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
   // A line looks like `assigned 2: eth0    inet 10.0.0.5/24 scope global eth0`. list-addresses.sh describes
@@ -47,6 +49,8 @@ async function findFloatingAddress(
   });
   const virtualIp = floating.find(({ ip }) => isListed('used', ip));
   if (!virtualIp) {
+    // The IP address is fixed, but the DNS name may move. `named` has the host name and the lines of
+    // /etc/hosts.
     const names = taggedValues(output, 'named').flatMap((value) => value.trimStart().split(/\s+/));
     return isRoleAlias(host, names)
       ? { floating: host, permanent: assigned.find(({ ip }) => isListed('used', ip))?.ip }

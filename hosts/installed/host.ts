@@ -65,9 +65,12 @@ export function createInstalledHost({
   const bindNode = createNodeBinder();
 
   return (node) => {
+    // `bind` returns the node's settings and script runners for one operation. In the methods below, `launch`
+    // describes the server process, and an artifact is the packages or directory of one version.
     const bind = (ctx: EffectContext): InstalledNode => bindNode(node, ctx);
     return bindHost(node, {
       lifecycle: {
+        // The server starts with its service's command line, not with the arguments in `launch`.
         usesServiceConfig: true,
         async status(launch, ctx) {
           try {
@@ -85,6 +88,7 @@ export function createInstalledHost({
           if (options.wholly) await stopService(host, options.timeoutMs);
         },
         nextStart: (ctx) => retryOnce(() => readNextStart(bind(ctx))),
+        // A run records this identity, to detect an address that later moves to another host.
         async identify(ctx) {
           const host = bind(ctx);
           // A node with a custom connection and service is usually a container, which each start may
@@ -143,11 +147,14 @@ export function createInstalledHost({
         },
       },
       lock: {
+        // `claim` stores the operation's fencing token, which blocks changes by older operations. The other
+        // methods manage the run lock, which excludes other runs.
         claim: (ctx) => claimNode(bind(ctx)),
         holder: (ctx) => retryOnce(() => readLockHolder(lockFileOf(bind(ctx)))),
         async acquire(holder, ctx, options) {
           const host = bind(ctx);
           await acquireLock(lockFileOf(host), holder);
+          // Unattended package upgrades could restart the server, so their systemd timers are stopped.
           if (!options?.lockOnly) await stopUpgradeTimers(host);
         },
         async release(runId, ctx) {
@@ -157,6 +164,7 @@ export function createInstalledHost({
           await restoreUpgradeTimers(host);
           await releaseLock(lockFileOf(host), runId);
         },
+        // During a long wait, a run restarts the timers but keeps the lock.
         async releaseTimers(runId, ctx) {
           const host = bind(ctx);
           if ((await readLockHolder(lockFileOf(host)))?.runId === runId) await restoreUpgradeTimers(host);
@@ -172,15 +180,18 @@ export function createInstalledHost({
         inspect: (ctx, below) => inspectDataDirectory(bind(ctx), below),
         create: (ctx) => makeDataDirectory(bind(ctx)),
         moveAside: (suffix, launch, ctx, stays) => moveDataAside(bind(ctx), { suffix, stays }, launch),
+        // The mode file records the node's progress in forming or joining a cluster.
         readMode: (ctx) => retryOnce(() => readMode(bind(ctx))),
         writeMode: (record, ctx) => changeMode(bind(ctx), record),
       },
       exec: { run: (tool, ctx) => runTool(bind(ctx), tool) },
+      // A watchdog is a timer on the host that undoes a temporary change unless a worker cancels it.
       watchdog: {
         arm: (watchdog, ctx) => withWatchdog(bind(ctx), (run) => armWatchdog(run, watchdog, ctx)),
         cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => cancelWatchdog(run, name, ctx)),
       },
       network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
+      // A scratch node is a temporary node on the worker, in which this node's backup is verified.
       scratch: {
         node: (name) => scratchNode(scratch, node, name),
         fetchBinaries: (version, artifact, copy, ctx) => fetchBinaries(bind(ctx), version, artifact, copy),

@@ -22,6 +22,8 @@ const pinnedHost = (node: NodeSpec, ctx: EffectContext): string | undefined =>
 export function onPinnedHost(node: NodeSpec, script: string, ctx: EffectContext): string {
   const pinned = pinnedHost(node, ctx);
   if (pinned === undefined) return script;
+  // The subshell preserves the script's own arguments. On a mismatch, the check prints `unexpected host
+  // identity [...]` and kills the shell, so the text arrives in a connection error.
   return `(\nset -- ${pinned.split(' ').map(quoted).join(' ')}\n${verifyScript}\n) || exit\n${script}`;
 }
 

@@ -27,7 +27,11 @@ export async function readMode(host: InstalledNode): Promise<ModeRecord | undefi
   return parseMode(location, stdout.toString());
 }
 
-/** @throws FORMAT_UNKNOWN if the existing mode file is not recognized. */
+/**
+ * Atomically stores `record`, or removes the file if `record` is undefined. Repeating a record changes
+ * nothing.
+ * @throws FORMAT_UNKNOWN if the existing mode file is not recognized.
+ */
 export async function changeMode(host: InstalledNode, record: ModeRecord | undefined): Promise<void> {
   const location = modeLocation(host);
   const change = modeChange(location, await readMode(host), record);

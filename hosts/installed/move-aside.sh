@@ -3,6 +3,10 @@
 # Arguments: the data directory, the destination, `whole` or `contents`, and two entry names that must not
 # move.
 # Exits with 46 if the destination exists.
+#
+# A run keeps the old data when it rebuilds or re-adds a node. `whole` renames the directory, and `contents`
+# moves its entries, as a mount point requires. `$record` is rollgate's state directory, and `$stays` is a
+# file that keeps the service from starting. `flush` calls fsync, and `append_journal` records the change.
 # shellcheck disable=SC2154
 data=$1 to=$2 part=$2.part record=$4 stays=$5
 entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$record" ! -name "$stays" "$@"; }
@@ -16,5 +20,6 @@ if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && append_jou
 # needs them to recognize its data directory and so cannot start on the remainder.
 umask 077
 mkdir -p "$part" && entries -type f -exec mv -n -t "$part" {} + && flush "$part" "$data/" && entries -exec mv -n -t "$part" {} + || exit 1
+# `mv -n` does not overwrite, so a remaining entry indicates a name conflict.
 [ -z "$(entries -print -quit)" ] || { echo "$data and $part contain entries with the same name" >&2; exit 1; }
 flush "$part" "$data/" && mv -T "$part" "$to" && flush "${to%/*}/" && append_journal "$line"

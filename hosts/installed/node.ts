@@ -42,6 +42,8 @@ export function createNodeBinder(): (node: NodeSpec, ctx: EffectContext) => Inst
       (run: RunScript): Run =>
       async (script, args, timeoutMs) => {
         try {
+          // `onPinnedHost` prepends a check that this is still the host on which the run started, and
+          // `asWrongHost` recognizes a failure of that check.
           return await run(onPinnedHost(node, script, ctx), args, ctx, timeoutMs);
         } catch (error) {
           ctx.signal.throwIfAborted();

@@ -38,6 +38,7 @@ const startTimers = loadScript(import.meta.url, './start-timers.sh');
 export async function stopUpgradeTimers(host: InstalledNode): Promise<void> {
   const timers = upgradeTimers(host.package);
   if (timers.length === 0) return;
+  // The script first saves the active timers in a state file, so that only those are restarted later.
   const args = [recordTimers, statePaths(host).timers, ...timers];
   await host.query(`stop ${timers.join(' and ')}`, stopTimers, args);
 }
@@ -60,6 +61,9 @@ export async function restartObstacles(host: InstalledNode): Promise<Obstacle[]>
     'name' in host.package && service.kind === 'systemd' ? [service.unit, host.package.name] : ['', ''];
   const args = [unit, name, host.dataDir, ...configManagers, ...failoverManagers];
   const output = await host.query('check for services that might restart the server', findScript, args);
+  // The kinds are `manager` (an active tool or cron job), `upgrade` (an installation in progress), and
+  // `other` and `starts` (units that installing the package would restart or start). An operator can
+  // acknowledge a blocker that has `acceptAs`.
   const values = (kind: string): string[] => taggedValues(output, kind);
   const others = [...new Set(values('other'))];
   const active = values('manager').filter((tool) => !failoverManagers.includes(tool));

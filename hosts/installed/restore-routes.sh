@@ -1,10 +1,15 @@
 # The watchdog action that undoes enable-quickack.sh for the addresses in its arguments. Each route is read
 # again, because DHCP or an operator may have changed it. No worker sees the result, so a third failure is
 # logged to syslog.
+#
+# A run sets `quickack` (no delayed TCP acknowledgments) to shorten a switchover. The watchdog is a detached
+# timer on this host that runs this script afterward.
 . ./routes.sh
 for address; do
   tries=3
+  # `route_to` prints the route only if it still ends in `quickack 1`.
   while route=$(route_to "$address" ' quickack 1'); do
+    # Continue with the next address if the change succeeds.
     # shellcheck disable=SC2086 # Word splitting is intended.
     ! error=$(as_root ip route change ${route% quickack 1} quickack 0 2>&1) || break
     tries=$((tries - 1))

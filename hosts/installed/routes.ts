@@ -21,12 +21,15 @@ export async function enableQuickack(
   host: InstalledNode,
   { program: processName, peers, forMs }: QuickackRequest,
 ): Promise<QuickackResult> {
+  // The script prints one address for each route to change, and nothing unless `processName` runs on the
+  // host.
   const result = await host.asLogin(findScript, [processName, ...peers]);
   if (result.code === notPermittedCode) return 'not-permitted';
   const addresses = outputLines(requireSuccess(host, 'read the routing table', result).stdout);
   if (addresses.length === 0) return 'not-needed';
   // An armed watchdog keeps its original arguments, so each set of addresses needs its own name.
   const name = `routes-${sha256Hex(addresses.join()).slice(0, 8)}`;
+  // The watchdog is a detached timer on the host. It is never canceled, and fires after `forMs`.
   const watchdog = { name, afterMs: forMs, script: restoreScript, args: addresses };
   if (!(await armWatchdog((script, args) => host.asLogin(script, args), watchdog, host.ctx)))
     throw unknownHost(

@@ -4,5 +4,6 @@
 # command.
 directory=$1; until [ -e "$directory" ] || [ -L "$directory" ]; do directory=$(dirname "$directory"); done
 cd "$directory" && seconds=$2 && input=$3 && shift 3 || exit
+# Export each NAME=VALUE pair, and then drop the `--`.
 while [ "$1" != -- ]; do export "${1?}"; shift; done; shift
 printf %s "$input" | timeout -k 1 "$seconds" "$@"

@@ -52,6 +52,8 @@ async function downloadBinaries(
   { names, directory }: BinaryRequest,
 ): Promise<void> {
   const { path, sha256: expected } = artifact;
+  // Until a run stages a standalone binary (kind `file`), the source can be a shared directory such as
+  // /usr/local/bin. The digest then covers only the server and its companion tools.
   const source = await locateRelease(host, path);
   const entries =
     host.package.kind === 'file' && source === dirname(host.package.path)

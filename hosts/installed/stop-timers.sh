@@ -6,5 +6,7 @@ append=$1 record=$2; shift 2
 active=''
 for unit; do ! systemctl is-active -q "$unit" || active="$active $unit"; done
 [ -n "$active" ] || exit 0
+# Append the active timers to the state file, which belongs to the owner of the data. `rollgate` only fills
+# `$0`.
 as_owner /bin/sh -c "$append" rollgate "$record" "$active" || exit
 for unit in $active; do as_root systemctl stop "$unit" || exit; done

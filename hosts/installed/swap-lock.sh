@@ -1,6 +1,9 @@
 # Performs a compare-and-swap on the run lock for data-files.ts. The fencing token file serves as a mutex.
 # Arguments: the lock file, the token file, the expected content and the new content. Contents are encoded
 # for `printf %b`, and an empty one means no file. Exits with 44 if the content differs.
+#
+# The run lock is a file that names the run which is working on this node. `lock_token` locks descriptor 3,
+# `require_content` performs the comparison, and `flush` calls fsync.
 . ../../shell/flush.sh
 . ../records/fencing-token.sh
 . ./make-state-dir.sh

@@ -94,6 +94,8 @@ export async function installVersion(
   const path = resolve(declared.path);
   if (previous?.version === version && previous.artifact === path) return;
   await requireStopped(local, launch, `install version ${version}`);
+  // This `move` fails if a newer operation has superseded this one, so a stalled worker cannot switch
+  // versions.
   const { move } = guardedOps(local, ctx);
   await ensureDirectory(local.versions);
   await linkDurably(path, join(local.versions, version), move);

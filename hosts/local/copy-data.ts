@@ -29,7 +29,13 @@ import { type LocalNode, unknownState } from './layout.js';
 import { heartbeating } from './run-as.js';
 import { requireNoneRecorded, requireStopped } from './running-process.js';
 
-/* Copies and moves data directories between local nodes, for cluster formation and backup verification. */
+/*
+ * Copies and moves data directories between local nodes, for cluster formation and backup verification.
+ *
+ * A node's `partial`, `replaced` and `adopted` paths are siblings of its data directory. They hold a copy in
+ * progress, the data that the copy replaces, and a source that was already copied. `scratchOf` is set only
+ * for a temporary node.
+ */
 
 /**
  * Copies the data of a stopped node. The copy is written next to the target and renamed when it is complete,
@@ -211,6 +217,7 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
     await removeTree(from.adopted);
     return;
   }
+  // Neither node may have a running server that rollgate started.
   await requireNoneRecorded(from, 'move the data directory to another node');
   await requireNoneRecorded(to, "take over another node's data directory");
   if (!isAtSource && !(await pathExists(from.adopted))) {

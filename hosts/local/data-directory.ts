@@ -12,7 +12,13 @@ import type { LocalNode } from './layout.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';
 
-/* Measures, creates and renames the data directory of a local node (the `NodeData` interface). */
+/*
+ * Measures, creates and renames the data directory of a local node (the `NodeData` interface).
+ *
+ * `scratchOf` is set for a temporary node, whose directory is created on first use, and is the directory of
+ * the node that it belongs to. `guardedOps` makes a change only if no newer operation has superseded this
+ * one.
+ */
 
 /** Returns the size and free disk space of the directory, or undefined if it does not exist. */
 export async function inspectDataDirectory(
@@ -76,6 +82,8 @@ async function ensureOwner(path: string, owner: ProcessOwner | undefined): Promi
 export async function moveDataAside(local: LocalNode, suffix: string, launch: LaunchSpec): Promise<string> {
   requireSuffix(local, suffix);
   const target = `${local.dataDir}.${suffix}`;
+  // A missing data directory counts as already moved, but a missing parent may be an unmounted disk and
+  // fails.
   await realpath(local.scratchOf ?? dirname(local.dataDir));
   if (!(await pathExists(local.dataDir))) return target;
   await requireStopped(local, launch, 'move the data directory');

@@ -73,6 +73,10 @@ export async function setDataFile(
   await applyFileChange(local, resolved, change, { mode: mode & 0o666, owner: { uid, gid } });
 }
 
+/**
+ * Writes or removes a file, and records that in the node's journal. The final rename or removal fails if a
+ * newer operation has superseded this one.
+ */
 export async function applyFileChange(
   local: LocalNode,
   path: string,

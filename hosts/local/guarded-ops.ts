@@ -67,6 +67,8 @@ export function guardedOps(layout: Layout, ctx: EffectContext): GuardedOps {
     remove: (path) => runOrThrow('rm', '-f', path),
     async signal(target, signal) {
       const failure = await run('kill', '-s', signal.replace('SIG', ''), String(target.pid));
+      // A failure is harmless if the process has exited. This `token` is its start time, not the fencing
+      // token.
       if (failure === undefined || (await inspectProcess(target.pid))?.token !== target.token) return;
       throw new RollgateError(
         'HOST_UNKNOWN',

@@ -36,6 +36,7 @@ export async function readJournal(layout: Layout): Promise<JournalLine[]> {
 export async function wasStoppedByRollgate(layout: Layout, { startFile }: LaunchSpec): Promise<boolean> {
   const stoppedAt = lastStopTime(await readJournal(layout));
   if (stoppedAt === undefined) return false;
+  // The server rewrites `startFile` at every start, which reveals a start that is not in the journal.
   const started = startFile === undefined ? undefined : await ifExists(stat(join(layout.dataDir, startFile)));
   return started === undefined || started.mtimeMs <= stoppedAt;
 }

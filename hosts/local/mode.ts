@@ -21,13 +21,18 @@ export async function readMode(layout: Layout): Promise<ModeRecord | undefined> 
   );
   if (text === undefined) {
     // Fail if the parent directory is missing too, because the file may be on an unmounted disk.
+    // A temporary node's directory is created on first use, so check that of its owner (`scratchOf`).
     await realpath(layout.scratchOf ?? dirname(layout.mode));
     return undefined;
   }
   return parseMode(layout, text);
 }
 
-/** @throws FORMAT_UNKNOWN if the existing mode file is not recognized. */
+/**
+ * Atomically stores `record`, or removes the file if `record` is undefined. Repeating a record changes
+ * nothing.
+ * @throws FORMAT_UNKNOWN if the existing mode file is not recognized.
+ */
 export async function changeMode(local: LocalNode, record: ModeRecord | undefined): Promise<void> {
   const change = modeChange(local, await readMode(local), record);
   if (change) await applyFileChange(local, local.mode, change, { mode: 0o644 });

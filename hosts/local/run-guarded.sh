@@ -2,6 +2,10 @@
 # Arguments: the fencing token (empty to skip the check), then the command. The token file is open as
 # descriptor 3 for locking and reading, and as 4 for writing. Exits with 75 if superseded, and with 74 if
 # locking fails.
+#
+# The token increases with each operation. `advance_token` exits if the stored token is higher, and otherwise
+# stores this one. This shell holds the lock until the command exits, so a stalled worker cannot apply an
+# outdated change. The command, such as `mv` or `kill`, does not inherit the descriptors.
 . ../records/fencing-token.sh
 if [ -n "$1" ]; then lock_token || exit 74; advance_token "$1" >&4; fi
 shift

@@ -1,5 +1,8 @@
 # Fencing and locking for every kind of host. The caller opens the token file as descriptor 3, and the lock lasts until that
 # descriptor is closed. Released workers lock the same file with flock(2), so they are fenced out too.
+#
+# A token is the time in milliseconds at which an operation was scheduled, and the file stores the highest one
+# seen for a node. A stalled worker therefore cannot change the node after a newer operation has started.
 
 # `lock_token [FLOCK_OPTION...]`. macOS has no flock(1), so Perl takes the lock there, without the options.
 # shellcheck disable=SC2120 # The options are optional.

@@ -10,12 +10,17 @@ import type { FileChange } from './file-change.js';
  */
 
 const ModeFile = z.strictObject({
+  /** `preparing` while the data is being built, `seeded` when it is in place, and `cluster` for a member. */
   mode: z.enum(['standalone', 'preparing', 'seeded', 'cluster']),
+  /** The last milestone reached, such as `snapshot-saved`. */
   checkpoint: z.string().min(1),
   runId: z.string().min(1),
   at: z.iso.datetime({ offset: true }),
+  /** The command that resumes the operation. */
   resumeHint: z.string(),
+  /** Whether the standalone node was running before `preparing`. A rollback restores that state. */
   wasRunning: z.boolean().optional(),
+  /** The location of a rebuilt node's previous data. */
   kept: z.string().optional(),
 }) satisfies z.ZodType<ModeRecord>;
 

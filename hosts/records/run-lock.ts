@@ -25,6 +25,7 @@ export const contentDiffers = 44;
 
 const HolderFile = z.object({
   cluster: z.string(),
+  /** Identifies the Temporal server and namespace, which alone can tell whether the run is still active. */
   temporal: z.string(),
   runId: z.string(),
   workflowId: z.string().optional(),
@@ -51,10 +52,13 @@ export async function acquireLock(file: LockFile, wanted: Holder): Promise<void>
   for (;;) {
     const text = await file.read();
     const holder = parseHolder(file, text);
+    // A lock of another cluster or Temporal server always conflicts. Otherwise, a workflow takes over only
+    // the lock of the ended run that it names in `wanted.replaces`.
     if (holder && isLockConflict(holder, wanted)) {
       const { message, remedy } = describeHolder(file.node, holder, wanted);
       throw new RollgateError('DATA_HELD', message, `${remedy} The lock file is ${file.path}.`);
     }
+    // The swap fails if the file changed after the read, and the loop then checks the new holder.
     if (holder?.runId === wanted.runId || (await file.swap(text, `${JSON.stringify(wanted)}\n`))) return;
   }
 }

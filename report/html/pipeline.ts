@@ -63,6 +63,7 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
   </article>`;
 }
 
+/** Returns true if a run completed with no failed undo actions and no temporary overrides in effect. */
 const completedCleanly = ({ run, leftUndone, borrowed }: Summary): boolean =>
   run.outcome === 'completed' && leftUndone.length === 0 && borrowed.length === 0;
 
@@ -150,6 +151,7 @@ const linkTo = ({ name, chapter }: StageRow): Markup =>
 /** Renders the overview chart and table of the stages, followed by their failures. */
 function stagesSection(pipeline: PipelineSummary, rows: readonly StageRow[]): Markup {
   const failures = rows.map((row) => {
+    // After a successful automatic rollback, only `cause` records the failure that triggered it.
     const failure = row.chapter?.summary.failure ?? row.chapter?.summary.cause;
     return failure && html`${linkTo(row)}: <b>${failure.code}</b> ${failure.message}`;
   });

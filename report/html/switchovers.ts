@@ -26,6 +26,8 @@ import { extent, rect, stripChart, stripScale, svgGroup, swatch } from './svg.js
 
 export function switchoversSection(summary: Summary): Content {
   const cards = summary.switchovers.map((s) => {
+    // Fencing means that rollgate stopped the old primary before the promotion. `takeover` is set if a backup
+    // worker continued the switchover for one that stopped responding.
     const isFenced = wasFenced(s);
     const values = {
       Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
@@ -80,6 +82,7 @@ function switchoverChart(s: Summary['switchovers'][number], summary: Summary): C
   return [stripChart('switchover-chart', label, 44, bars), list(legend, 'legend')];
 }
 
+/** `clearedAt` is when the preconditions were met, and `at` is when all nodes reported the new level. */
 function switchStatus({ at, clearedAt }: Summary['switches'][number]): StyledText {
   if (at !== undefined) return chip('w-reached', 'done');
   return clearedAt === undefined ? chip('', 'preconditions not met') : chip('w-cleared', 'preconditions met');

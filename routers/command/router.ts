@@ -18,6 +18,13 @@ import type { RunScript, Scripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import type { CommandRoutingSettings } from './settings.js';
 
+/*
+ * Controls client traffic through custom commands. `drain` and `restore` take a node out of service and
+ * return it, and `obstacles` is the preflight check. Around a switchover, `hold` pauses writes, `prolong`
+ * extends the pause, and `release` resumes writes on the given primary. A watchdog is a detached timer on the
+ * commands' host.
+ */
+
 const states: readonly string[] = ['routed', 'drained', 'not-managed'] satisfies RoutingState[];
 
 /**
@@ -96,6 +103,8 @@ function pauseMethods(
   if (!hold) return { release: resume };
   const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
     const name = routerWatchdogName(cluster.name, settings);
+    // The watchdog passes no node, so the command must find the primary itself. Arming again resets the
+    // deadline.
     return host.armWatchdog({ name, afterMs: limit, script: retryScript, args: release }, ctx);
   };
   return {
@@ -116,6 +125,7 @@ function pauseMethods(
         await commandHost(hold, run).query(holdScript, args, ctx, settings.timeout);
       } catch (error) {
         ctx.signal.throwIfAborted();
+        // The failed command may have paused some clients.
         await resume(cluster, primary, ctx);
         throw pauseFailed(
           'the routing.hold command',

@@ -4,6 +4,12 @@ import type { ClusterSpec, Obstacle } from '../../core/index.js';
 import type { NodeServer } from './match-servers.js';
 import { HaproxySettings } from './settings.js';
 
+/*
+ * The preflight checks for HAProxy. In the settings, `writes` names the backends whose health check selects
+ * the primary, and `backends` limits those in which nodes are drained. A server's `node` is the cluster node
+ * that it was matched to.
+ */
+
 /**
  * Two servers can both appear to be the primary for this long, after a failover or before the first checks.
  */

@@ -131,6 +131,8 @@ export function createHaproxy(
 
     async restore(cluster, node, ctx) {
       const startedAt = performance.now();
+      // There is nothing to wait for unless the node has, or had, a server in a drainable backend. A
+      // `falling` server is still up although its last check failed.
       let isExpected = false;
       const tryRestore = async (): Promise<boolean> => {
         const { forNode, orphaned } = drainableServers(settings, await readServers(cluster, ctx));

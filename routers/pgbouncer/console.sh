@@ -15,6 +15,10 @@ psql=$(command -v psql)
 case $(readlink -f "$psql") in '' | */pg_wrapper) for candidate in /usr/lib/postgresql/*/bin/psql; do ! [ -x "$candidate" ] || psql=$candidate; done ;; esac
 set -f
 # Consume the common arguments, which `scriptArguments` in scripts.ts describes.
+# - `$sockets`, `$port`, `$admin`: the socket directory of each process, the port and the console user.
+# - `$files`: additional configuration files. `$writes`: the entries that must follow the primary.
+# - `$nodes`, `$login`, `$rejects_writes_sql`: the node addresses, and how to log in and test for the primary.
+# - `$local_node`: the address of the only node that this instance serves, or empty if it serves all nodes.
 # shellcheck disable=SC2034 # The including scripts use these variables.
 sockets=$1 port=$2 admin=$3 files=$4 writes=$5 login=$6 nodes=$7 rejects_writes_sql=$8 local_node=$9; shift 9
 # `has LIST WORD` succeeds if the space-separated list contains the word.
@@ -26,6 +30,8 @@ console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port
 # - process SOCKET SERVER_LOGIN_RETRY PID_FILE CONFIG_FILE
 # Unauthenticated clients can choose database names, so unsafe characters are replaced with `?`.
 query_process() {
+  # Rows end in NUL (`-0`), so that a newline in a name cannot start a row. awk recognizes each result by its
+  # header, and `at` maps column names to positions.
   console "$@" -0 -c 'SHOW DATABASES' -c 'SHOW POOLS' -c 'SHOW CONFIG' 2>/dev/null | tr '\n\000' '\001\n' | awk -F '|' -v socket="$1" '
     $1 == "key" && $2 == "value" { kind = "setting"; next }
     $1 == "database" && $3 == "cl_active" { kind = "pool" }
@@ -64,6 +70,7 @@ query_all() {
       set --
       for db in $names; do
         lacks "$db" || continue
+        # Outside a pause, and for `*` itself, use the dummy name. Add each missing name only once.
         [ -n "$holding" ] && [ "$db" != '*' ] || db=$any
         ! lacks "$db" || has "$*" "\"$db\"" || set -- "$@" -c "RECONNECT \"$db\""
       done
@@ -78,6 +85,7 @@ query_all() {
     done
   } 6</bin/sh & done; wait)
   table=$(echo "$snapshot" | awk -v names=" $names " '$1 == "entry" && index(names, " " $2 " ") { print $2, $3, $4, $5 }')
+  # Succeed only if every process responded.
   [ "$(echo "$snapshot" | grep -c '^process ')" -eq "$(echo "$sockets" | wc -w)" ]
 }
 # Prints the value of `$roots` for entries.sh. An unknown working directory defaults to /, as for a service.
@@ -94,6 +102,7 @@ names=$writes declared='' uses_fallback=''
 try_refresh() {
   query_all "$@" || return 1
   if [ -z "$declared" ]; then
+    # `read_files own` (entries.sh) parses the files in `$roots` and prints the names of their entries.
     roots=$(config_roots); declared=$(read_files own | tr '\n' ' ')
     # The fallback is in use if a write entry is `*` or is undeclared, and the configuration declares `*`.
     for db in $writes; do [ "$db" != '*' ] && has "$declared" "$db" || uses_fallback=$declared; done

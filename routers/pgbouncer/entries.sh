@@ -7,6 +7,7 @@
 # `named` for one from `routing.files`. A named file may be a fragment, so its `*` is used only as a last
 # resort.
 
+# Prints the host of HOST:PORT without IPv6 brackets. `set --` serves as a local variable.
 host_of() { set -- "${1%:*}"; set -- "${1#[}"; echo "${1%]}"; }
 
 # `read_files` is read-only, works with any POSIX awk, and has three modes:
@@ -17,6 +18,9 @@ host_of() { set -- "${1%:*}"; set -- "${1#[}"; echo "${1%]}"; }
 # - `text NAMES ADDRESS FILE` prints the edited content of the file.
 # shellcheck disable=SC2154 # The including script sets `$roots`.
 read_files() {
+  # The BEGIN block parses each root into `text[file, line]`, with `entry_at[root, name]` as an entry's
+  # location and `value[location]` as the column of its connection string. For each requested name, it then
+  # edits the entry in every root that declares it, or else `*`. `bad` has the files that could not be parsed.
   want=$1 names=$2 host=$(host_of "$3") port=${3##*:} file=$4 roots=$roots LC_ALL=C awk '
 function load(file,    line, n) {
   if (file in size) return size[file] >= 0

@@ -3,10 +3,17 @@
 # watchdog that resumes the clients if no worker does.
 # Exits with 75 on a timeout, with 76 if the entries could not be redirected later, and with 1 on other
 # failures, such as an expired watchdog. A failed pause is undone.
+#
+# The pause precedes a switchover, so that clients wait instead of failing. `$writes` has the [databases]
+# entries that follow the primary, and `$sockets` has one directory for each PgBouncer process. `refresh` sets
+# `$names` (all entries to pause), `$table` (a line for each of them in each process) and `$snapshot`, whose
+# pool lines are `pool DATABASE USER MODE idle|busy free|used`, for clients and server connections
+# respectively.
 . ./redirect.sh
 . ../../shell/watchdog-files.sh
 within=$1 watchdog=$2
 refresh; require_all_reached
+# Check that the configuration files can be edited before any client has to wait.
 reason=$(check_redirect | format_reasons); [ -z "$reason" ] || { echo "$reason" >&2; exit 76; }
 # `has_active_pool session|transaction` succeeds if such a pool of `$names` has server connections in use.
 has_active_pool() {
@@ -31,9 +38,11 @@ for socket in $sockets; do
   [ $# = 0 ] || pause "$socket" "$@"
 done
 # `$failed` becomes 124, the exit code of timeout(1), if the transactions do not finish in time.
+# `holding` makes `refresh` also find paused entries of the fallback `*` that PgBouncer does not list.
 failed=0 holding=1
 if [ -n "$has_sessions" ]; then
   end=$(awk -v from="$(uptime_ms)" -v within="$within" 'BEGIN { printf "%d", from + within * 1000 }')
+  # Wait until every entry is paused and no transaction is running, then end the blocked psql calls.
   while sleep 0.02; refresh; [ "$(paused | wc -l)" -lt "$(echo "$table" | wc -l)" ] || has_active_pool transaction; do
     [ "$(uptime_ms)" -lt "$end" ] || { failed=124; break; }
   done

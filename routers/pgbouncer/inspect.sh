@@ -8,6 +8,11 @@
 # - `pool DATABASE USER MODE`, `user NAME session` and `config KEY VALUE`.
 # - `alias ADDRESS NODE_ADDRESS` if an entry reaches a node under another name.
 # - `login NODE_ADDRESS ERROR` if this host cannot log in to a node.
+#
+# An entry is a database in PgBouncer's [databases] section, or one generated from the fallback `*`. `refresh`
+# sets `$snapshot` (the entries and pools of all processes), `$names` (the entries that a switchover pauses)
+# and `$declared` (those in the configuration, plus `/whole` if the main file was readable). `$any` is a dummy
+# name that reveals where `*` points, and `has LIST WORD` tests membership.
 . ./redirect.sh
 . ../../shell/watchdog-files.sh
 for socket in $sockets; do
@@ -40,6 +45,7 @@ for socket in $sockets; do console "$socket" -c 'SHOW VERSION' -c 'SHOW CONFIG';
   awk -F '|' '$1 == "pool_mode" || $1 == "query_wait_timeout" { print "config", $1, $2 }' | sort -u
 # Detect aliases. An entry that uses one would be mistaken for a load balancer and never be redirected.
 addresses() {
+  # A Unix socket or a loopback address stands for all addresses of this host.
   case $1 in '' | /*) set -- localhost ;; esac
   for ip in $(getent ahosts "$1" | awk '{ print $1 }' | sort -u); do
     case $ip in 127.* | ::1) hostname -I ;; *) echo "$ip" ;; esac
@@ -55,6 +61,8 @@ for at in $(echo "$snapshot" | awk '$1 == "entry" { print $3 }' | sort -u); do
 done
 for node in $nodes; do
   # This option bypasses the database fence of a major upgrade.
+  # The fence is a setting that rejects logins. If the TCP login fails, a PgBouncer that serves a single node
+  # may use that node's Unix socket instead.
   output=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$node") port=${node##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
     { local_socket=$(socket_instead_of "$node") && (export PGOPTIONS='-c local_preload_libraries='; rejects_writes "$local_socket" >/dev/null); } ||
     { echo "login $node $output" | tr '\n' ' '; echo; }

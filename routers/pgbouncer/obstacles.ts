@@ -4,6 +4,10 @@ import type { PgbouncerSettings } from './settings.js';
 /*
  * The preflight checks for PgBouncer. An entry is a line of its [databases] section. `routing.beside` is set
  * if the instance serves only one node, in which case its entries are never redirected.
+ *
+ * For a switchover, a run pauses the entries in `routing.writes`, and edits those whose address is exactly
+ * that of a node. Any other address is assumed to be a load balancer. An operator can acknowledge a failed
+ * check that has an `acceptAs` name.
  */
 
 interface InspectionOptions {
@@ -153,6 +157,7 @@ function checkWriteTarget(inspection: Inspection, entry: string, address: string
 
 /** A user's pool mode overrides that of the entry, which overrides the global setting. */
 function checkPoolMode({ settings, config, rows, add }: Inspection, entry: string, mode: string): void {
+  // `pool` rows are `DATABASE USER MODE`. `user` rows name the users that are configured for session pooling.
   const pools = rows('pool');
   const entryPools = pools.filter(([database]) => database === entry);
   const usersWithoutPool = rows('user').filter(([name]) => !pools.some(([, user]) => user === name));

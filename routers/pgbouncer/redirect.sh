@@ -2,6 +2,11 @@
 # sets. console.sh describes the other variables. `redirect` edits the configuration and reloads it, or fails
 # with `$reason` set. Entries that point to a load balancer are not changed. Files are overwritten in place,
 # because PgBouncer's user usually cannot create files in their directory.
+#
+# Write entries are the [databases] entries that follow the primary. `$table` has a line `NAME HOST:PORT ...`
+# for each, which `refresh` updates. `$nodes` lists the node addresses. `$local_node` is set if this instance
+# serves only that node, and its entries are then never edited. The database fence blocks clients on the
+# inactive cluster of a major upgrade. `| grep .` makes a pipeline fail if it prints nothing.
 . ./console.sh
 . ./put.sh
 # Prints `t` if the server at `$1` rejects writes, or `f` if it accepts them. Fails if the server does not
@@ -45,6 +50,7 @@ format_reasons() { awk -F '\t' '{ printf "%s%s", (NR > 1 ? "; " : "") (length($2
 check_redirect() {
   [ -z "$local_node" ] || return 0
   moved=$(echo "$table" | awk -v nodes=" $nodes " 'index(nodes, " " $2 " ") { print $1 }' | sort -u)
+  # If the fallback `*` serves a write entry, the main file must have been read (`/whole` in `$declared`).
   [ -z "$uses_fallback" ] || has "$declared" /whole || echo "stuck$tab*${tab}serves databases that cannot be identified without reading the main PgBouncer configuration file"
   for node in $nodes; do plan_edits "$moved" "$node"; done | stuck | sort -u
 }
@@ -52,6 +58,7 @@ redirect() {
   wrong=$(misdirected); [ -n "$wrong" ] || return 0
   edits=$(plan_edits "$wrong" "$primary"); reason=$(echo "$edits" | stuck | format_reasons)
   [ -z "$reason" ] || return 1
+  # The loop reads a here-document instead of a pipe, so that `return` and `$reason` apply to this shell.
   while IFS=$tab read -r kind f; do
     [ -n "$f" ] || continue
     # Lock the file, because the watchdog or another worker may be editing it.
@@ -63,6 +70,7 @@ redirect() {
 $edits
 X
   refresh -c RELOAD; [ -n "$(misdirected)" ] || return 0
+  # `refresh` discards errors, so repeat the RELOAD to include its message.
   reason="after RELOAD, the entries still point to $(misdirected 2) $(for socket in $sockets; do console "$socket" -c RELOAD 2>&1; done)"; return 1
 }
 # Prints the addresses that entries would use after `redirect` but that do not accept writes. Clients must

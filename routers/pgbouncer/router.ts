@@ -51,6 +51,7 @@ export function createPgbouncer(
 
   const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
     host.query(script, [...commonArgs(cluster), ...args], ctx);
+  /** Starts the watchdog timer, or resets its deadline. Returns false if it is already resuming clients. */
   const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
     const action = { script: scripts.watchdog, args: commonArgs(cluster) };
     return host.armWatchdog({ name: timerName(cluster), afterMs: limit, ...action }, ctx);
@@ -72,6 +73,7 @@ export function createPgbouncer(
     }
     const args = [String(within / 1000), timerName(cluster)];
     const { code, stderr } = await host.run(scripts.hold, [...commonArgs(cluster), ...args], ctx);
+    // The script undoes a failed pause itself, so only the watchdog remains to be canceled.
     if (code === 0) return;
     await disarm(cluster, ctx);
     if (code === cannotRedirectCode) {
@@ -102,12 +104,15 @@ export function createPgbouncer(
         if (error instanceof RollgateError && error.code === 'CLIENTS_NOT_HELD') return;
         throw error;
       }
+      // Disconnect the paused clients, so that they reconnect to another node.
       await query(scripts.leave, cluster, [], ctx);
       await disarm(cluster, ctx);
     },
+    // A drain leaves no state in PgBouncer, so there is nothing to restore or report.
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('not-managed'),
 
+    // In this preflight check, `migrates` means that clients will move to another cluster in a major upgrade.
     async obstacles(cluster, ctx, migrates) {
       const args = [settings.reads.join(' '), timerName(cluster)];
       const output = await query(scripts.inspect, cluster, args, ctx);
@@ -134,6 +139,7 @@ export function createPgbouncer(
 
     async release(cluster, primary, ctx) {
       const args = [addressOf(primary), String(releaseAttempts), timerName(cluster)];
+      // The output is empty if no clients were paused.
       const resumed = await query(scripts.release, cluster, args, ctx);
       // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.
       if (resumed === '' && settings.beside === undefined) return;

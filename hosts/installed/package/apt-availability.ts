@@ -92,6 +92,7 @@ async function checkRepack(
     const reason = errors.length > 0 ? errors.join(' ') : check.stderr;
     return unavailable(`${problem}, and apt cannot install dpkg-repack: ${reason}`, remedy);
   }
+  // `offered` means that dpkg-repack is available but must be installed first.
   const setup =
     check.stdout.toString('utf8').trim() === 'offered'
       ? [await repackInstaller(host), ['apt-get', 'update']]
@@ -101,7 +102,11 @@ async function checkRepack(
   return unavailable(`${problem}, and ${denied.message}`, denied.remedy.replace(/\.$/, ''));
 }
 
-/** The legacy command does not suspend needrestart, so it is used only if apt is known to have no such hook. */
+/**
+ * Returns the command that installs dpkg-repack. Sudoers files from earlier releases permit only a legacy
+ * form. That form does not suspend needrestart, which could restart the database, so it is used only if apt
+ * is known to have no such hook.
+ */
 export async function repackInstaller(host: InstalledNode): Promise<readonly string[]> {
   const { code, stdout } = await host.asLogin('! command -v dpkg-repack && apt-config dump', []);
   if (code !== 0 || stdout.includes('needrestart')) return installRepack;

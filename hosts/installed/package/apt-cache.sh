@@ -2,6 +2,7 @@
 # is downloaded if a repository provides it, and is otherwise rebuilt from its installed files. The including
 # script sets `$repack_installer` to the command that installs dpkg-repack.
 cache_dir=/var/cache/rollgate
+# `is_cached NAME=VERSION` succeeds if the cache has a readable archive of that package.
 is_cached() {
   for deb in "$cache_dir/$1"/*.deb; do dpkg-deb -c "$deb" >/dev/null 2>&1 && return; done
   return 1
@@ -14,6 +15,7 @@ cache_packages() {
   all=$1; shift
   for name; do
     version=$(dpkg-query -W -f '${db:Status-Status} ${Version}' "$name" 2>/dev/null | sed -n 's/^installed //p')
+    # Skip a package that is not installed or is already cached.
     [ -n "$version" ] && ! is_cached "$name=$version" || continue
     if is_offered "$name" "$version"; then
       [ -n "$all" ] || continue

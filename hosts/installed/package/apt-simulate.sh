@@ -3,6 +3,9 @@
 # - `stale` if the host's package lists are outdated.
 # - `sum SHA256` and `size KB` for each package, and `free KB` for /usr and /var.
 # Exits with 44 if apt cannot install the packages and they are not all cached.
+#
+# The cache holds packages that a run saved for a rollback. `fresh_lists` switches apt to a temporary download
+# of the current package lists. The caller hashes the `sum` lines to identify the package set.
 . ./apt-cache.sh
 . ./fresh-lists.sh
 simulate() {
@@ -11,6 +14,7 @@ simulate() {
 all_cached() { for package; do is_cached "$package" || return 1; done; }
 ! all_cached "$@" || echo kept
 simulate "$@" || {
+  # Cached packages need no repository. Their names and versions stand in for the checksums.
   ! all_cached "$@" || { printf 'sum %s\n' "$@"; exit; }
   # The host's package lists may predate the version.
   fresh_lists && simulate "$@" || exit 44

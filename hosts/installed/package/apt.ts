@@ -27,6 +27,13 @@ import {
 } from './exact-packages.js';
 import { runInstaller, type Installer } from './installer.js';
 
+/*
+ * Manages a node's Debian packages, of which `name` is the server package. `inspect` checks during planning
+ * that a version can be installed, `fetch` stages it before the node stops, and `install` applies it. An
+ * artifact lists the exact packages of one version. It is declared in the cluster file, or else detected on
+ * the host.
+ */
+
 const listDependents = `${loadScript(import.meta.url, './deb-dependents.sh')}\ndeb_dependents "$1"`;
 const simulateScript = loadScript(import.meta.url, './apt-simulate.sh');
 const versionsScript = loadScript(import.meta.url, './apt-versions.sh');
@@ -51,6 +58,8 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   inspect: (version, artifact) => inspect(host, name, version, artifact),
 
   async fetch(version, artifact) {
+    // `state.fetch` is set if staging is needed. The script downloads a new version, or saves the `installed`
+    // one for a rollback, with dpkg-repack if no repository provides it anymore.
     const state = await inspect(host, name, version, artifact);
     if (artifact.packages === undefined || (state.kind === 'ok' && state.fetch === undefined)) return;
     const args = [
@@ -66,6 +75,8 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   async install(version, artifact, ensureStopped) {
     if (artifact?.packages === undefined) throw notDeclared(host.node, version);
     if (await isInstalled(host, artifact)) return;
+    // This throws if the server is running. The script uses the repair and restore commands only if apt
+    // fails.
     await ensureStopped();
     const args = [
       repairCommand.join(' '),
@@ -131,6 +142,8 @@ async function inspect(
     if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
   }
   const availability = await checkAvailability(host, artifact, sources);
+  // The strings are `there` (on the host) and `to-fetch`. An object explains why the packages are
+  // unavailable.
   if (typeof availability !== 'string') return availability;
   const sums = lines.filter((line) => line.startsWith('sum ')).join('\n');
   return {

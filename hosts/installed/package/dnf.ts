@@ -77,6 +77,7 @@ export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   },
 });
 
+/** Stages a version in the cache: the target for the upgrade, or the installed version for a rollback. */
 async function fetch(
   host: InstalledNode,
   name: string,
@@ -101,6 +102,11 @@ type Inspection =
   | ArtifactState
   | { readonly kind: 'to-fetch'; readonly state: ArtifactState; readonly commands: readonly RootCommand[] };
 
+/**
+ * Checks, without installing anything, that a version of the server package `name` can be installed.
+ * @param declared The version's exact packages from the cluster file. By default, they are detected on the
+ * host.
+ */
 async function inspect(
   host: InstalledNode,
   name: string,

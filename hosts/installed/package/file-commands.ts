@@ -4,6 +4,10 @@ import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-co
 /*
  * The root commands of the installer for standalone binaries. Like `access.ts`, this module must not load the
  * host implementation. The commands select files with `find`, so that sudoers rules can match them literally.
+ *
+ * `binary` is the installed path, such as /usr/local/bin/etcd, and `release` is the directory of one version.
+ * `withLegacy` attaches the older form of a command, for hosts whose sudoers file came from an earlier
+ * release.
  */
 
 /** Equivalent to `[a-z]*`, whose brackets and wildcard a {@link RootCommand} cannot contain. */
@@ -25,6 +29,8 @@ export function findBinaries(
 
 /** Replaces each installed binary by an atomic rename, because a running binary cannot be overwritten. */
 export function replaceBinaries(binary: string, release: string): RootCommand {
+  // `-execdir` expands `{}` to `./NAME` and skips the remaining steps if one fails. A tool that is not
+  // already installed is therefore not added.
   const old = `${dirname(binary)}/{}`;
   const temporary = `${old}.rollgate-new`;
   const steps = [

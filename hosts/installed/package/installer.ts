@@ -45,6 +45,8 @@ export async function runInstaller(
   script: string,
   args: readonly string[],
 ): Promise<{ readonly code: number; readonly output: string }> {
+  // `install.sh` waits for any earlier installation, and then checks the fencing token (`loginClaimArgs`).
+  // `requireLatest` throws if a newer operation has superseded this one.
   const allArgs = [String(timeoutMs / 1000), ...loginClaimArgs(host), ...args];
   const result = requireLatest(host, await host.asLogin(script, allArgs, timeoutMs));
   const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-2000);

@@ -27,6 +27,10 @@ import type { Script } from './service.js';
  *
  * The `token` of a process is `BOOT_ID/START_TICKS`, which distinguishes processes with the same PID. It is
  * unrelated to the fencing token, which stops a superseded worker from changing the node.
+ *
+ * `host.manager` has the scripts of the service manager. Its `stopTerminates` and `startDelayMs` are set only
+ * for custom commands, not for systemd. `applyChange` runs a script after the fencing check, and
+ * `append_journal` records the start or stop, which later distinguishes a stop by rollgate from a crash.
  */
 
 const describeProcess = loadScript(import.meta.url, './describe-process.sh');
@@ -258,6 +262,7 @@ async function hasProcess({ manager, asLogin }: InstalledNode): Promise<boolean>
  */
 export async function startNode(host: InstalledNode, launch: LaunchSpec): Promise<void> {
   if (await locate(host, launch)) return requireSupervised(host, launch);
+  // Reject a node whose mode file shows that a run is still building its data directory.
   requireStartable(host, await readMode(host));
   const { manager } = host;
   // systemd merges this start into one in progress, which may fail for a cause that has since been fixed.

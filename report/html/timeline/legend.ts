@@ -10,7 +10,12 @@ import { milestoneShapes, milestonesOf } from './milestones.js';
 import { nodeSpans } from './nodes.js';
 import { activeClusterSpans, noticeableGaps, noticeableMs } from './writes.js';
 
-/** The legend of a run's timeline. It lists only the colors and marks that this run's chart contains. */
+/**
+ * The legend of a run's timeline. It lists only the colors and marks that this run's chart contains.
+ *
+ * Each entry uses the CSS classes of the chart element that it explains. A major upgrade (`migration`) shows
+ * phases and the active cluster instead of nodes. `writes` has the results of the probe, a test client.
+ */
 export function timelineLegend(summary: Summary, state: RunState): Markup {
   const { migration } = summary;
   const groups = {
@@ -106,6 +111,7 @@ function gapEntries(summary: Summary): Markup[] {
   const { writes } = summary;
   if (!writes) return [];
   const lanes = writes.groups ? shardsOf(summary).map((id) => gapsOf(summary, id)) : [writes.gaps];
+  // The first entry needs a lane with at least one drawn gap, and the second a lane with two.
   const count = Math.max(0, ...lanes.map((gaps) => noticeableGaps(gaps).length));
   return [
     legendEntry('gap', `Longest write gap${writes.groups ? ' per shard' : ''} (no probe write acknowledged)`),

@@ -13,12 +13,21 @@ import { lanesTop, right, separator } from './axis.js';
 
 interface Milestone {
   readonly at: string;
+  /**
+   * - `cleared`, `reached`: a change of the feature level (such as etcd's cluster version) met its
+   *   preconditions, or took effect on all nodes.
+   * - `checkpoint`: progress in converting a standalone node to a cluster.
+   * - `cutover`, `cut-back`, `given-up`: a major upgrade moved writes to the target, moved them back, or
+   *   canceled either move.
+   * - `equal`, `differs`: the result of a validation, which compares the rows of both clusters.
+   */
   readonly kind:
     'cleared' | 'reached' | 'checkpoint' | 'cutover' | 'cut-back' | 'given-up' | 'equal' | 'differs';
   readonly name: string;
   readonly title: string;
 }
 
+/** The labels of `cleared` milestones, keyed by the method that changes the feature level. */
 const clearedNames = {
   'by-last-node': (to: string) => `ready for ${to}`,
   'by-command': (to: string) => `ready for ${to}`,
@@ -59,6 +68,10 @@ function switchMilestones(change: Summary['switches'][number]): OptionalMileston
   ];
 }
 
+/**
+ * Marks the time at which writes resumed (`openedAt`). The gap that the test client measured
+ * (`measuredGapMs`) is preferred to the worker's own timing.
+ */
 const cutoverMilestones = (migration: MigrationSummary): OptionalMilestone[] =>
   migration.switches.map((s) => {
     const name = s.direction === 'forward' ? 'cutover' : 'rollback';

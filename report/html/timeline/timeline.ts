@@ -90,6 +90,10 @@ function timeline(summary: Summary, state: RunState): Markup {
   </div>`;
 }
 
+/**
+ * Labels the milestone lane. Major upgrades and cluster formations (which have a `seed` node) show their
+ * progress. Other runs show changes of the feature level, such as etcd's cluster version.
+ */
 function milestonesName({ seed, migration }: Summary): string {
   return migration || seed !== undefined ? 'Progress' : 'Level';
 }

@@ -36,6 +36,9 @@ import { trainTimeline } from './timeline.js';
 
 /*
  * The HTML report of a release train, which upgrades a fleet of clusters in waves, with one run per cluster.
+ *
+ * Figures about writes come from each run's probe, a test client. Status texts and their tones (colors) are
+ * shared with the terminal view of `rollgate train status`.
  */
 
 /** Maps each train status to the run outcome whose color it uses. */
@@ -160,6 +163,8 @@ const toneColors: Readonly<Record<Tone, string>> = {
 
 /** The explanation that follows a cluster's status label, if the label needs one. */
 function statusDetail(train: Train, cluster: ShownCluster): string {
+  // `refused` means that the plan failed its checks. `busySince` is set while an unrelated run occupies the
+  // cluster, and `waits` while the train's own run cannot continue.
   const { name, status, why, waits, busySince } = cluster;
   if (status === 'failed' || status === 'refused') return attentionReason(name, cluster);
   if (status === 'skipped' || (status === 'pending' && busySince !== undefined))

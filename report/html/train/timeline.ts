@@ -6,7 +6,12 @@ import { type Content, html, list, type Markup } from '../markup.js';
 import { extent, fitLabel, rect, svgText, swatch, type TimeToX } from '../svg.js';
 import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 
-/* The timeline chart in the HTML report of a release train, which upgrades a fleet of clusters in waves. */
+/*
+ * The timeline chart in the HTML report of a release train, which upgrades a fleet of clusters in waves.
+ *
+ * `progress.spans` records the periods of waiting and failure. A span without `cluster` applies to the whole
+ * train, and one without `to` is still open. `faults` were injected by a demo or test.
+ */
 
 interface Bar extends Omit<TrainSpan, 'kind'> {
   readonly kind: TrainSpan['kind'] | 'done' | 'running' | 'soak';
@@ -129,6 +134,7 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
 
 const addMs = (iso: string, ms: number): string => new Date(Date.parse(iso) + ms).toISOString();
 
+/** Returns the bar of a cluster's latest run, if any. `already` means that the cluster needed no changes. */
 function runBars(cluster: ShownCluster): Bar[] {
   const { status, startedAt: from, tookMs = 0 } = cluster;
   if (from === undefined) return [];
