@@ -65,6 +65,7 @@ async function checkNamespace(session: Session): Promise<Omit<Check, 'name'>> {
     return { ok: true, observed: `${namespace} exists` };
   } catch (error) {
     const converted = asRollgateError(error, `namespace ${namespace}`);
+    // The conversion reports Temporal's "not found" as a missing run, but this request was for the namespace.
     throw converted.code === 'RUN_NOT_FOUND' ? noNamespace(namespace, error) : converted;
   }
 }
@@ -113,7 +114,9 @@ async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
 }
 
 /**
- * Converts a cluster observation to one check per node and one per blocker.
+ * Converts a cluster observation to one check per node and one per blocker. A blocker (`obstacles`) is a
+ * condition that would prevent an upgrade. If the operator can acknowledge it as a risk, `acceptAs` is the
+ * name to pass to `--accept`.
  * @param accepted - The names of acknowledged risks, whose blockers count as passed.
  */
 export function clusterChecks(view: ClusterView, accepted: readonly string[] = []): readonly Check[] {
@@ -128,6 +131,7 @@ export function clusterChecks(view: ClusterView, accepted: readonly string[] = [
   ];
 }
 
+/** Checks that a node is reachable and healthy. `epoch` is its PostgreSQL timeline or Raft term. */
 function nodeCheck(view: ClusterView, node: NodeView): Check {
   const name = `${view.cluster}/${node.id}`;
   if (whyUnreachable(node)) {

@@ -10,6 +10,10 @@ import type { StartDrainInput } from './run-start.js';
  * Implements `RollgateClient.drain` and `rejoin`. A drain is a run that takes one node out of service and
  * stays open until the caller returns the node. An upgrade with `install: by-caller` hands over its nodes in
  * the same way.
+ *
+ * A run is a Temporal workflow, and a cluster has at most one at a time. This module only sends requests and
+ * polls the run's state. `drainedNode` returns a node only while the run is waiting for the caller to return
+ * it, and not while the node is draining or catching up.
  */
 
 /** Options for {@link RollgateClient.rejoin}. */
@@ -45,6 +49,7 @@ export async function drainNode(
     throw error;
   });
   const state = await waitForState(handle, (s) => drainedNode(s) === node, options);
+  // A successful drain stays open. If the run has finished, the caller must not stop the node.
   if (!isOver(state)) return handle;
   if (outcomeOf(state) === 'completed') {
     const remedy = 'If you still need to stop the node, drain it again.';
@@ -66,6 +71,7 @@ export async function rejoinNode(
   { by, reason, withinMs, ...options }: RejoinOptions = {},
 ): Promise<RunState> {
   const isInService = (state: RunState): boolean => {
+    // Only runs that hand this node to the caller count. Other runs can also mark the node as `complete`.
     const drainsNode =
       'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
     const progress = state.nodes.find((n) => n.id === node);
@@ -74,8 +80,9 @@ export async function rejoinNode(
   };
   // Skip the request if the node has already rejoined, so that repeating the call succeeds.
   if (!isInService(await handle.status())) await handle.rejoin({ node, by, reason, withinMs });
-  // The node is drained again if it fails to rejoin. For a drain, otherwise wait until the run finishes, so
-  // that the caller can start the next run.
+  // If the node fails to rejoin, the run reports it as drained again, which ends the wait. After a successful
+  // rejoin, an upgrade continues with other nodes, so the wait ends immediately. A drain must finish first,
+  // so that the caller can start the next run.
   const isSettled = (s: RunState): boolean =>
     drainedNode(s) === node || (!isDrainOf(s, node) && isInService(s));
   const state = await waitForState(handle, isSettled, options);
@@ -83,6 +90,10 @@ export async function rejoinNode(
   throw runFailureError(state, `${node} is still out of service`);
 }
 
+/**
+ * Converts the failure of a run to an error. `cause` is the failure that triggered an automatic rollback, and
+ * `leftUndone` lists the cleanup that the operator must complete manually. `STUCK` is the fallback code.
+ */
 function runFailureError(state: RunState, summary: string): RollgateError {
   const failure = currentFailure(state) ?? state.cause;
   const cleanup = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');

@@ -9,6 +9,13 @@ import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './ru
 import type { SessionSource } from './session.js';
 import { storedStep } from './spec/former-spellings.js';
 
+/*
+ * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle
+ * queries the workflow's state and sends controls, such as `pause` and `approve`, as updates.
+ * `withLiveEvents` adds the events of a switchover in progress to the state, and `withFormerNames` adds the
+ * deprecated properties of earlier releases.
+ */
+
 /**
  * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
  */
@@ -20,6 +27,7 @@ export function createRunHandle(sessions: SessionSource, run: RunKey): RunHandle
   const control =
     (action: ControlAction) =>
     async (input: ControlInput = {}): Promise<ControlReply> => {
+      // Some steps have a different ID inside the workflow. For example, `finalize` is stored as `accept`.
       const stored = input.step === undefined ? input : { ...input, step: storedStep(input.step) };
       return sendControl(await sessions.open(), { ...run, noun: 'run', ...commands }, action, stored);
     };
@@ -51,7 +59,8 @@ export async function activeRun(
 
 /**
  * Marks a run as failed after its workflow was closed externally, for example by termination. The last state
- * still shows the run in progress, and its pending undo actions (`compensations`) were never executed.
+ * still shows the run in progress. Its pending undo actions (`compensations`) were never executed, so they
+ * are added to `leftUndone`, the list of cleanup for the operator.
  */
 function markTerminated(state: RunState, description: WorkflowExecutionDescription): RunState {
   const at = (description.closeTime ?? new Date()).toISOString();

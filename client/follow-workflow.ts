@@ -11,6 +11,8 @@ import { noWorker, requireWorker, type Session, type SessionSource } from './ses
 
 /*
  * Reads and waits for the state of a workflow. The handles of runs and release trains share these functions.
+ * A run operates on one cluster, and a train upgrades many. Later runs reuse the workflow ID, so a
+ * `WorkflowKey` also has the run ID of the first execution in the Continue-As-New chain.
  */
 
 /** If a query takes longer than this, the client checks whether any worker is polling. */
@@ -19,6 +21,10 @@ const slowQueryMs = 1000;
 /** `setTimeout` fires immediately if the delay is longer than this. */
 const maxTimerMs = 2 ** 31 - 1;
 
+/**
+ * Waits for the final state, which a workflow either returns or attaches to its failure. Rejects if the
+ * workflow closed without one, for example because it was terminated.
+ */
 const awaitFinalState = <S>(execution: WorkflowHandle): Promise<S> =>
   stateAtEnd(execution.result() as Promise<S>);
 
@@ -47,8 +53,11 @@ export async function readCurrentState<S>(
         ? await whileOpen(state, latest, client.options.loadedDataConverter)
         : state;
     const execution = client.workflow.getHandle(key.workflowId, latest.runId);
-    // An execution that continued as new has an outdated state, so report the failure of its successor instead.
+    // The workflow closed without a final state. If a later run has reused the workflow ID, `latest` is only
+    // the first execution of the requested run. If that execution continued as new, its state is outdated, so
+    // follow the chain and throw the failure of the last execution instead.
     if (latest.status.name === 'CONTINUED_AS_NEW') return await awaitFinalState<S>(execution);
+    // A worker can still answer a query for a closed workflow by replaying its history.
     return markTerminated(await queryState<S>(session, execution), latest);
   } catch (error) {
     throw asRollgateError(error, key.workflowId);

@@ -21,7 +21,11 @@ import {
   awaitedApproval,
 } from '../core/index.js';
 
-/* Keeps the run state properties and phase names of earlier releases available to users of the library. */
+/*
+ * Keeps the run state properties and phase names of earlier releases available to users of the library. A run
+ * is one operation on a cluster, and the client passes each state that it reads from the run's Temporal
+ * workflow through `withFormerNames`. `borrowed` lists the settings that the run has temporarily overridden.
+ */
 
 /** The phase that earlier releases reported for a finished run, regardless of its outcome. */
 export const finished = 'finished';

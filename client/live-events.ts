@@ -4,8 +4,13 @@ import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
 
 /**
- * Adds the events of a switchover in progress to the timeline. A single activity performs the whole switchover, so the
- * workflow records its events only afterward. Until then, they are available from the activity's heartbeats.
+ * Adds the events of a switchover in progress to the timeline. A single activity performs the whole
+ * switchover, so the workflow records its events only afterward. Until then, they are available from the
+ * activity's heartbeats.
+ *
+ * The client calls this function when it reads the status of a running workflow. `state` is the result of the
+ * status query, and `state.timeline` is the event list that the CLI prints. The `changes` in a heartbeat are
+ * the actions that the switchover has performed on nodes so far.
  */
 export async function withLiveEvents(
   state: RunState,

@@ -15,7 +15,11 @@ import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';
 import type { Session, SessionSource } from './session.js';
 
-/* Lists runs from Temporal's visibility store, using their search attributes and memos. */
+/*
+ * Lists runs from Temporal's visibility store, using their search attributes and memos. A run is the workflow
+ * of one operation on a cluster, and has the workflow ID `rollgate/<cluster>`. `kindsOfRuns` maps workflow
+ * types to kinds of operation.
+ */
 
 /** Selects the runs that {@link RollgateClient.list} returns. */
 export interface RunFilter {
@@ -107,6 +111,8 @@ async function toListing(
   const first = run.raw.firstRunId ?? '';
   const runId = first === '' ? run.runId : first;
   const cluster = attributeOf(run, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+  // If the namespace lacked the search attributes when the run started, the memo holds their values. Such a
+  // run never publishes its phase, so the phase must be read from its state.
   const fallback = run.memo?.[withoutSearchAttributes] as { system?: string; target?: string } | undefined;
   return {
     workflowId,

@@ -21,7 +21,12 @@ import { type RunStart, runStartOf, startRun } from '../temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
 
-/* Defines the public input for each kind of run, and starts runs on behalf of the client. */
+/*
+ * Defines the public input for each kind of run, and starts runs on behalf of the client. A run is the
+ * Temporal workflow of one operation on a cluster. Its workflow ID is derived from the cluster name, so a
+ * cluster has at most one run at a time. A `RunStart` holds the workflow type, the input and the metadata for
+ * listings.
+ */
 
 interface ExpectedPlan {
   /** The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes. */
@@ -50,6 +55,10 @@ export interface StartPipelineInput extends ExpectedPlan {
   readonly stages: readonly StageSpec[];
 }
 
+/**
+ * Describes the run of a pipeline, which executes several upgrades (stages) in one workflow. The `target` of
+ * a stage is its target version or a short description of its goal.
+ */
 export function pipelineRun({ cluster, pipeline, stages, expectPlan }: StartPipelineInput): RunStart {
   const targets = stages.map((stage) => kindOfSpec(stage).start(stage).target);
   const goals = targets.join(', then ');
@@ -95,6 +104,11 @@ export interface StartDrainInput {
   readonly accept?: readonly string[];
 }
 
+/**
+ * Describes the run that takes a node out of service for maintenance. A drain has no configuration document,
+ * so its settings are built here. `timeouts.gate` limits each wait for health checks, `soak` is how long the
+ * node must stay healthy after it rejoins, and `probe` controls the test writes that detect data loss.
+ */
 export function drainRun({
   cluster,
   node,
@@ -127,11 +141,13 @@ export async function submitRun(session: Session, run: RunStart): Promise<RunKey
   const runId = await startRun(session, run)
     .catch(async (error: unknown) => {
       if (!lacksSearchAttribute(error)) throw error;
-      // Workers register the attributes at startup. If a worker is running, it was unable to register them.
+      // Workers register the attributes at startup. If a worker is running, it was unable to register them,
+      // so start the run without them. `missing` makes `startRun` store their values in the memo instead.
       await requireWorker(session);
       return startRun({ ...session, missing: Object.values(searchAttributes) }, run);
     })
     .catch(rethrowFor(workflowId));
+  // `startRun` returns undefined if a workflow with this ID is already open.
   if (runId !== undefined) return { cluster, workflowId, runId };
   throw new RollgateError(
     'RUN_ALREADY_RUNNING',

@@ -6,6 +6,11 @@ import type { RunHandle } from './run-handle.js';
 /*
  * Checks the preconditions of `rollgate major validate` and `major discard`. In stored names, `migration` is
  * the major upgrade and `destination` is its target cluster.
+ *
+ * A major upgrade is a run (a Temporal workflow) that replicates a PostgreSQL cluster to a cluster on the new
+ * version and then cuts over. `validate` compares their rows on demand in a separate workflow, at a
+ * consistency point for which writes pause briefly. `discard` cleans up an abandoned upgrade, so it requires
+ * that no run is in progress.
  */
 
 /**
@@ -42,6 +47,8 @@ export function validationInput(
     );
   }
   const { spec, migration, status } = state;
+  // Changes replicate to the target before the cutover, and back to the source afterward. The direction is
+  // undefined while replication is not ready or a cutover is in progress.
   const direction = status.kind === 'ended' ? undefined : replicationDirection(migration);
   if (direction === undefined) {
     throw refused(

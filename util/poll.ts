@@ -17,7 +17,10 @@ export interface PollOptions<T = unknown> {
   readonly details?: (last: T) => unknown;
 }
 
-/** An `EffectContext` fits this type. Pass only `{ signal }` to poll without heartbeats. */
+/**
+ * The cancellation signal and heartbeat function of a Temporal activity, as in `EffectContext`. Pass only `{
+ * signal }` to poll without heartbeats.
+ */
 export interface PollContext {
   readonly signal?: AbortSignal;
   heartbeat?(details?: unknown): void;

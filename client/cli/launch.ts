@@ -24,7 +24,10 @@ import { exitCodeOfPlan, exitCodes } from './print-error.js';
 import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
 
-// Every command that plans or starts a run uses this module: plan, confirm, start and watch.
+// Every command that plans or starts a run uses this module: plan, confirm, start and watch. A run is one
+// operation on a cluster, executed as a Temporal workflow. Its plan is the result of a dry run on a worker,
+// and is `possible`, `refused` (a check failed) or `done` (nothing to do). A run that receives a plan hash
+// (`expectPlan`) stops without changes if its own plan differs. The parameter `run` is the CLI invocation.
 
 /** The options of commands that show a plan and prompt before they start a run. */
 export interface ConfirmOptions {
@@ -54,7 +57,12 @@ export const loadCluster = async (run: Invocation, file: string, kind: Kind): Pr
     `Pass a file with exactly one Cluster, or write a ${kind} document that specifies the cluster and run it with "rollgate start".`,
   );
 
-/** The documents of a run that has a single plan. */
+/**
+ * The documents of a run that has a single plan, unlike a pipeline, which has one per stage. The key that is
+ * present identifies the operation: `upgrade` (rolling upgrade), `formation` (standalone node to cluster),
+ * `migration` (major upgrade), `growth` (add or rebuild nodes), `storageChange`, or `versionSwitch` (change
+ * of the cluster-wide compatibility version).
+ */
 type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
 export type Launchable = Operation | StartPipelineInput;
 
@@ -121,7 +129,10 @@ export interface LaunchOptions extends FollowOptions {
   readonly planHash?: string;
 }
 
-/** Starts a run, then watches it (`--wait`) or prints the commands that monitor it. Returns the exit code. */
+/**
+ * Starts a run, then watches it (`--wait`) or prints the commands that monitor it. Returns the exit code.
+ * @param files - The file arguments to repeat in suggested commands. Only `rollgate form` passes them.
+ */
 export async function launch(
   run: Invocation,
   input: Launchable,

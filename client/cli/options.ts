@@ -61,7 +61,10 @@ export const timeoutOption = (): Option =>
     'Stop waiting after this duration, such as 30m, and exit with code 124',
   );
 
-/** Creates the repeatable `--stage` option. The selected stages are sorted into execution order. */
+/**
+ * Creates the repeatable `--stage` option of `rollgate form plan`, which plans a formation (the conversion of
+ * a standalone etcd node to a cluster). The selected stages are sorted into execution order.
+ */
 export const stageOption = (): Option =>
   new Option('--stage <stage>', `Plan only this stage (${formationStages.join(', ')}); repeatable`)
     .default(formationStages, 'all')
@@ -106,7 +109,10 @@ export function fileArguments({ file, formation }: FileOptions): string {
 export const withFiles = (hint: string, files: FileOptions): string =>
   hint.replace(/-f FILE\b(?: \(the files of cluster [^)]*\))?/g, () => fileArguments(files));
 
-/** Returns a copy of the state in which suggested commands name the user's files. */
+/**
+ * Returns a copy of the state in which suggested commands name the user's files. `resumeHint` is the command
+ * that continues the run, and `leftUndone` lists the cleanup that the operator must complete manually.
+ */
 export const stateWithFiles = (state: RunState, files: FileOptions): RunState => ({
   ...state,
   resumeHint: withFiles(state.resumeHint, files),

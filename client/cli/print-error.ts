@@ -79,8 +79,12 @@ export const exitCodes = {
 } as const;
 
 /**
- * Returns the exit code for a run. Incomplete cleanup in any pipeline stage takes precedence over the
- * outcome: either a failed undo action (`leftUndone`) or a setting that is still overridden (`borrowed`).
+ * Returns the exit code for a run (one operation on a cluster, or a pipeline of several). A run in progress
+ * counts as success unless it is waiting for approval.
+ *
+ * Incomplete cleanup takes precedence over the outcome: either a failed undo action (`leftUndone`) or a
+ * setting that is still overridden (`borrowed`). `chaptersOf` returns the state of every pipeline stage that
+ * ran, or only the run itself outside a pipeline.
  */
 export function exitCodeOf(state: RunState): number {
   const outcome = outcomeOf(state);

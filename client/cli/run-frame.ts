@@ -37,6 +37,7 @@ export function runFrame(
 ): string {
   const blocks = buildRunView(state, now).map(linesOf);
   const text = (shown: readonly Lines[], separator: string): string => paintBlocks(shown, paint, separator);
+  // `blocks.length - 1` counts the blank lines between blocks. A shortened frame omits them.
   if (!screen || heightOf(blocks, screen) + blocks.length - 1 <= (screen.preferredRows ?? screen.rows))
     return text(blocks, '\n\n');
   return text(fitToScreen(blocks, screen, `Full status: rollgate status ${clusterOfRun(state)}`), '\n');
@@ -79,6 +80,7 @@ const heightOf = (blocks: readonly Lines[], { columns: width }: Screen): number 
  */
 function fitToScreen(blocks: readonly Lines[], screen: Screen, hintText: string): readonly Lines[] {
   const hint: Lines = [{ text: hintText, tone: 'quiet' }];
+  // A table always counts as important, because its heading has the tone `quiet`.
   const isImportant = (lines: Lines): boolean => lines.some(({ tone }) => !['plain', 'good'].includes(tone));
   const droppable = [...blocks.slice(1)].reverse();
   let kept = blocks;

@@ -5,7 +5,11 @@ import { phaseOf } from '../../core/run/status.js';
 import { writesText } from '../../core/run/view.js';
 import { stepName } from '../../core/plan/step-name.js';
 
-/* Formats the events, control replies and outcome of a run as single lines of text. */
+/*
+ * Formats the events, control replies and outcome of a run as single lines of text. A run is one operation on
+ * a cluster, or a pipeline of several (stages). The CLI polls the state of the run's Temporal workflow, and
+ * each response repeats the timeline of events.
+ */
 
 /** Returns all events of a run, including those of earlier pipeline stages. */
 export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state).flatMap((c) => c.timeline);
@@ -13,11 +17,13 @@ export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state
 /** An event of a run or release train, or a progress message of the CLI. */
 type PrintableEvent = Omit<TimelineEvent, 'kind'> & { readonly kind: string };
 
+/** The display names of two stored event kinds: major upgrade events and undo actions. */
 const eventLabels: Readonly<Record<string, string>> = { migration: 'upgrade', compensation: 'cleanup' };
 
 /** Formats an event with the time at which it happened, which can be earlier than the time at which it is printed. */
 export function eventLine({ at, kind, step, node, text }: PrintableEvent): string {
   const scope = step === undefined ? [] : [stepName(step)];
+  // Omit the node if the step ID already names it, as in `replace/pg-2`.
   if (node !== undefined && step?.endsWith(`/${node}`) !== true) scope.push(node);
   return `${at}  ${(eventLabels[kind] ?? kind).padEnd(10)}  ${scope.length === 0 ? '' : `[${scope.join(' ')}] `}${text}`;
 }
@@ -28,7 +34,11 @@ export const acceptedText = (action: string, { effect }: ControlReply): string =
     ? `The ${action} request is already in effect.`
     : `Accepted the ${action} request. It takes effect ${effect.replace(/^at once/, 'immediately')}.`;
 
-/** Summarizes the status or outcome of a run in one line. */
+/**
+ * Summarizes the status or outcome of a run in one line. `brief` is a progress summary specific to the kind
+ * of operation. `writes` holds the results of the test writes that rollgate sends during the run to detect
+ * data loss.
+ */
 export function outcomeLine(state: RunState): string {
   const { run, status, writes } = state;
   const parts = [`${run.cluster}: ${phaseOf(state)}`];
@@ -48,6 +58,7 @@ export function outcomeLine(state: RunState): string {
 export function createEventTracker<E extends PrintableEvent = TimelineEvent>(): (
   timeline: readonly E[],
 ) => E[] {
+  // Counts how often each event has been returned, so that a later, identical event still counts as new.
   const reported = new Map<string, number>();
   return (timeline) => {
     const occurrences = new Map<string, number>();

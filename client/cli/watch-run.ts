@@ -21,7 +21,12 @@ import { exitCodeOf } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
 import { createEventTracker, eventLine, outcomeLine, timelineOf } from './run-lines.js';
 
-/* Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. */
+/*
+ * Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. A run
+ * is one operation on a cluster, or a pipeline of several (stages), executed as a Temporal workflow whose
+ * state is polled. `kindOf(state)` supplies the texts that are specific to the operation. The parameter `run`
+ * is the CLI invocation.
+ */
 
 /** Receives the updates of a watched run. `end` receives undefined if watching failed or was interrupted. */
 interface RunDisplay {
@@ -30,7 +35,11 @@ interface RunDisplay {
   end(state: RunState | undefined): void;
 }
 
-/** Watches a run in the selected output format and returns the exit code for its last state. */
+/**
+ * Watches a run in the selected output format and returns the exit code for its last state.
+ * @param role - Whether events are the output of the command (`data`) or progress messages (`log`).
+ * @param files - The user's file arguments, which replace the `-f FILE` placeholder in suggested commands.
+ */
 export async function watchRun(
   run: Invocation,
   handle: RunHandle,
@@ -103,7 +112,8 @@ function eventStream(run: Invocation, role: EventRole): RunDisplay {
       for (const event of newEvents(timelineOf(state))) printEvent(run, role, event, eventLine(event));
       const at = new Date().toISOString();
       const progress = kindOf(state).progress?.(state, at);
-      // Print only when `part` changes, so that polling does not flood the log.
+      // `part` changes with every 10% of a long operation, such as a data copy. Print only then, so that
+      // polling does not flood the log.
       if (progress && progress.part !== lastProgress) {
         lastProgress = progress.part;
         run.log(eventLine({ at, kind: 'progress', text: progress.text }));
@@ -121,7 +131,10 @@ function eventStream(run: Invocation, role: EventRole): RunDisplay {
   };
 }
 
-/** Returns the last record of a JSON event stream. */
+/**
+ * Returns the last record of a JSON event stream. `writes` counts the test writes that rollgate sent during
+ * the run to detect data loss.
+ */
 const endRecord = (state: RunState): Record<string, unknown> => ({
   type: 'end',
   run: { ...state.run, kind: state.kind, endedAt: endedAtOf(state), outcome: outcomeOf(state) },
@@ -136,7 +149,10 @@ const endRecord = (state: RunState): Record<string, unknown> => ({
   exitCode: exitCodeOf(state),
 });
 
-/** Explains what the run is waiting for, and which commands resolve it. `key` identifies the wait. */
+/**
+ * Explains what the run is waiting for, and which commands resolve it: an approval, a pause, a maintenance
+ * window, or a failure that blocks the run. `key` identifies the wait, so that it is printed once.
+ */
 function describeWait(state: RunState): { readonly key: string; readonly lines: readonly string[] } {
   const command = approveCommand(state);
   const decision = decisionText(state);

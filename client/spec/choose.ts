@@ -16,7 +16,12 @@ import { kindName } from './former-spellings.js';
 import { didYouMean } from './problems.js';
 import type { TrainSpecs } from './train-problems.js';
 
-/* Selects the document to run from the loaded files, together with the clusters that it refers to. */
+/*
+ * Selects the document to run from the loaded files, together with the clusters that it refers to. A document
+ * is a YAML or JSON resource that describes either a cluster or an operation, and `Specs` holds the validated
+ * documents by kind and name. `StorageMigration` is the stored kind of a MajorUpgrade, and `kindName` returns
+ * the name that users see.
+ */
 
 /**
  * Returns the document with the given name, or the only document of its kind if no name is given.
@@ -116,6 +121,8 @@ export function checkMigration(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; destination: ClusterSpec; migration: StorageMigrationSpec } {
+  // `selectRun` needs a `cluster` key, so it receives copies in which that key names the source cluster. The
+  // original document is returned.
   const documents = new Map([...specs.migrations].map(([key, m]) => [key, { ...m, cluster: m.source }]));
   const { cluster, document } = selectRun(specs, 'StorageMigration', documents, name);
   const destination = specs.clusters.get(document.destination);

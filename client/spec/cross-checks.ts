@@ -14,7 +14,11 @@ import { hostSettings } from '../../registry/settings.js';
 import type { Path } from './document-schemas.js';
 import { didYouMean } from './problems.js';
 
-// These checks compare several values or documents, which a schema cannot do.
+// These checks compare several values or documents, which a schema cannot do. The configuration parser runs
+// them after schema validation. A Cluster document lists the nodes, and the other documents describe
+// operations on it: a growth adds or rebuilds nodes, a formation converts a standalone node (the seed) to a
+// cluster, a migration is a major upgrade to a second cluster, and a pipeline runs other documents in order
+// as its stages.
 
 /** A problem in a parsed document. The path is relative to `spec`. */
 export interface Mistake {
@@ -27,6 +31,7 @@ export interface Mistake {
 
 type NodeReference = Pick<Mistake, 'path' | 'onKey'> & { readonly id: string };
 
+/** Matches settings that map each node ID to its peer address, as those of etcd do. */
 const Peers = z.looseObject({ peers: z.record(z.string(), z.string()) });
 
 /** Finds IDs, addresses and directories that two nodes share, and mismatches in `settings.peers`. */
@@ -35,6 +40,8 @@ export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
   const owners = new Map<string, string>();
   const mistakes: Mistake[] = [];
   for (const [i, { id, address, host }] of cluster.nodes.entries()) {
+    // Records that this node uses a value, or reports a mistake if the value is taken. `normalized` is
+    // compared, and `text` is displayed.
     const claim = (label: string, text: string, path: Path, normalized = text): void => {
       const owner = owners.get(`${label} ${normalized}`);
       if (owner === undefined) owners.set(`${label} ${normalized}`, id);
@@ -44,6 +51,7 @@ export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
         mistakes.push({ path, message, remedy: `Use a unique ${label} for each node.` });
       }
     };
+    // Directories conflict only on the same host. `join` normalizes the path, including a trailing slash.
     const claimDirectory = (label: string, directory: string, key: string, hostKey = ''): void =>
       claim(label, directory, ['nodes', i, 'host', key], `${hostKey} ${join(directory, '.')}`);
 
@@ -51,6 +59,8 @@ export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
     claim('id', id, ['nodes', i, 'id'], id.toLowerCase().replaceAll('_', '-'));
     claim('address', address.toLowerCase(), ['nodes', i, 'address']);
     if (peers?.[id] !== undefined) claim('address', peers[id].toLowerCase(), ['settings', 'peers', id]);
+    // Parsing succeeds only for the matching kind of host. All `local` nodes run on the worker's host,
+    // whereas an `installed` node identifies its host in `machine`.
     const local = hostSettings.local.safeParse(host).data;
     if (local) {
       claimDirectory('directory', local.directory, 'directory');
@@ -81,7 +91,11 @@ function* peerMistakes(cluster: ClusterSpec, peers: readonly string[]): Iterable
     };
 }
 
-/** A new member starts from an empty directory, which an external updater cannot arrange. */
+/**
+ * Rejects an upgrade that replaces each member with a new node (`by-membership`) and leaves the installation
+ * to the user's tools (`by-caller`). A new member starts from an empty directory, which those tools cannot
+ * arrange.
+ */
 export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Iterable<Mistake> {
   if (strategy === 'by-membership' && install === 'by-caller')
     yield {

@@ -25,6 +25,11 @@ import type { SpecProblem } from './spec-error.js';
 /*
  * Builds the schemas of configuration documents, and maps key paths in a document to lines and columns for
  * error messages.
+ *
+ * A document has the Kubernetes-style keys `apiVersion`, `kind`, `metadata` and `spec`. The imported `…Spec`
+ * schemas describe the flattened result of parsing, so `name` and `labels` are moved from them to `metadata`.
+ * Plugins can add systems (databases or services), host kinds (ways to manage a node's software) and routers
+ * (proxies).
  */
 
 /**
@@ -63,6 +68,8 @@ function makeSchemas(plugins: Plugins) {
   const clusterSchema = (system: string, settings: ZodType) =>
     ClusterSpec.omit({ name: true, labels: true }).extend({
       system: z.literal(system).describe('The database or service that the cluster runs.'),
+      // `settings` can be omitted if the system has no required setting. `prefault` then applies the
+      // defaults.
       settings: (settings.safeParse({}).success ? settings.prefault({}) : settings).describe(
         `Settings specific to \`system: ${system}\`.`,
       ),
@@ -237,9 +244,11 @@ function locate(
   for (const [depth, part] of path.entries()) {
     if (isAlias(node)) node = node.resolve(yaml);
     const pairs = isMap(node) ? node.items : [];
+    // Paths use the internal name of a renamed key, but the file can use either name.
     const [pair] = [String(part), ...spellingsOf(path.slice(0, depth + 1))].flatMap((name) =>
       pairs.filter((p) => keyText(p.key) === name),
     );
+    // `key` and `value` are character offsets. Each is undefined if that part is absent from the file.
     const key = isNode(pair?.key) ? pair.key.range?.[0] : undefined;
     sourcePath[depth] = pair ? keyText(pair.key) : part;
     node = isMap(node) ? pair?.value : isSeq(node) && typeof part === 'number' ? node.items[part] : undefined;

@@ -25,11 +25,17 @@ export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchem
   const schema =
     kind === undefined ? z.discriminatedUnion('kind', [Cluster, ...Object.values(runs)]) : schemas[kind];
   const { $schema, ...rest } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
+  // The Zod schemas have only one name for each renamed key or kind. Add the other name in place.
   for (const document of rest.oneOf ?? [rest]) addSpellings(document);
   return { $schema, title: kind === undefined ? 'rollgate' : `rollgate ${kindName(kind)}`, ...rest };
 }
 
-/** Returns the JSON Schema of the adapter protocol. Each verb has a `request` and a response (`answer`). */
+/**
+ * Returns the JSON Schema of the adapter protocol. An adapter is a user's executable through which rollgate
+ * controls a custom service. Each verb (operation) has a `request` and a response (`answer`), which is a
+ * result, a rejection without any effect (`Refusal`), or an unknown outcome. Verbs that an adapter need not
+ * implement are optional properties.
+ */
 export function adapterSchema(): JsonSchema {
   const verbs = Object.keys(responses) as Verb[];
   const exchange = (verb: Verb): ZodType => {

@@ -11,6 +11,11 @@ import { readDocuments, type Source } from './read-documents.js';
 import { readFiles } from './read-files.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
 
+/*
+ * Loads rollgate's configuration. Each document has the keys `apiVersion`, `kind`, `metadata` and `spec`, and
+ * describes either a cluster or an operation, such as an upgrade, that refers to clusters by name.
+ */
+
 /**
  * Parses and validates YAML or JSON documents from strings.
  *
@@ -80,7 +85,12 @@ function collectSpecs(
         ...schemaProblems(document, schemas[kind]),
       ];
       if (errors.length === 0) {
+        // `schemas[kind]` validated the document as written, including plugin settings. `kinds[kind]` parses
+        // the flattened form that the rest of rollgate uses.
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
+        // `clusters` lists the keys that name a cluster. `check` needs only this document. `checkAgainst`
+        // needs the named cluster and `checkFleet` needs all clusters, so both are deferred to the second
+        // pass.
         const { collection, clusters, check, checkAgainst, checkFleet } = documentKinds[kind];
         const parsed = kinds[kind].parse(value) as AnyDocument;
         const locate = (mistakes: Iterable<Mistake> = []): SpecProblem[] =>

@@ -8,6 +8,9 @@ import type { SpecProblem } from './spec-error.js';
 /*
  * Converts Zod validation issues to problems with a file location and a suggested fix. Messages never include
  * a value that could be a secret.
+ *
+ * The input is a YAML or JSON configuration document. Some keys also have a deprecated name: `addSpellings`
+ * adds both names to a JSON Schema, and `spellingsOf(path)[0]` is the current name, which suggestions use.
  */
 
 type Issue = z.core.$ZodIssue;
@@ -77,6 +80,7 @@ function unionProblems(
   return [badValue(document, path, [...new Set(wanted)].join(' or '), options)];
 }
 
+/** Returns whether a union branch rejected the value as a whole, rather than something inside it. */
 const isAtRoot = (issue: Issue): boolean => issue.path.length === 0 && issue.code !== 'unrecognized_keys';
 
 function badKey(document: SourceDocument, path: Path, expected: string): SpecProblem {

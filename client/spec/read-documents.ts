@@ -10,8 +10,11 @@ export interface Source {
 }
 
 /**
- * Splits a YAML or JSON file into documents, and converts renamed keys to their stored spellings. If the file
- * has a syntax error, only problems are returned.
+ * Splits a YAML or JSON configuration file into documents, before schema validation. If the file has a syntax
+ * error, only problems are returned.
+ *
+ * Keys that were renamed between releases are accepted under both names, and are converted to the name that
+ * rollgate uses internally (the stored spelling). A map that sets both names is reported as a conflict.
  */
 export function readDocuments({ file, text }: Source): {
   documents: readonly SourceDocument[];

@@ -23,13 +23,16 @@ export async function readFiles(
   let entries = 0;
 
   /**
-   * Reads a file or directory and returns the number of configuration files. `isExplicit` marks a user's
+   * Reads a file or directory and returns the number of configuration files. A repeated or unreadable path
+   * counts as one, so that it is not also reported as an empty directory. `isExplicit` marks a user's
    * argument.
    */
   async function read(file: string, isExplicit: boolean): Promise<number> {
     const isWanted = isExplicit || isConfigFile(file);
     try {
       const stats = await stat(file);
+      // A user's argument is read regardless of its name and type. Inside a directory, only subdirectories
+      // and regular files with a configuration extension are read.
       if (!stats.isDirectory() && !isExplicit && !(isWanted && stats.isFile())) return 0;
       // A pipe, such as a process substitution, has no real path.
       const real = stats.isFile() || stats.isDirectory() ? await realpath(file) : file;

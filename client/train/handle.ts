@@ -10,6 +10,12 @@ import type { SessionSource } from '../session.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
 import { validateAndPack } from './start.js';
 
+/*
+ * A release train is a Temporal workflow that upgrades many clusters in ordered groups (waves). It starts a
+ * separate workflow (a run) for each cluster, and halts if too many runs fail or a write is lost. The handle
+ * queries the train's state and sends controls, such as `pause`, as updates.
+ */
+
 /** The operator name and reason to record with a request to a release train. */
 export type TrainAsker = Pick<TrainControlInput, 'by' | 'reason'>;
 

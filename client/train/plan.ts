@@ -10,7 +10,9 @@ import { validateAndPack } from './start.js';
 
 /*
  * Plans a release train, which upgrades many clusters in waves. The client requests a plan for each cluster,
- * then simulates the schedule to estimate start times.
+ * then simulates the schedule to estimate start times. A soak period is a configured wait after a node or
+ * wave is upgraded. A wave's `apart` lists anti-affinity labels: clusters with the same value are never
+ * upgraded concurrently.
  */
 
 /** The summary of the plan for one cluster. */
@@ -99,12 +101,15 @@ const maxConcurrentPlans = 8;
 
 export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Date.now): Promise<TrainPlan> {
   const documents = validateAndPack(specs);
+  // `fleet` contains only the clusters that the train selects, each with its wave and number of nodes.
   const { spec, fleet } = documents;
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, spec.waves.find((w) => w.name === c.wave)]));
   const queue = specs.clusters.filter((c) => waveOf.has(c.name));
   const verdicts = new Map<string, Verdict>();
   const planQueued = async (): Promise<void> => {
     for (let cluster = queue.shift(); cluster; cluster = queue.shift()) {
+      // Plan the upgrade that the train would start. Approving a wave also approves any change of the
+      // cluster-wide feature level, so that step then needs no separate approval.
       const upgrade = buildUpgradeSpec(spec, cluster.name, waveOf.get(cluster.name)?.approval === true);
       verdicts.set(cluster.name, await planCluster(planner, cluster, upgrade));
     }
@@ -113,6 +118,9 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   await Promise.all(Array.from({ length: maxConcurrentPlans }, planQueued)).finally(() => queue.splice(0));
 
   const now = clock();
+  // `forecast` schedules the upgrades within the waves and maintenance windows, and returns the start
+  // (`from`) and end (`to`) of each. The times are infinite if no window opens. An undefined duration skips a
+  // cluster.
   const simulate = (durationMs: (cluster: TrainCluster) => number) =>
     forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : durationMs(c)));
   const earliest = simulate((c) => c.nodes * spec.upgrade.soak);
@@ -159,6 +167,8 @@ const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], appr
 function trainRemedy(remedy: string): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
   const setting = (name: string): string => `\`upgrade: { accept: [${name}] }\` in the ReleaseTrain spec`;
+  // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that
+  // sentence first, and then any other mention of the flag.
   const adapted =
     acceptAs === undefined
       ? remedy
@@ -170,6 +180,10 @@ function trainRemedy(remedy: string): string {
   return adapted.replaceAll(/`?--accept ([\w-]+)`?(?:, or in spec\.accept of your file)?/g, setting('$1'));
 }
 
+/**
+ * Plans one cluster. An error that is specific to the cluster becomes a `refused` verdict, so that the other
+ * clusters are still planned.
+ */
 async function planCluster(
   planner: Planner,
   cluster: ClusterSpec,
@@ -181,6 +195,7 @@ async function planCluster(
     const { kind, refusals, steps } = plan;
     return {
       verdict: kind,
+      // This supplies `from` and `risks`.
       ...approvalTerms(plan),
       refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: trainRemedy(remedy) })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),

@@ -8,6 +8,12 @@ import type { Session } from '../session.js';
 import { formatPath } from '../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
 
+/*
+ * Starts a release train, which is a Temporal workflow that upgrades many clusters to one version in waves.
+ * Its input holds the train's settings (`spec`), a summary of the selected clusters (`fleet`), and their
+ * Cluster documents, which are compressed to fit Temporal's payload limit.
+ */
+
 /**
  * Validates the specs of a release train and packs them as workflow input. Specs that were built in code have
  * not passed the checks of `loadSpecs`.
@@ -45,6 +51,7 @@ export async function startTrain(session: Session, documents: TrainDocuments): P
   const runId = await startUnlessRunning(session, trainWorkflowType, documents, {
     workflowId,
     staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
+    // `rollgate train list` reads the memo, so it needs no worker.
     memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
   }).catch(rethrowFor(workflowId));
   if (runId !== undefined) return runId;

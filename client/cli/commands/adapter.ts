@@ -59,6 +59,8 @@ function testCommand(cli: Cli): Command {
             breakNodes: options.breakNodes === true,
             announce: run.log,
             accept: options.accept,
+            // Print each result when its test finishes. The `json` format prints one document at the end
+            // instead.
             onTried: (result) => {
               if (run.output !== 'json') run.data(result, resultLines(result, run.paint).join('\n'));
             },
@@ -77,6 +79,11 @@ function testCommand(cli: Cli): Command {
     );
 }
 
+/**
+ * The label for each outcome of a test. `blocked` means that the cluster did not meet the test's
+ * preconditions, and `not-offered` that the adapter lacks the capability. `not-put-back` means that the tests
+ * left a harmless difference, such as a different primary.
+ */
 const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   holds: 'ok',
   fails: 'failed',
@@ -86,7 +93,10 @@ const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   'not-put-back': 'not restored',
 };
 
-/** Formats a test result. `claim` is the expected behavior, and `seen` is the observed behavior. */
+/**
+ * Formats a test result. `claim` is the expected behavior, and `seen` is the observed behavior. `slow`
+ * describes an adapter call that took more than half of its timeout.
+ */
 function resultLines(result: Tried, paint: Paint): string[] {
   const mark = {
     holds: paint('green', 'ok  '),

@@ -22,7 +22,9 @@ import { confirmAndUpgrade } from './upgrade.js';
 
 /*
  * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
- * the run has already completed, `rollback` starts a downgrade instead.
+ * the run has already completed, `rollback` starts a downgrade instead. A run is one operation on a cluster,
+ * executed as a Temporal workflow, and a control request is an update of that workflow. In the code, `run` is
+ * the CLI invocation and `handle` refers to the workflow.
  */
 
 /**
@@ -77,7 +79,8 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
     command
       .addOption(verboseOption())
       .option('-y, --yes', 'Roll back a completed upgrade without a confirmation prompt');
-  // Rolling back a completed upgrade starts and watches a new run.
+  // Rolling back a completed upgrade starts and watches a new run. `gracefulAction` leaves the handling of
+  // Ctrl-C to that watcher, whereas `action` exits immediately.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
     toAction(async (run, cluster: string, options: ControlInput & ConfirmOptions) => {
@@ -88,6 +91,8 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
       if (action === 'approve' && (step === undefined || planHash === undefined)) {
         throw incompleteApprovalError(await handle.status());
       }
+      // `ask` exists only on a terminal, so scripts are not prompted. `StorageMigration` is the stored kind
+      // of a major upgrade.
       if (action === 'skip' && run.context.ask && options.yes !== true) {
         const { kind } = await handle.status();
         const question =
@@ -100,6 +105,7 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
       const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
         const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
         if (!ended) throw error;
+        // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
         return buildDowngrade(ended);
       });
       // If the run had already finished, `reply` is the input of a downgrade instead of a response.

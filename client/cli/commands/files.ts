@@ -14,6 +14,10 @@ import { kindName, storedKind } from '../../spec/former-spellings.js';
 
 const schemaNames = [...Object.keys(kinds).map(kindName), 'adapter'];
 
+/**
+ * Accepts either name of a renamed document kind, and returns the internal (stored) name that keys the
+ * schemas. For example, users see `MajorUpgrade`, whose stored name is `StorageMigration`.
+ */
 function parseSchemaName(name: string): string {
   if (schemaNames.includes(kindName(name))) return storedKind(name);
   throw new InvalidArgumentError(`Allowed choices are ${schemaNames.join(', ')}.`);

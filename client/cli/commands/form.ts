@@ -25,7 +25,12 @@ import { watchRun } from '../watch-run.js';
 import { addReportOptions, type ReportOptions, writeReport } from './runs.js';
 
 /**
- * Creates `rollgate form`, which converts a standalone etcd node to a cluster in one run or stage by stage.
+ * Creates `rollgate form`, which converts a standalone etcd node to a cluster in one run or stage by stage. A
+ * run is a Temporal workflow, and a cluster has at most one at a time. The progress of a formation is
+ * recorded on the nodes, so a later run can continue it or roll it back.
+ *
+ * `launch` starts a run and `watchRun` displays one. Both receive `options` twice: first for flags such as
+ * `--wait`, and then for the file paths to repeat in suggested commands.
  */
 export function formCommand(cli: Cli): Command {
   const form = new Command('form').description(
@@ -134,6 +139,7 @@ function rollbackFormationCommand(cli: Cli): Command {
       const message = acceptedText('rollback', reply);
       if (wait === true) {
         run.log(message);
+        // `'log'` prints the events as progress messages instead of as the result of the command.
         return watchRun(run, handle, options, 'log', options);
       }
       const { workflowId, runId } = handle;

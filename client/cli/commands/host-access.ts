@@ -12,6 +12,11 @@ import { exitCodes } from '../print-error.js';
 /*
  * Implements `rollgate host-access`, which derives sudoers rules from the cluster files without contacting
  * any host. Hosts that need identical rules share one section of the output.
+ *
+ * rollgate logs in to each host as an SSH user, who needs sudo to control the database service, install
+ * versions and act as the service's user. Only nodes whose `host` has the kind `installed` need rules. In a
+ * cluster file, `machine` describes the connection to a host, `artifacts` lists the installable versions, and
+ * `routing` lists the proxies (routers) in front of the nodes.
  */
 
 type HostConnection = z.infer<typeof hostSettings.installed>['machine'];
@@ -34,6 +39,7 @@ export function hostAccessCommand(cli: Cli): Command {
     .option('--login <user>', 'SSH user for hosts that do not specify one in the cluster file', 'rollgate')
     .action(
       cli.action(async (run, options: { readonly file: readonly string[]; readonly login: string }) => {
+        // Maps the text of each sudoers file to the nodes and proxies that need it.
         const files = new Map<string, Pick<HostAccess, 'nodes' | 'routers' | 'once'>>();
         const { clusters } = await loadSpecs(options.file, run.plugins);
         for (const { nodes, routers, lines, once } of collectAccess([...clusters.values()], options.login)) {
@@ -84,8 +90,12 @@ function collectAccess(clusters: readonly ClusterSpec[], login: string): Iterabl
   };
   for (const { nodes, artifacts, routing, settings } of clusters) {
     const { manager, patroni } = PostgresSettings.safeParse(settings).data ?? {};
+    // With this setting, a switchover briefly enables TCP quickack on the host's network routes to speed up
+    // Patroni's requests to etcd. `routeRule` permits the `ip` command that changes the routes.
     const enablesQuickAck = manager === 'patroni' && patroni?.quickAcknowledgements === true;
     for (const node of nodes) {
+      // The file is already validated, so parsing fails only for another kind of host. The same applies to
+      // the proxies below.
       const { data: host } = hostSettings.installed.safeParse(node.host);
       if (!host) continue;
       add(host.machine, (sshUser) => sudoers(sshUser, host, artifacts)).nodes.push(node.id);

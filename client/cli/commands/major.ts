@@ -69,6 +69,8 @@ function discardCommand(cli: Cli): Command {
   return addMajorUpgradeOption(command).action(
     cli.action(async (run, options: MajorUpgradeSelection & { readonly file: readonly string[] }) => {
       const input = checkMigration(await loadSpecs(options.file, run.plugins), selectedMajorUpgrade(options));
+      // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
+      // fenced if the upgrade was finalized while the source was unreachable.
       const open = await run.client.discardMigration(input);
       const { cluster, destination } = input;
       const isFenced = open.source.kind === 'known' && !open.source.value;

@@ -9,8 +9,15 @@ import { exitCodeOf, exitCodes } from '../print-error.js';
 import { runFrame } from '../run-frame.js';
 import { watchRun } from '../watch-run.js';
 
-/* Implements the commands that monitor runs: `list`, `status`, `watch` and `report`. */
+/*
+ * Implements the commands that monitor runs: `list`, `status`, `watch` and `report`. A run is one operation
+ * on a cluster, or a pipeline of several, executed as a Temporal workflow.
+ */
 
+/**
+ * The values of `list --phase`. A phase is a run's current work, its reason for waiting, or its outcome
+ * (`endings`). `finished` matches every outcome.
+ */
 const phases = [
   'planning',
   'rolling',

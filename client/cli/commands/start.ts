@@ -30,6 +30,9 @@ import { reportTrainStarted } from '../train/watch.js';
 
 /*
  * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
+ * A document is a YAML or JSON resource that describes a cluster or an operation. An operation on one cluster
+ * executes as a run (a Temporal workflow). A Pipeline executes several operations in one run, and a
+ * ReleaseTrain upgrades many clusters with one run each.
  */
 
 export function startCommand(cli: Cli): Command {
@@ -99,9 +102,11 @@ const addDocumentOptions = (command: Command): Command =>
     .option('--train <name>', 'Select a ReleaseTrain document by name');
 
 /**
- * Selects the document that a flag names. Without a flag, a Pipeline takes precedence, because the other documents can be
- * its stages.
+ * Selects the document that a flag names. Without a flag, a Pipeline takes precedence, because the other
+ * documents can be its stages.
  *
+ * Each `check…` function returns the named or only document of one kind, together with its clusters.
+ * `checkTarget` selects a RollingUpgrade, and `checkMigration` a MajorUpgrade.
  * @throws `USAGE` if the selection is ambiguous.
  */
 async function selectInput(run: Invocation, flags: DocumentSelection): Promise<Launchable | TrainSpecs> {
@@ -130,6 +135,10 @@ async function selectInput(run: Invocation, flags: DocumentSelection): Promise<L
   );
 }
 
+/**
+ * Throws `USAGE` unless the files define exactly one kind of operation. ClusterFormation documents do not
+ * count, because only `rollgate form` runs them.
+ */
 function requireSingleKind(specs: Specs): void {
   const present = Object.entries(documentKinds).filter(
     ([, { collection }]) =>

@@ -15,7 +15,8 @@ import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
 
 /*
  * Implements `rollgate train`, which monitors and controls release trains. A release train upgrades many
- * clusters in waves, with one run per cluster.
+ * clusters in waves, with one run per cluster. The train and its runs are separate Temporal workflows. An
+ * operator can pause a train, and a train halts automatically if too many runs fail or a write is lost.
  */
 
 export function trainCommand(cli: Cli): Command {
@@ -214,6 +215,8 @@ async function confirmWave(
 ): Promise<string | undefined> {
   const train = await handle.status();
   const { approval } = train.progress;
+  // Apply the workflow's validation locally, so that the user is not prompted for a request that would be
+  // rejected.
   const objection = whyTrainRejects(train, 'approve', { wave, planHash: approval?.hash });
   if (objection !== undefined || !approval) {
     const remedy = `Check the release train with: rollgate train status ${handle.name}`;

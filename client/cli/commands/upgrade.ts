@@ -54,7 +54,10 @@ export function confirmAndUpgrade(
 ): Promise<number> {
   const { cluster, upgrade } = input;
   const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
+  // The callback returns the advice to print after a successful run.
   return confirmAndLaunch(run, input, question, options, (plan) => {
+    // `plan.rollback` is set only if a downgrade is impossible or not known to work, and `pointOfNoReturn`
+    // only if a step is irreversible. If both are absent, the upgrade can be rolled back.
     if (!upgrade.downgrade && plan.rollback === undefined && plan.pointOfNoReturn === undefined)
       return [`To roll back this upgrade later, run: rollgate rollback ${cluster.name}`];
     const pins = upgrade.downgrade ? pinCommands(cluster) : [];
@@ -68,6 +71,7 @@ export function confirmAndUpgrade(
 /** Returns the apt or dnf commands that pin the packages of a cluster at their installed version. */
 function pinCommands({ nodes }: ClusterSpec): readonly string[] {
   const pins = nodes.flatMap(({ host }) => {
+    // Parsing fails for a host of any kind other than `installed`, and such a node is skipped.
     const installer = hostSettings.installed.safeParse(host).data?.package;
     if (installer?.kind === 'apt') return [`apt-mark hold ${installer.name}`];
     const lock = "dnf install -y 'dnf-command(versionlock)' && dnf versionlock add";

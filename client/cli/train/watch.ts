@@ -14,7 +14,10 @@ import { createEventTracker } from '../run-lines.js';
  * --wait`.
  */
 
-/** Returns the exit code for a train. Like a blocked run, a halted train counts as in progress. */
+/**
+ * Returns the exit code for a train. A train that has halted after failures counts as in progress, because an
+ * operator can resume it.
+ */
 export function exitCodeOfTrain({ progress }: Train): number {
   if (progress.endedAt === undefined)
     return progress.approval ? exitCodes.waitingForApproval : exitCodes.done;
@@ -28,8 +31,10 @@ export function exitCodeOfTrain({ progress }: Train): number {
 const pollMs = 1000;
 
 /**
- * Prints new events, and the commands that resolve each wait, until the train finishes. Returns the exit
- * code.
+ * Prints new events until the train finishes, and returns the exit code. Each wait (a reason that the train
+ * cannot advance, such as an approval or a maintenance window) is printed when it appears, with the commands
+ * that resolve it.
+ * @param role - Whether events are the output of the command (`data`) or progress messages (`log`).
  */
 export async function watchTrain(
   run: Invocation,
