@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type ClusterView, type EffectContext, RollgateError } from '../core/index.js';
+import { type ClusterView, type EffectContext, requirePorts, RollgateError } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { poll } from '../util/poll.js';
 import { restoredCheck, compareWithOriginal } from './original-state.js';
@@ -74,6 +74,9 @@ const holderId = (): string => `${holderPrefix} ${process.pid}@${hostname()}`;
  */
 export async function runChecks(options: RunChecksOptions): Promise<readonly CheckResult[]> {
   const { cluster, system, host, signal, breakNodes } = options;
+  // Nodes are frozen and killed by running a command on their hosts.
+  const ports = (system.requiredPorts?.(cluster) ?? []).concat(breakNodes ? 'exec' : []);
+  for (const node of cluster.nodes) requirePorts(host(node), ports);
   const runId = `adapter-test-${randomUUID().slice(0, 8)}`;
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId };
   const harness = createHarness(options, ctx);

@@ -8,12 +8,12 @@ import type {
   SystemDependencies,
 } from '../core/index.js';
 import { fromReleasedHost, type Host, toReleasedHost } from '../compat/host.js';
-import { bindHost } from '../core/ports/node/host.js';
 import { createInstalledHost } from '../hosts/installed/host.js';
 import { createHosts } from './hosts.js';
 import { createRouters } from './routers.js';
 import { createSystems } from './systems.js';
 import { noPlugins, type Plugins } from './plugins.js';
+import { checkedHostKind, invalidHostKind } from './plugin-hosts.js';
 
 interface AdapterOptions {
   readonly secrets: SecretResolver;
@@ -41,11 +41,11 @@ export function createAdapters(options: AdapterOptions): Adapters {
   const host = createHosts(
     { scratch },
     {
-      ...mapValues(plugins.hostKinds ?? {}, (part) => ({
+      ...mapValues(plugins.hostKinds ?? {}, (part, kind) => ({
         ...part,
         create(): HostLookup {
           const portsOf = part.create({ secrets, installed: createInstalledHost({ scratch }) });
-          return (node) => bindHost(node, portsOf(node));
+          return checkedHostKind(kind, portsOf);
         },
       })),
       ...mapValues(plugins.hosts, (part, kind) => ({
@@ -53,6 +53,8 @@ export function createAdapters(options: AdapterOptions): Adapters {
         create(): HostLookup {
           const installed = toReleasedHost(createInstalledHost({ scratch }));
           const released = part.create({ secrets, installed });
+          if (typeof released === 'function' && !('status' in released))
+            throw invalidHostKind(kind, 'must export it under "hostKinds" instead of "hosts"');
           releasedHosts.set(kind, released);
           return (node) => fromReleasedHost(released, node);
         },

@@ -8,7 +8,7 @@ import { runLog } from '../../machines/upgrade.js';
 it('R-OWN-1: a host with only the lifecycle, software and lock ports upgrades a service through its adapter', async () => {
   const script = inCheckout('lab/shelf/node.sh');
   const { state } = await runShelfScenario({
-    env: { ROLLGATE_PLUGINS: inCheckout('test/support/plugin/minimal-host.mjs') },
+    env: { ROLLGATE_PLUGINS: inCheckout('docs/examples/minimal-host.mjs') },
     before: ({ cluster, directory }) =>
       Promise.resolve({
         ...cluster,

@@ -4,11 +4,12 @@ import { makeGrowthPlan } from '../../../activities/growth-plan.js';
 import { makePlan } from '../../../activities/make-plan.js';
 import { ClusterGrowthSpec, ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
 import { createAdapters } from '../../../registry/adapters.js';
-import { loadPlugins } from '../../../registry/plugins.js';
+import { loadPlugins, noPlugins } from '../../../registry/plugins.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { inCheckout } from '../../../lab/checkout.js';
+import { testAdapter } from '../../../conformance/index.js';
 
-const plugins = await loadPlugins([inCheckout('test/support/plugin/minimal-host.mjs')]);
+const plugins = await loadPlugins([inCheckout('docs/examples/minimal-host.mjs')]);
 const { host, system } = createAdapters({ secrets: createSecretResolver(), plugins });
 const deps = { host, system: (cluster) => system(cluster.system) } as ActivityDependencies;
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
@@ -46,4 +47,43 @@ test('R-PLAN-2: cluster growth needs more ports than an upgrade of the same serv
 
 test('calling a missing port names it', () => {
   expect(() => host(node).files.read('PG_VERSION', ctx)).toThrow(expect.objectContaining(lacks('files')));
+});
+
+const { lifecycle, software, lock } = host(node);
+
+test.each([
+  ['lacks a required port', 'hostKinds', () => ({ lifecycle, software }), /: lock$/],
+  [
+    'lacks a method',
+    'hostKinds',
+    () => ({ lifecycle: { ...lifecycle, start: undefined }, software, lock, exec: {} }),
+    /: lifecycle\.start, exec\.run$/,
+  ],
+  ['is not a function', 'hostKinds', { lifecycle, software, lock }, /"create"/],
+  ['is exported under the wrong key', 'hosts', () => ({ lifecycle, software, lock }), /"hostKinds"/],
+])('R-PLAN-2: planning rejects a host kind that %s', async (_title, key, created, message) => {
+  const minimal = { ...plugins.hostKinds?.['minimal'], create: () => created };
+  const adapters = createAdapters({
+    secrets: createSecretResolver(),
+    plugins: { ...noPlugins, [key]: { minimal } },
+  });
+  const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: 'c', to: '2.0.0' });
+  const planning = makePlan(
+    { ...deps, host: adapters.host },
+    { cluster: clusterOf('program', adapter), upgrade, runId: 'r' },
+    ctx,
+  );
+  await expect(planning).rejects.toMatchObject({ code: 'PLUGIN_REFUSED', message });
+});
+
+test('an adapter test that would kill nodes does not start without the exec port', async () => {
+  const options = {
+    plugins: plugins.modules,
+    signal: ctx.signal,
+    announce: () => undefined,
+    onTried: () => undefined,
+  };
+  await expect(
+    testAdapter({ ...options, cluster: clusterOf('program', adapter), breakNodes: true }),
+  ).rejects.toMatchObject(lacks('exec'));
 });

@@ -1,5 +1,6 @@
 // A host kind with only the three required ports. It manages a node on the worker's host through the service's
-// own control script (lab/shelf/node.sh), and uses nothing from the built-in hosts.
+// own control script, which is called as `SCRIPT DIRECTORY start|stop|status|version|check|install [VERSION]`.
+// `start` writes DIRECTORY/pid, and `status` prints the process ID, or nothing if the node is stopped.
 import { execFile } from 'node:child_process';
 import { readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
