@@ -21,9 +21,13 @@ type NextStage =
   | { readonly direction: 'back'; readonly stage: number; readonly done: UndoableRunState };
 
 /**
- * Returns the action after a finished stage, or `undefined` if the pipeline is finished. If the stage did not
- * complete, earlier stages are rolled back only with `onFailure: rollback` and only if the stage left no
- * changes.
+ * Returns the action after a finished stage, or `undefined` if the pipeline is finished.
+ *
+ *   direction  result of the stage        next
+ *   forward    completed                  run the following stage
+ *   forward    failed, but `leftNothing`  undo an earlier stage with `onFailure: rollback`; else finish
+ *   back       rolled back                undo an earlier stage
+ *   either     any other                  finish
  */
 export function nextStage(state: RunState): NextStage | undefined {
   const { pipeline } = state;

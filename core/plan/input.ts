@@ -5,10 +5,15 @@ import type { Capabilities } from './capabilities.js';
 import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 
 /*
- * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them. In
- * stored names, a `window` is a risk that an operator can acknowledge with `--accept`. An obstacle is a
- * blocker, and its `acceptAs` is its risk name. A node's `stop.verdict` is `hold` if stopping it is unsafe,
- * and `aside` marks a special-purpose replica, such as a delayed one.
+ * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them.
+ *
+ * An operator acknowledges a risk by listing its name in `change.accept`. Risks have two sources:
+ *
+ *   source                                      risk name           without a name
+ *   a blocker (`view.obstacles`)                `acceptAs`          cannot be acknowledged
+ *   an unsafe stop (`stop.verdict === 'hold'`)  `stop.window.name`  cannot be acknowledged
+ *
+ * A plan stores the acknowledged risks as `windows`, and marks special-purpose replicas with `aside`.
  */
 
 /** The requested change, in a form that is common to all kinds of run. */

@@ -6,10 +6,20 @@ import type { PlanStep } from './plan.js';
 import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps.js';
 
 /**
- * Returns the plan steps that restart every node of a group, one at a time with the primary last, to verify
- * that each one starts from its on-disk state. See R-PROOF 3 in test/RULES.md.
+ * Returns the plan steps that restart every node of a group, one at a time, to verify that each one starts
+ * from its on-disk state. See R-PROOF 3 in test/RULES.md. For primary A and replicas B and C:
+ *
+ *   `hasSwitched`  switchover method  listed steps
+ *   false          `fence`            restart B, C; switch over, which restarts A; switch back
+ *   false          other              restart B, C; switch over; restart A; switch back
+ *   true           any                restart A, B, C in group order; switch over
+ *
+ * The last row is not the execution order, because the plan cannot know which node will be the primary. The
+ * workflow restarts that node last: through the switchover with `fence`, and otherwise by postponing its
+ * restart step until after the switchover.
+ *
  * @param group The group with the nodes that it will have by then, and with its current primary.
- * @param hasSwitched Whether an earlier step switches over, so that the plan cannot know the primary.
+ * @param hasSwitched Whether an earlier step switches over.
  */
 export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
   const [primary = ''] = group.primaries;

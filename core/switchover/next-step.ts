@@ -5,6 +5,23 @@ import type { NodeId, Position } from '../view.js';
  * Derives the next step of a switchover from the observed nodes. A switchover fences (cleanly stops) the
  * primary, promotes a replica that has all its writes, and rejoins the old primary as a replica. An epoch is
  * a counter that each promotion increases, such as a PostgreSQL timeline.
+ *
+ * A switchover from A (epoch 1) to B passes through these states:
+ *
+ *   A                       B                               step
+ *   primary                 responding replica              fence A
+ *   closed, guard names B   replica behind A's position     wait
+ *   closed, guard names B   replica at A's position         promote B
+ *   closed, guard names B   primary                         rejoin A
+ *   replica of B, no guard  primary                         done
+ *
+ * After an interruption, or when `move` was given up:
+ *
+ *   closing                 replica                         abandon A
+ *   closed, guard names B   down or replica, `latest` is 2  revive B if down, then promote it
+ *   closed, guard names B   replica, `latest` is 1          without `move`: restrain B, then resume A
+ *   down, guard names B     replica                         restrain B, then resume A
+ *   stopped, no guard       replica                         wait, with A as `lost`
  */
 
 /**

@@ -44,7 +44,17 @@ export type SwitchoverProgress = Step & {
   readonly back?: Move;
 };
 
-/** The state of one attempt. All times are milliseconds since the attempt started. */
+/**
+ * The state of one attempt. All times are milliseconds since the attempt started.
+ *
+ *   `failure`  `failback`  `goal` of the next round
+ *   unset      unset       `attempt.move` until its deadline, then none
+ *   set        unset       none
+ *   set        set         `failback`
+ *
+ * A round goes from `observing` through `preparing` (before a fence only) to `acting`. It continues with
+ * `releasing` if a node became writable, or with `sleeping` if it made no progress.
+ */
 export interface SwitchoverState {
   readonly attempt: Attempt;
   readonly phase:

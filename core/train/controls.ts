@@ -18,10 +18,19 @@ import { clipText, clusterStatusLabels, shortList } from './text.js';
  * change `wanted` or the documents, and the next decision acts on them. This code runs in the workflow, so
  * changes must be compatible with replay.
  *
- * `wanted` is the state that operators requested. `progress` is written by decisions, which an activity
- * computes. The documents are the train's `spec`, its cluster list (`fleet`) and the compressed cluster
- * configurations (`packs`). A run is the upgrade workflow of one cluster. A halt is an automatic stop, for
- * example after a failed run, whereas a pause comes from an operator.
+ *   request  field in `wanted`    in effect until
+ *   pause    `paused`             `resume`
+ *   resume   `endedHalt`          the next halt (an automatic stop), which has a higher number
+ *   approve  `approved[cluster]`  the cluster is upgraded, or its plan hash changes
+ *   skip     `skipped[cluster]`   `retry`
+ *   retry    `retried[cluster]`   a decision queues the next attempt
+ *   abort    `aborted`            the end; the remaining runs can still be paused and resumed
+ *
+ * `update` replaces the `spec`, the cluster list (`fleet`) and the compressed cluster files (`packs`).
+ *
+ * Only decisions write `progress`. There, a cluster is `pending`, then in progress while its run (upgrade
+ * workflow) executes, and finally on the target version, `failed`, or `refused` by its plan checks.
+ * `statusOf` reports a pending, failed or refused cluster as `skipped` if it is in `wanted.skipped`.
  */
 
 /** The names of the Temporal updates and signals that control a train. */

@@ -107,7 +107,16 @@ export interface RunWait {
   readonly why: string;
 }
 
-/** The progress of one cluster in a release train. */
+/**
+ * The progress of one cluster in a release train.
+ *
+ *   status           typical fields                            usual next status
+ *   pending          `terms`, `busySince`, `misses`            starting; already or refused after a plan
+ *   starting         `startedAt` (of the request), `why`       running; pending if no run started
+ *   running          `runId`, `waits`, `heldFor`, `calendars`  done, already, failed or refused
+ *   done, already    `tookMs` and probe results, after a run   none
+ *   failed, refused  the same, and `why`                       pending, if an operator retries
+ */
 export interface ClusterProgress {
   /**
    * The status of the upgrade. `already` means that the cluster needed no changes. `starting` means that the
@@ -148,7 +157,11 @@ export interface ClusterProgress {
   readonly heldFor?: string;
   /** A digest of the maintenance windows and change freezes that the run uses. */
   readonly calendars?: string;
-  /** The events in this attempt that already caused a halt or notification. Each event is handled only once. */
+  /**
+   * The problems that have already halted the train: a failed or blocked run (`failed`), lost writes
+   * (`lost`), or a long write gap (`gap`). `told` means that operators were notified. An entry prevents a
+   * repeated halt or notification.
+   */
   readonly known?: readonly ('failed' | 'lost' | 'gap' | 'told')[];
 }
 

@@ -281,6 +281,14 @@ export const describeWaveSettings = ({
     ...(soak > 0 ? [`${duration(soak)} soak period`] : []),
   ].join(', ');
 
+/**
+ * Returns the status line of a wave. `begunAt` is set when its first run is requested.
+ *
+ *   `doneAt`  `soakedAt`  state of the wave
+ *   unset     unset       Not reached yet, or some clusters are neither upgraded nor skipped.
+ *   set       unset       In the wait that follows its runs (`soak`), or the train cannot continue.
+ *   set       set         The train has moved on.
+ */
 export function waveState(
   { progress }: Train,
   wave: WaveSpec,

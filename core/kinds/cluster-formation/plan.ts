@@ -103,11 +103,20 @@ function notesOf({ formation, view }: FormationPlanInput): string[] {
   ];
 }
 
-/** Returns the steps of the requested stages that are not complete yet, in order. */
+/**
+ * Returns the steps of the requested stages that are not complete yet, in order.
+ *
+ * The seed's mode is recorded next to its data directory:
+ *
+ *   mode        state of the seed                         next stage
+ *   standalone  unchanged (the default without a record)  init
+ *   preparing   conversion of its data is unfinished      init, again
+ *   seeded      converted, but not serving yet            serve
+ *   cluster     has started as a member                   expand, transfer-leader, remove-member
+ */
 function pendingSteps(input: FormationPlanInput): PlanStep[] {
   const { formation, stages, view } = input;
   const { seed } = formation;
-  // The seed's mode advances from `standalone` through `preparing` and `seeded` (converted) to `cluster`.
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const voters = votersOf(view);
   const leader = view.view?.groups[0]?.primaries[0];

@@ -19,6 +19,14 @@ import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 /*
  * The plan checks of a cluster formation, which converts a standalone node (the seed) to a cluster. Each
  * function returns its failed checks (refusals).
+ *
+ * The seed's mode is recorded next to its data directory:
+ *
+ *   mode        state of the seed                         next stage
+ *   standalone  unchanged (the default without a record)  init
+ *   preparing   conversion of its data is unfinished      init, again
+ *   seeded      converted, but not serving yet            serve
+ *   cluster     has started as a member                   expand, transfer-leader, remove-member
  */
 
 export interface FormationPlanInput {
@@ -102,7 +110,6 @@ const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeI
 /** Rejects stages whose prerequisite stage is neither complete nor requested. */
 function stageOrderRefusals({ view, stages, formation }: FormationPlanInput): Refusal[] {
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
-  // The stage `init` converts the data (mode `seeded`), and `serve` starts the first member (mode `cluster`).
   const missing = mode === 'seeded' ? 'serve' : 'init';
   const onlyRepeatsInit = mode === 'seeded' && stages.every((s) => s === 'init');
   if (mode === 'cluster' || stages.includes(missing) || onlyRepeatsInit) return [];

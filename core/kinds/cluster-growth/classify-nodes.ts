@@ -19,9 +19,15 @@ export interface JoinersView {
  * interruption.
  *
  * `growth.add` lists new, empty nodes, and `growth.rebuild` lists replicas whose data is to be replaced with
- * a new copy. When a node becomes a full member, its mode file gets the mode `cluster` and the checkpoint
- * `admitted`. The checkpoint advances once more after a final restart, which verifies that the node starts
- * from disk. `begun` lists the nodes that a run has started to work on but has not admitted.
+ * a new copy.
+ *
+ *   checkpoint in the mode file           node in `add`                      node in `rebuild`
+ *   no file                               member if it has joined otherwise  to rebuild
+ *   before `admitted` (partially joined)  to add, and `begun`                to rebuild, and `begun`
+ *   `admitted` (awaits its restart test)  member if it has data              see `isRebuilt`
+ *   `proven` (passed its restart test)    member if it has data              to rebuild again
+ *
+ * The last two checkpoints have the mode `cluster`.
  */
 export function classifyGrowthNodes(
   { cluster, growth }: GrowthRunSpec,

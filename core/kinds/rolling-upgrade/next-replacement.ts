@@ -72,7 +72,15 @@ export interface Pair {
   readonly fresh: NodeId;
 }
 
-/** The progress of one replacement, according to the member list. */
+/**
+ * The progress of one replacement, according to the member list.
+ *
+ *   `joined`  `left`  remaining work for the pair
+ *   false     false   Add the new node as a voter, then remove the old member.
+ *   true      false   Remove the old member, after a leadership transfer if it is the leader.
+ *   false     true    Add the new node.
+ *   true      true    None.
+ */
 export interface PairState extends Pair {
   /** Whether the new node is a voting member. */
   readonly joined: boolean;

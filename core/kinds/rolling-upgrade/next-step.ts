@@ -96,6 +96,15 @@ export function nextStep(input: {
  * Returns the feature level change that must precede any node change, if there is one: lowering the level or
  * canceling a downgrade. If every node supports a higher level, the level can rise at any moment, so it must
  * be lowered even if it is currently unknown or still low. That step waits for the rise first.
+ *
+ * For example, with the target `level` 3.6 (`downgrade` is the target of a downgrade in progress):
+ *
+ *   `downgrade`  `active`        node versions  result
+ *   3.5          any             any            cancel
+ *   3.6          any             any            none
+ *   none         3.7             any            lower
+ *   none         3.6 or unknown  all 3.7        lower
+ *   none         3.6 or unknown  some 3.6       none
  */
 export function initialLevelChange(group: GroupView, level: string): Switch | undefined {
   if (!group.featureLevel) return undefined;

@@ -43,6 +43,7 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
   return { steps, ...(pointOfNoReturn !== undefined && { pointOfNoReturn }) };
 }
 
+/** In these statuses, the target version may be installed although it has not been observed yet. */
 const isMidUpgrade = (status: NodeProgress['status']): boolean =>
   status === 'upgrading' || status === 'rejoining' || status === 'failed';
 

@@ -7,6 +7,13 @@ import type { StorageViews } from './run.js';
  * A storage change copies each node's data to new storage, such as another directory, and switches the node
  * to it (the cutover). The old storage keeps receiving changes, so that a rollback (`back`) can switch to it
  * again and delete the new one.
+ *
+ *   `serves`  `hasOther`  state of the node
+ *   old       false       Not started, or rolled back.
+ *   old       true        New storage exists, possibly incomplete, but is not in use.
+ *   neither   any         The cutover was interrupted.
+ *   new       true        Cut over. The old storage allows a rollback, unless `isOldPartial`.
+ *   new       false       Finished. No old storage remains.
  */
 
 /** A node on which a storage change, or its rollback, still has work to do. */
@@ -32,8 +39,6 @@ export function pendingStorageNodes(
     const observed = storages[node.id];
     const storage = observed && valueOf(observed);
     if (!storage) return [];
-    // `serves` is the storage in use, or `neither` after an interrupted cutover. `hasOther` means that the
-    // node also has a second, inactive storage.
     const { serves, hasOther } = storage;
     const cutsOver = serves !== (direction === 'forward' ? 'new' : 'old');
     // A node that has cut over is pending until its old storage is known to be kept up to date. A rollback

@@ -41,10 +41,17 @@ interface StoragePlanInput {
  * Plans a storage change, which moves one node at a time to new storage, restarts every node, and finally
  * deletes the old storage. Returns the steps or the failed checks (refusals). See R-MIG 6 in test/RULES.md.
  *
- * A node's cutover is its switch to the new storage, such as another directory. `cutsOver` means that the
- * cutover is still to come, and `hasOther` that an earlier run left a second, inactive storage on the node.
- * The plan stores acknowledged risks as `windows`. A step's rollback needs only cleanup (`free`), returns to
- * the old storage (`cut-back`), or is impossible (`none`).
+ * A node's cutover is its switch to the new storage, such as another directory.
+ *
+ *   `serves`  `hasOther`  state of the node
+ *   old       false       Not started, or rolled back.
+ *   old       true        New storage exists, possibly incomplete, but is not in use.
+ *   neither   any         The cutover was interrupted.
+ *   new       true        Cut over. The old storage allows a rollback, unless `isOldPartial`.
+ *   new       false       Finished. No old storage remains.
+ *
+ * The first three states still need a cutover (`cutsOver`), and all but the last are pending. A step's
+ * rollback needs only cleanup (`free`), returns to the old storage (`cut-back`), or is impossible (`none`).
  */
 export function planStorageChange(observed: StoragePlanInput): Plan {
   const { facts, storageChange, prospect, storages } = observed;

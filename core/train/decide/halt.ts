@@ -20,11 +20,17 @@ import {
  * halted train starts no runs until an operator resumes it. This module also forwards halts, pauses and
  * schedule changes to the runs in progress.
  *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Each run
- * makes continuous test writes, and reports how many were `lost` and the longest gap between them.
- * `draft.train` is the stored state, `draft.progress` is the new progress that this decision builds, and
- * `wanted` holds the requests of operators. `draft.notable` lists the clusters that are in progress or have a
- * problem. `draft.occupied` lists those with an action in flight.
+ * Each cluster has one run (upgrade workflow). Only clusters that are in progress or have a problem
+ * (`draft.notable`) are examined. `draft.train` is the stored state, and changes go to `draft.progress`.
+ *
+ * The train is halted while `progress.halt.number` exceeds the last number that an operator resumed. The
+ * halt record remains afterward. Each cause leaves a mark, so that it halts the train only once:
+ *
+ *   cause                                  mark                      removed when
+ *   run lost test writes                   `lost` in its `known`     the cluster is retried
+ *   gap between test writes was too long   `gap` in its `known`      the cluster is retried
+ *   too many failed or blocked clusters    `failed` in each `known`  retried, or the run's phase changes
+ *   metric stayed out of range             `hasHalted`               the metric is back in range
  */
 
 export interface MetricVerdict {
@@ -164,6 +170,13 @@ export const haltCommands = (draft: IndexedDraft): string[] => [
 /**
  * Adds the actions that pause (`hold`), resume (`release`) or reschedule runs to match the state of the
  * train.
+ *
+ * A cluster with an action in flight (`occupied`) is left for a later decision.
+ *
+ *   `stop`  `heldFor`                                          action
+ *   set     `stop.key`                                         none
+ *   set     unset, another key, or `?` (last action failed)    hold
+ *   unset   set, including `?`                                 release, whose success clears `heldFor`
  */
 export function syncRuns(draft: IndexedDraft): void {
   const { train, progress } = draft;

@@ -5,10 +5,14 @@ import { progressOf, type Draft } from './draft.js';
  * Groups a release train's clusters in one pass, so that the rest of a decision examines a few dozen relevant
  * clusters instead of the whole fleet.
  *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. A decision
- * computes its next actions in a `Draft`. `busySince` is set while a run that the train did not start
- * occupies a cluster. `gapMs` is the longest interruption of writes during a run; above `writeGap`, even a
- * successful run halts the train.
+ *   stored status                     notable
+ *   pending                           only during a run that the train did not start (`busySince`)
+ *   starting, running                 always
+ *   failed, refused (by plan checks)  always, even if an operator skipped the cluster
+ *   done, already (up to date)        only if writes paused (`gapMs`) long enough to halt the train
+ *
+ * A cluster is finished if it is in the last row or skipped. The train upgrades one group of clusters (wave)
+ * at a time, and a `Draft` is its next state under construction.
  */
 
 interface WaveIndex {

@@ -34,12 +34,19 @@ import { advanceWave } from './wave.js';
  * current wave, and delivers notifications. It returns the new progress and the actions for the workflow to
  * execute.
  *
- * A run is the upgrade workflow of one cluster. A halt is an automatic stop that an operator must clear, and
- * a soak period is the wait after a wave. `draft.train` is the stored state, `draft.progress` is the new
- * progress that this decision builds, and `wanted` holds the requests of operators. `draft.notable` lists the
- * clusters that are in progress or have a problem. `underway` lists the actions in flight, and `occupied`
- * their clusters. `progress.waits` collects the reasons for waiting that the status shows. `isOver` lets the
- * workflow close.
+ * A run is the upgrade workflow of one cluster. A decision reads `draft.train` (with operator requests in
+ * `wanted`) and writes `draft.progress`. It recomputes the displayed reasons for waiting (`progress.waits`)
+ * and the status, for which the first matching row applies:
+ *
+ *   completed   All waves are over and nothing blocks the train (`incomplete` if clusters were skipped).
+ *   aborted     An operator aborted the train, and no run can continue automatically.
+ *   halted      A failure or metric stopped the train, and no operator has resumed it.
+ *   paused      An operator paused the train.
+ *   running     A run is working (it has no `waits`), or a cluster has an action in flight (`occupied`).
+ *   waiting     Otherwise.
+ *
+ * The first two rows set `endedAt`. Later decisions only deliver notifications, until `isOver` closes the
+ * workflow. `draft.notable` limits scans to the clusters that are in progress or have a problem.
  */
 
 /** One observation of the runs listed by `runQueries` and of every metric. */
@@ -186,6 +193,11 @@ function reportStandstill(draft: Draft): void {
 /**
  * Advances the first wave that has not finished its runs and soak period. Returns true if the train can
  * complete.
+ *
+ *   `doneAt`  `soakedAt`  state of the wave
+ *   unset     unset       Not reached yet, or some clusters are neither upgraded nor skipped.
+ *   set       unset       In the wait that follows its runs (`soak`), or the train cannot continue.
+ *   set       set         The train has moved on.
  */
 function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   const { train, progress, now, at } = draft;

@@ -12,20 +12,34 @@ import { clipText } from '../text.js';
 import { updateCluster, planInputDigester, logEvent, progressOf, type Draft } from './draft.js';
 
 /*
- * The first phase of a release train decision updates each cluster's progress from the outcomes of earlier
- * actions and from the runs observed in Temporal. A cluster moves from `pending` through `starting` and
- * `running` to `done`, `already` (no change needed), `failed` or `refused`. A start that did not happen, or
- * an operator's retry, returns it to `pending`.
+ * A release train upgrades many clusters, with one run (upgrade workflow) each. This module updates each
+ * cluster's progress from the outcomes of earlier actions and the runs observed in Temporal. It reads the
+ * stored state (`draft.train`, with operator requests in `wanted`) and writes `draft.progress`.
  *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. `draft.train`
- * is the stored state, `draft.progress` is the new progress that this decision builds, and `wanted` holds the
- * requests of operators.
+ *   status           event                                     new status
+ *   pending          plan finds nothing to change              already
+ *   pending          plan fails                                refused
+ *   pending          start is requested (in `wave.ts`)         starting
+ *   starting         start succeeds                            running
+ *   starting         start expired (`late`), or `busy`         pending
+ *   starting         start has an `unknown` result             starting, until `applyRun` resolves it
+ *   running          run ends                                  done, already, failed or refused
+ *   failed, refused  operator retries                          pending, with the next `attempt`
  *
- * An observation is `open` or `ended` for the train's own run, `busy` if only an unrelated run is in
- * progress, and `none` if there is no run. `unknown` means that a lookup or action failed, and `late` that a
- * start request expired. The actions `hold` and `release` pause and resume a run, and `heldFor` identifies
- * the cause of that pause. `calendars` is a digest of the run's maintenance windows. `known` lists the
- * problems that already halted the train or were reported (`told`).
+ * `known` prevents repeated alarms. `failed`, `lost` (writes) and `gap` (in writes) mean that this problem
+ * has already halted the train, and `told` that operators were notified. The list is reset as follows:
+ *
+ * - An unrelated run ends: it is cleared, because `told` referred to that run being stuck.
+ * - The run starts or stops waiting, or waits in another phase: it is cleared, because any problem is new.
+ * - The run fails: only `told` is removed. The result is reported, but a run that halted the train while it
+ *   was blocked does not halt it again for that failure.
+ *
+ * `heldFor` tracks the actions that pause (`hold`) and resume (`release`) a run:
+ *
+ *   undefined            The train has not paused the run.
+ *   `halt 2`, `pause 7`  The train requested a pause for that halt or operator request.
+ *   `?`                  The last action failed. This value is set but matches no cause, so the next
+ *                        decision pauses or resumes the run, whichever is needed.
  */
 
 /** Identifies the run to look up in Temporal for one cluster. */
@@ -53,6 +67,7 @@ const maxFailedStarts = 3;
  * An older plan is recomputed before its run starts. The limit exceeds the timeout of the planning activity.
  */
 const maxPlanAgeMs = 1_200_000;
+/** The median of this many recent run durations (`took`) predicts the duration of the next run. */
 const maxDurations = 15;
 
 /** Returns the runs that must be observed before the next decision. */
@@ -124,6 +139,7 @@ function applyOutcome(draft: Draft, action: ClusterAction, outcome: ActionOutcom
     // The request may or may not have been applied. These values make the next decision send whichever
     // request is then needed.
     if (action.kind !== 'reschedule') updateCluster(draft, cluster, { heldFor: '?' });
+    // `calendars` is a digest of the maintenance windows that the run is known to have received.
     else updateCluster(draft, cluster, { calendars: undefined });
   } else if (action.kind === 'release') {
     // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
@@ -202,6 +218,14 @@ function requeue(draft: Draft, cluster: string, isBusy: boolean): void {
 /**
  * Applies one observed run. `observedAt` is a lower bound for the time of the observation, in Unix
  * milliseconds.
+ *
+ * The train's own run is `open` or `ended`. If it does not exist, the observation is `busy` (an unrelated
+ * run is in progress) or `none`. A failed lookup (`unknown`) changes nothing.
+ *
+ *   status    open     ended       none or busy
+ *   pending   running  its result  pending
+ *   starting  running  its result  pending after the request expires; refused at `maxFailedStarts`
+ *   running   running  its result  failed
  */
 function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt = draft.now): void {
   const previous = progressOf(draft, cluster);

@@ -25,12 +25,18 @@ import {
  * first and approved together. Runs then start within the concurrency limit (`atOnce`), the anti-affinity
  * labels (`apart`) and the maintenance windows.
  *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. This module
- * only adds actions and reasons for waiting to a decision, which the workflow then executes. `draft.train` is
- * the stored state, `draft.progress` is the new progress that this decision builds, and `wanted` holds the
- * requests of operators. `draft.notable` lists the clusters that are in progress or have a problem.
- * `draft.occupied` lists those with an action in flight. `busySince` marks a cluster with a run that this
- * train did not start.
+ * The module reads the stored state (`draft.train`) and adds actions for the workflow to execute, at most
+ * one per cluster at a time (`draft.occupied`). In a wave with approval, a pending cluster's plan summary
+ * (`terms`) determines its next action:
+ *
+ *   `terms`                                 next action
+ *   absent, or made from other documents    plan
+ *   hash is not in `wanted.approved`        request approval, when the other plans are ready
+ *   approved, but too old (`isFresh`)       plan again; an unchanged hash remains approved
+ *   approved and fresh                      start the cluster's run (upgrade workflow)
+ *
+ * A cluster with `busySince` waits for a run that this train did not start. Such clusters, and all that are
+ * in progress, are among `draft.notable`.
  */
 
 const maxConcurrentPlans = 10;
