@@ -1,8 +1,13 @@
 # Locks the state files of the watchdog named `$1` on descriptor 9, and shifts that argument. Included by
 # arm-watchdog.sh and cancel-watchdog.sh. Sets `$dir` and `$file`, the deadline file (see watchdog-files.sh).
 #
-# A watchdog is a detached timer process that runs an undo action unless a worker cancels it in time. The
-# process keeps `$file.alive` locked, and the marker `$file.runs` exists while the action runs.
+# A watchdog is a detached timer process that runs an undo action unless a worker cancels it in time:
+#
+#   $file     $file.runs   $file.alive   state
+#   exists    absent       locked        armed
+#   absent    absent       locked        canceled; the timer has not noticed yet
+#   absent    exists       locked        the action is running
+#   any       any          not locked    no timer; remaining files are stale
 . ./watchdog-files.sh
 set_watchdog_dir; file=$dir/$1; shift
 # Retry, because an exiting watchdog may remove the lock file or the directory at the same time.

@@ -4,9 +4,16 @@
 # move.
 # Exits with 46 if the destination exists.
 #
-# A run keeps the old data when it rebuilds or re-adds a node. `whole` renames the directory, and `contents`
-# moves its entries, as a mount point requires. `$record` is rollgate's state directory, and `$stays` is a
-# file that keeps the service from starting. `flush` calls fsync, and `append_journal` records the change.
+# A run keeps the old data when it rebuilds or re-adds a node. `whole` renames the directory. `contents`,
+# which a mount point requires, moves the entries through these states:
+#
+#   $data      $to.part   $to
+#   all        absent     absent   not started
+#   the rest   some       absent   interrupted; a retry continues
+#   none       absent     all      complete; a retry does nothing
+#
+# These entries never move: `.rollgate` (which can contain `$to`), `lost+found`, `$record` (rollgate's state
+# directory) and `$stays` (a file that blocks the service). The last two names can be empty.
 # shellcheck disable=SC2154
 data=$1 to=$2 part=$2.part record=$4 stays=$5
 entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$record" ! -name "$stays" "$@"; }

@@ -32,9 +32,15 @@ import { requireNoneRecorded, requireStopped } from './running-process.js';
 /*
  * Copies and moves data directories between local nodes, for cluster formation and backup verification.
  *
- * A node's `partial`, `replaced` and `adopted` paths are siblings of its data directory. They hold a copy in
- * progress, the data that the copy replaces, and a source that was already copied. `scratchOf` is set only
- * for a temporary node.
+ * `partial`, `replaced` and `adopted` are siblings of a node's `dataDir`. A crash can follow any step:
+ *
+ *       `copyData`                          `adoptData` across file systems
+ *   1   copy from.dataDir to to.partial     copy from.dataDir to to.partial
+ *   2   rename to.dataDir to to.replaced    rename from.dataDir to from.adopted
+ *   3   rename to.partial to to.dataDir     rename to.partial to to.dataDir
+ *   4   delete to.replaced                  delete from.adopted
+ *
+ * `copyData` needs steps 2 and 4 only to overwrite a temporary node, which is one with `scratchOf` set.
  */
 
 /**

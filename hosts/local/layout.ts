@@ -4,7 +4,16 @@ import { parseHostSettings } from '../parse-settings.js';
 import { recordPaths, type RecordPaths } from '../records/paths.js';
 import { LocalHostSettings } from './settings.js';
 
-/** The paths of all files and directories that belong to a local node. */
+/**
+ * The paths of all files and directories that belong to a local node. By default, `directory` contains:
+ *
+ *   current -> versions/VERSION -> the installation directory
+ *   data/                      `dataDir`
+ *   data.rollgate-*            `partial`, `replaced`, `adopted` and the state files of `RecordPaths`
+ *   log/node.log
+ *   rollgate/                  `record`
+ *     scratch-NAME/            the `directory` of a temporary node, with this same layout
+ */
 export interface Layout extends RecordPaths {
   readonly node: string;
   readonly runAs: string | undefined;

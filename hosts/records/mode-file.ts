@@ -7,6 +7,9 @@ import type { FileChange } from './file-change.js';
 /*
  * The mode file is stored next to a data directory and records the node's progress in forming or joining a
  * cluster. It lets a later run resume, and prevents rollgate from starting a node with incomplete data.
+ *
+ * A node without the file counts as `standalone`. It advances through `preparing` and `seeded` to `cluster`,
+ * and only `preparing` blocks a start. The callers choose the transitions; this module does not check them.
  */
 
 const ModeFile = z.strictObject({

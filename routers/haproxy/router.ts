@@ -35,6 +35,14 @@ const noop = (): Promise<void> => Promise.resolve();
  * Creates a router that uses HAProxy's runtime API. A node is drained with `state drain`, which keeps its
  * sessions and health checks running. After a switchover, the router overrides the health states in the write
  * backends, so that clients need not wait for the next checks.
+ *
+ * A server receives new sessions only if `admin` is `ready` and its health is `up`. The two are independent:
+ *
+ *   method      servers                                      change
+ *   `drain`     the node's, outside `settings.writes`        `admin` becomes `drained`
+ *   `restore`   the same, and drained slots without a node   `admin` becomes `ready`
+ *   `release`   the primary's, in `settings.writes`          ready and up, with checks briefly disabled
+ *   `release`   all others in `settings.writes`              down
  */
 export function createHaproxy(
   settings: HaproxySettings,

@@ -9,6 +9,13 @@
 # - `$table`: a line `NAME HOST:PORT PAUSED POOL_MODE` for each of `$names` in each process.
 # - `$declared`: the entries in the configuration files, and `/whole` if the main file was readable.
 # - `$uses_fallback`: a non-empty value if `*` serves one of `$writes`.
+#
+# For example, if the files declare `app` and `*`, and clients also use `shop` and `blog` through `*`:
+#
+#   $writes   $uses_fallback   $names
+#   app       empty            app
+#   shop      set              shop blog
+#   *         set              rollgate_any blog shop
 . ./entries.sh
 # Bypass Debian's psql wrapper, which adds 0.1 seconds to every call.
 psql=$(command -v psql)

@@ -3,10 +3,16 @@
 # with `$reason` set. Entries that point to a load balancer are not changed. Files are overwritten in place,
 # because PgBouncer's user usually cannot create files in their directory.
 #
-# Write entries are the [databases] entries that follow the primary. `$table` has a line `NAME HOST:PORT ...`
-# for each, which `refresh` updates. `$nodes` lists the node addresses. `$local_node` is set if this instance
-# serves only that node, and its entries are then never edited. The database fence blocks clients on the
-# inactive cluster of a major upgrade. `| grep .` makes a pipeline fail if it prints nothing.
+# Write entries are the [databases] entries that follow the primary. `refresh` sets `$table`, which has a line
+# `NAME HOST:PORT ...` for each. `$local_node` is set if this instance serves only that node.
+#
+#   $local_node   HOST:PORT                      edited          must accept writes
+#   empty         one of `$nodes`                to `$primary`   `$primary`
+#   empty         any other (a load balancer)    no              HOST:PORT
+#   set           any                            no              `$primary`
+#
+# The database fence rejects logins on the inactive cluster of a major upgrade. `| grep .` makes a pipeline
+# fail if it prints nothing.
 . ./console.sh
 . ./put.sh
 # Prints `t` if the server at `$1` rejects writes, or `f` if it accepts them. Fails if the server does not

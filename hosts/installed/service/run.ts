@@ -22,15 +22,21 @@ import { requireSuccess, unknownHost } from '../errors.js';
 import type { Script } from './service.js';
 
 /*
- * Finds, stops and starts the server process on an installed host. A supervisor, such as Patroni, may run
- * between the service and the server. It is `active` if it controls the server, and `idle` if it is paused.
+ * Finds, stops and starts the server process on an installed host. How the server is stopped depends on its
+ * service (`host.manager`) and on `launch.supervisor`, a process such as Patroni between the two:
+ *
+ *   supervisor        service                 stop the service   signal the server
+ *   none              systemd, `Restart=no`   no                 yes
+ *   none              systemd, otherwise      yes                yes
+ *   none              custom commands         yes                no (`stopTerminates`)
+ *   `active`          any                     yes                no
+ *   `idle` (paused)   any                     no                 yes
  *
  * The `token` of a process is `BOOT_ID/START_TICKS`, which distinguishes processes with the same PID. It is
  * unrelated to the fencing token, which stops a superseded worker from changing the node.
  *
- * `host.manager` has the scripts of the service manager. Its `stopTerminates` and `startDelayMs` are set only
- * for custom commands, not for systemd. `applyChange` runs a script after the fencing check, and
- * `append_journal` records the start or stop, which later distinguishes a stop by rollgate from a crash.
+ * `manager.startDelayMs` is 0 for systemd and positive for custom commands. `applyChange` runs a script after
+ * the fencing check. `append_journal` records the start or stop, to distinguish it later from a crash.
  */
 
 const describeProcess = loadScript(import.meta.url, './describe-process.sh');

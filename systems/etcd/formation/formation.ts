@@ -31,9 +31,16 @@ import { databasePath, readStoredState } from './stored-membership.js';
  * verifies it. `finalize` then swaps the restored data in and keeps the original, and `discard` abandons the
  * attempt. The worker must run on the seed's host.
  *
- * In the workspace, `host` accesses the node's real data directory, `seed` the temporary (scratch) directory
- * with the restored data, and `files` the directory with the snapshot and the milestones. A milestone is a
- * JSON file that records a step. `kept` is the path at which the standalone data is retained.
+ * The swap consists of two renames between the node's data directory (`workspace.host`), the temporary
+ * directory (`workspace.seed`) and `kept`, which is `DATA_DIR.standalone-RUN_ID`:
+ *
+ *   renames   host         seed       kept         `discard`
+ *   0         standalone   restored   -            deletes the temporary data
+ *   1         -            restored   standalone   first moves `kept` back
+ *   2         restored     -          standalone   does nothing
+ *
+ * `workspace.files` holds the snapshot and one JSON file for each milestone: `snapshotTaken`, `seedRestored`
+ * and, before the first rename, `finalizing`.
  */
 export function createFormation(deps: EtcdDeps): FormationFacet {
   return {
@@ -61,8 +68,7 @@ const finalizeSeed =
     const { suffix, kept } =
       (await readMilestone(files, finalizing)) ?? (await beginFinalize(workspace, files, version));
 
-    // The directories show how far an earlier attempt got. If both have data, nothing has moved. If only the
-    // scratch directory has data, the first rename is done. If only the node has data, both renames are done.
+    // The directories show how many renames an earlier attempt completed (see the table above).
     const isInScratch = await hasData(workspace.seed, ctx);
     const isInPlace = await hasData(host, ctx);
     if (isInScratch && isInPlace) await host.data.moveAside(suffix, launch(cluster, seed), ctx);

@@ -1,12 +1,20 @@
 # Manages the initial sync of a joining etcd member: a first start outside its systemd unit, during which it
 # receives the cluster's data. first-start.ts runs this script on the member's host.
 #
+# The unit cannot perform this start. A joining member needs `initial-cluster-state=existing` and an
+# `initial-cluster` that lists exactly the current members, and rollgate does not edit the operator's unit.
+# With other values, etcd could fail or bootstrap a separate cluster. Once data exists, etcd ignores both.
+#
 # Arguments: ACTION DATA_DIR MEMBER_ID [ARG...]. Each action is described below. A nonzero exit code means
 # that the action failed.
 #
-# Each sync uses a subdirectory named after the member ID, so that a delayed worker cannot affect a later
-# attempt. etcd inherits a lock on the file `lock` there, which shows whether it is still running. flush.sh
-# provides `flush`, which syncs a path to disk.
+#   DATA_DIR/proxy                  blocks the unit; the caller creates and removes it
+#   DATA_DIR/rollgate-joining-ID/   `$staging`, which exists from `begin` until `commit` or `drop`
+#     config, log, pid, lock        etcd keeps `lock` locked while it runs
+#     data/member/                  the data being received
+#   DATA_DIR/member/                the same data after `commit`
+#
+# The member ID in the name keeps a delayed worker from affecting a later attempt. `flush` calls fsync.
 . ../../../shell/flush.sh
 action=$1 data=$2 staging=$2/rollgate-joining-$3; shift 3
 # A shared lock fails immediately (-n) for as long as etcd holds the exclusive lock.

@@ -21,7 +21,7 @@ import { startBlocker, joinCluster, leaveCluster, unblockUnit } from './unit-joi
  */
 export function createGrowth(deps: EtcdDeps): GrowthFacet {
   const direct = createMembership(deps);
-  // Returns the context for the unit operations, or undefined if rollgate starts the node itself.
+  // Returns the context for the unit operations, or a falsy value if rollgate starts the node itself.
   const asUnitNode = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) =>
     deps.host(nodeSpec(cluster, node)).lifecycle.usesServiceConfig && { ...deps, cluster, node, ctx };
   return growthByMembership({

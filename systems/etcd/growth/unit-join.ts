@@ -13,10 +13,18 @@ import { initialSyncOn, idleSeconds } from './first-start.js';
 import { memberNameOf, readUnitConfig } from './unit-settings.js';
 
 /*
- * Adds or removes an etcd member that a systemd unit starts, for `rollgate grow`. To join, rollgate blocks
- * the unit with a file in the data directory, adds the node as a learner, and runs the initial sync outside
- * the unit (see first-start.ts). It then records the member ID in a join record, moves the synced data into
- * place and unblocks the unit. Each step can be retried.
+ * Adds or removes an etcd member that a systemd unit starts, for `rollgate grow`. The initial sync runs
+ * outside the unit, whose `initial-cluster*` settings may not describe the current cluster. A retry derives
+ * its step from the member list and the join record, a file with the ID of the member that was synced:
+ *
+ *   listed as   join record     sync              `joinCluster`
+ *   (absent)    any             any               blocks the unit, adds a learner and starts a sync
+ *   learner     none or other   `idle`, `ended`   removes the learner, then does the same
+ *   learner     none or other   `works`           waits, writes the record and moves the data into place
+ *   learner     this ID         any               finishes the move
+ *   voter       any             any               does nothing
+ *
+ * The caller then calls `unblockUnit`, starts the unit and promotes the learner.
  */
 
 /**

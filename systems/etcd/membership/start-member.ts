@@ -22,6 +22,14 @@ import { changeMembers, memberOf, readLeaderView } from './change.js';
 /*
  * Starts and promotes an etcd member that has been added as a learner. Until its promotion, a join record in
  * the data directory identifies the member ID that the data belongs to, which makes retries safe.
+ *
+ * For a stopped node, `startMember` combines the record with `started` from the member list:
+ *
+ *   started   data directory              action
+ *   no        record with this ID         repeat the first start on that data
+ *   no        anything else               move any data aside, write the record, and join
+ *   yes       this ID, or no record       restart normally
+ *   yes       empty, or another ID        fail, because acknowledged entries are missing
  */
 
 /**

@@ -7,6 +7,13 @@ import { standbySignal } from '../replica.js';
  * A guard records that rollgate stopped a node, its role (`was`), and the promotion candidate (`heir`). It is
  * stored as JSON in `standby.signal`, which makes PostgreSQL start as a standby and whose content the server
  * ignores. https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION
+ *
+ *   standby.signal         rollgate.resume   state of the node
+ *   absent                 absent            ordinary primary
+ *   guard, was `primary`   absent            fenced, or about to be; `heir` may have been promoted
+ *   guard, was `replica`   absent            candidate that is stopped to cancel its promotion
+ *   guard, then absent     guard             fenced primary that is being restarted as the primary
+ *   no guard in it         absent            ordinary replica
  */
 
 const GuardSchema = z.object({

@@ -24,10 +24,18 @@ import { readResumeGuard, readSignal } from './guard.js';
  * Determines each node's state for the switchover state machine, from a status query and from the files on
  * its host. A string in place of either result is the reason why it is unavailable.
  *
- * A node is a `primary`, a `replica`, `closing` (a primary that rollgate is shutting down), `closed` (a
- * cleanly stopped primary, whose WAL ends at `position`), `down` (stopped in any other way) or `unknown`.
- * `epoch` is the timeline, and `ours` means that rollgate stopped the node. A guard is the record that
- * rollgate writes into `standby.signal` before it stops a node, so that the node cannot restart as a primary.
+ * A node that responds is a `primary` or a `replica`, or `unknown` if it streams from an undeclared server.
+ * For any other node, the first matching row applies:
+ *
+ *   pg_control                  process                       state
+ *   clean shutdown as primary   stopped, or guarded           `closed`; its WAL ends at `position`
+ *   any                         stopped                       `down`
+ *   in recovery                 not known to be stopped       `replica` without a `position`
+ *   any                         running, guarded as primary   `closing`
+ *   any, or unreadable          any                           `unknown`
+ *
+ * Guarded means that `standby.signal` exists and rollgate has recorded its intent to stop the node (`guard`).
+ * `epoch` is the timeline, and `ours` means that rollgate stopped the node.
  */
 
 /** The minimum timeout of a status query. {@link queryInTime} extends it for slow nodes. */

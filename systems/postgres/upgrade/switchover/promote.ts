@@ -32,6 +32,12 @@ const followWithinMs = 200;
  * `fence` comes from the previous step of the switchover, which shut down the old primary (`fence.node`)
  * cleanly at `fence.position`. That step also wrote a guard, a `standby.signal` file with rollgate's record
  * in it, so that the node cannot restart as a primary.
+ *
+ * `options.begun` means that an interrupted promotion may already have created a timeline:
+ *
+ *   candidate   required replay LSN                         action
+ *   replica     `fence.position`, or later if `begun`       promote, then repoint the other replicas
+ *   primary     `fence.position`, or NULL after a restart   only repoint the other replicas
  */
 export const promote =
   (deps: SwitchoverDependencies): FencedSwitchover['promote'] =>

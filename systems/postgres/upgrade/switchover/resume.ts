@@ -10,8 +10,15 @@ import { requireNoPrimary } from './node-state.js';
  * The steps that recover from a failed or interrupted switchover. `core/switchover/next-step.ts` decides
  * which one applies.
  *
- * A fenced primary has been shut down with a guard, a `standby.signal` file whose content records that
- * rollgate stopped the node and may restart it. The resume guard is the same record in a file that PostgreSQL
+ *   observed state                                  step         result
+ *   the old primary's shutdown hangs                `abandon`    stopped, possibly uncleanly
+ *   the candidate stopped during its promotion      `revive`     running replica
+ *   an unwanted promotion may still take effect     `restrain`   stopped candidate
+ *   no replica can replace the stopped primary      `resume`     running primary without a guard
+ *   the primary still runs after an aborted fence   `resume`     the same, without a restart
+ *
+ * The fence shuts the primary down with a guard, a record in `standby.signal` that permits rollgate to
+ * restart the node. `resume` must remove that file, so it first writes the guard to one that PostgreSQL
  * ignores. `cleanPrimary` means that `pg_control` shows a primary's shutdown checkpoint.
  */
 
