@@ -15,9 +15,14 @@ import { isSenderFenced } from './move-writes.js';
  * result in `fenceAudit`. `unlessFenceBypassed` ends a wait on a violation, and `requireFenceIntact` audits
  * again before a decision.
  *
+ *   phase                                              accepts writes (`authority`)  audited
+ *   dual-writing to cutting-over (before the cutover)  source                        target
+ *   observing (after the cutover)                      target                        source
+ *   cut-back (after a rollback)                        source                        target
+ *   any other (no replication)                         either                        neither
+ *
  * An audit decodes the WAL. Its result is `intact`, `bypassed` (data was written, or the fence was lifted),
- * or `unverified` (the check was impossible). `authority` is the cluster that accepts writes.
- * `withMonitor(monitor, body)` runs `monitor` until `body` finishes.
+ * or `unverified` (the check was impossible). Only `bypassed` fails a step.
  */
 
 /** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */

@@ -15,11 +15,17 @@ import { forgetMigration } from './undo.js';
  * returns or an operator declares it lost with `rollgate skip`. The run then finishes on the surviving
  * cluster. `destination` is the stored name of the target cluster.
  *
- * `course` is `back` during a rollback and `alone` after that declaration. Its `discard` flag, which says
- * whether the rollback also removes the upgrade, is only carried along here. `authority` is the cluster that
- * accepts writes, and `fenceCut` the validation snapshots from the cutover. `forgetMigration` drops the
- * upgrade's entries from the ledger of temporary changes (`borrowed`) and the undo stack, once an activity
- * has cleaned up. `leftUndone` lists manual tasks for the operator.
+ * The rollback starts in phase `observing`, with the target accepting writes (`authority`):
+ *
+ *   event                     course                    outcome
+ *   a cluster is unreachable  back, silent: cluster     the step fails and waits for an operator
+ *   skip, target unreachable  alone, lost: destination  writes return to the source; phase `discarded`
+ *   skip, source unreachable  alone, lost: source       writes stay on the target; phase `accepted`
+ *   either of these fails     back, silent: cluster     the operator must retry or skip again
+ *
+ * `course.discard` is only preserved, in case the ordinary rollback resumes. Both final activities clean up
+ * the survivor, so the run then forgets its validation snapshots (`fenceCut`), temporary changes (`borrowed`)
+ * and undo actions (`compensations`).
  */
 
 /**

@@ -56,11 +56,20 @@ import { requireFullyReplicable, withCommitMonitor, withClusterMonitors } from '
  * tracked changes if it fails. The stored phase selects the step, so entering an earlier phase before
  * throwing makes a retry resume there.
  *
- * The inactive cluster is fenced against clients, and a background audit detects writes that bypass the
- * fence. `isSenderFenced` tells whether a cutover (`forward`) or failback (`back`) may have fenced the
- * cluster that it moves away from. A cut is a pair of matching snapshots for validation. The ledger lists the
- * temporary objects that still exist. `withCommitMonitor` makes reverse replication asynchronous if it blocks
- * commits.
+ * A rollback after the cutover passes through these states:
+ *
+ *   direction  phase      authority    step
+ *   back       observing  destination  fence the target against clients, and return writes to the source
+ *   back       cut-back   source       stop reverse replication, which removes it from the ledger of changes
+ *   forward    cut-back   source       validate, then prepare another cutover unless `course.discard` is set
+ *   back       cut-back   source       discard the upgrade
+ *
+ * A rollback before the cutover only discards. `isSenderFenced` tells whether the source (`forward`) or
+ * target (`back`) may be fenced. If that cluster is still the `authority`, a move of the writes is
+ * unfinished, and the other cluster may already accept them.
+ *
+ * Validations compare a cut, a pair of matching snapshots. A background audit detects writes that bypass the
+ * fence, and `withCommitMonitor` makes reverse replication asynchronous if it blocks commits.
  */
 
 /**

@@ -47,14 +47,18 @@ import {
  * that accepts writes beforehand, and the receiver is the one that takes over. They must never both accept
  * writes.
  *
- * Fencing locks clients out of the sender and waits for the receiver to catch up. Recovery depends on this
- * state:
- * - `trackChange` adds a change to the ledger before it is made, with an undo action that runs if the step
- *   fails. `dropUndo` removes only that action, and `forgetChange` removes both.
- * - `leftUndone` reports failed undo actions to the operator. A failed unfence is removed from it once the
- *   move is resolved.
- * - `state.fence` is the fence of a move whose outcome is still unknown, and `state.switches` records every
- *   move.
+ * Fencing locks clients out of the sender and waits for the receiver to catch up. `trackChange` first adds
+ * the fence to the ledger of temporary changes, with an undo action that runs if the step fails. Each attempt
+ * has a record in `state.switches`:
+ *
+ *   situation                 result       authority  sender's fence in the ledger
+ *   moving                    in-progress  sender     yes, with its undo action
+ *   moved                     done         receiver   yes, without the undo action (`dropUndo`)
+ *   failed, sender unfenced   undone       sender     no (`forgetChange`)
+ *   failed, unfencing failed  undone       sender     yes, and reported to the operator in `leftUndone`
+ *
+ * In the last case, the receiver may already accept writes. `state.fence` therefore keeps the result of
+ * fencing until a move succeeds, so that a retry or `resolveCutover` can complete the move.
  */
 
 /**

@@ -26,11 +26,17 @@ import { requireFullyReplicable, withClusterMonitors } from './monitor-clusters.
  * monitoring the target, and finalizing. Validations compare a cut, which is a pair of matching snapshots of
  * both clusters.
  *
- * The fence locks clients out of the cluster that gives up the writes, and `state.fenceCut` is the cut taken
- * at that moment. A background audit of the WAL (`fenceAudit`) detects writes that bypass the fence, and
- * `foreignWrites` keeps the tables that it has ever reported. Replication runs `forward` to the target
- * (`destination`), or `back`. `run.interrupt` is a pending rollback or abort request, and `StepObsolete` ends
- * a step without failing it.
+ * A cutover or rollback fences the previously active cluster against clients, and leaves the cut of that
+ * moment in `state.fenceCut`. After a cutover, replication runs `back` from the target (`destination`), and
+ * the phase `observing` advances as follows:
+ *
+ *   state              meaning
+ *   fenceCut set       the cutover has not been validated
+ *   observedSince set  the monitoring period has started; a retry does not restart it
+ *   observedUntil set  monitoring is over, and finalization is next
+ *   course `retiring`  finalization has started, and ends in phase `accepted`
+ *
+ * `run.interrupt` is a pending rollback or abort request, and `StepObsolete` ends a step without failing it.
  */
 
 /**
@@ -154,7 +160,8 @@ async function retireSource(run: MigrationRun): Promise<void> {
   const summary = "Check the fenced source for client writes and remove rollgate's objects";
   try {
     run.state.followUps = await actLong('acceptMigration', summary, target);
-    // If the audit did not pass, finalization succeeded only because an operator waived the comparison.
+    // The WAL audit counts as proof if its latest result is clean and it has never found a client write
+    // (`foreignWrites`). Otherwise, finalization succeeded only because an operator waived the comparison.
     if (
       state.fenceAudit?.side === 'source' &&
       state.fenceAudit.kind === 'intact' &&

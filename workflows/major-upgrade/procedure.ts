@@ -19,17 +19,27 @@ import { withCommitMonitor } from './monitor-clusters.js';
 
 /*
  * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
- * and `discard`. In the stored state, `destination` is the target cluster, `authority` is the cluster that
- * accepts writes, and `cut-back` is the rollback of a cutover.
+ * and `discard`. `direction` selects the engine's forward or rollback steps, `course` is the goal, and
+ * `authority` is the cluster that accepts writes (`destination` is the target):
  *
- * `course` tells whether the upgrade is proceeding (`forward`), rolling `back`, continuing `alone` without a
- * lost cluster, or finalizing (`retiring`). A fence locks clients out of a cluster: `isSenderFenced` refers
- * to the source with `forward`, and to the target with `back`. A gate is a check that a step waits for.
+ *   situation                       direction  course    phase                        authority
+ *   before the cutover              forward    forward   up to cutting-over           source
+ *   after the cutover               forward    forward   observing                    destination
+ *   finalizing                      forward    retiring  observing, accepted          destination
+ *   returning writes to the source  back       back      observing                    destination
+ *   a cluster was declared lost     back       alone     observing                    destination
+ *   stopping reverse replication    back       back      cut-back                     source
+ *   validating the rollback         forward    back      cut-back                     source
+ *   discarding the upgrade          back       back      any but observing, accepted  source
+ *
+ * The rollback is validated by a forward step, because another cutover can follow unless `course.discard` is
+ * set. `isSenderFenced(run, 'forward')` means that the source may reject clients. That is normal after the
+ * cutover, but with `authority` still `source`, the cutover is unfinished. `'back'` asks about the target.
  */
 
 /**
- * Returns whether the monitoring step has passed its validation but still waits for the source to catch up.
- * After a failover of the target, the source never will.
+ * Returns whether monitoring has started (`observedSince`) but not finished (`observedUntil`). It finishes
+ * only when the source has caught up, which is impossible after a failover of the target.
  */
 function isAwaitingSource(run: MigrationRun): boolean {
   const { state } = migrationParts(run);
@@ -42,7 +52,7 @@ function isAwaitingSource(run: MigrationRun): boolean {
 }
 
 /**
- * Returns whether a gate blocked the rollback before the target was fenced, for example because the source
+ * Returns whether a check blocked the rollback before the target was fenced, for example because the source
  * cannot catch up.
  */
 const isRollbackBlocked = (run: MigrationRun): boolean =>
@@ -66,8 +76,8 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
 }
 
 /**
- * The hooks through which the generic run engine handles a major upgrade. Those that return a cluster use
- * `undefined` for the source.
+ * The hooks through which the generic run engine handles a major upgrade. Where a hook returns no cluster,
+ * the engine uses the one on which the run was started, which is the source.
  */
 export const migrationProcedure: Procedure<MigrationRunState> = {
   rollBack(run, cause) {
@@ -99,6 +109,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
       isRetiring(state) ||
       mayHaveOnlyCopy(run) ||
       (isRollback && (state.authority === 'destination' || isSenderFenced(run, 'forward'))) ||
+      // The rollback's validation failed, and another rollback would delete the target's data.
       (!isRollback && state.phase === 'cut-back')
     );
   },
@@ -171,6 +182,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     if (state.authority === 'destination') {
       return 'the target cluster is already accepting writes, so either roll back to the source or approve the finalize step';
     }
+    // `shielded` is set during an uninterruptible section, here from fencing until the target accepts writes.
     return run.shielded ? 'a cutover is in progress, so wait for it to finish and then roll back' : undefined;
   },
 };

@@ -24,9 +24,18 @@ import { requireReplicas } from './move-writes.js';
  * indexes, validate the data, and create the replicas. A spare standby (`untouched`) allows a restart without
  * a new base backup.
  *
- * The phase selects the step: `exporting` clones, `bootstrapping` upgrades, and `dual-writing` covers the
- * rest. Returning to `exporting` therefore restarts the copy, which `restartCopyOrThrow` does for the error
- * MIGRATION_RESTART. `target` is the common activity input, and `destination` the target cluster.
+ * The phase and the last milestone, `standby.reached`, select the step:
+ *
+ *   phase          reached    state of the clone              next step
+ *   exporting      (ignored)  missing or to be replaced       cloneSource
+ *   bootstrapping  following  physical standby of the source  upgrade
+ *   dual-writing   upgraded   primary on the new version      startReplication
+ *   dual-writing   flowing    logical subscriber              checkIndexes
+ *   dual-writing   checked    all indexes valid               compare
+ *   dual-writing   compared   rows match the source           addReplicas
+ *
+ * Returning to `exporting` restarts the copy, which `restartCopyOrThrow` does for MIGRATION_RESTART. `target`
+ * is the common activity input, and `destination` the target cluster.
  */
 
 export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
@@ -39,8 +48,6 @@ export function nextStandbyStep(run: MigrationRun): Step | undefined {
   if (state.phase === 'bootstrapping')
     return ['bootstrap', 'Upgrade a clone to become the target primary', upgrade];
   if (state.phase !== 'dual-writing') return undefined;
-  // `reached` is the last milestone. `following` means physical replication, and `flowing` logical
-  // replication.
   switch (standbyOf(run).reached) {
     case 'following':
     case 'upgraded':

@@ -10,10 +10,15 @@ import { lostSide } from './state.js';
  * replicates back to the source. If that replication is asynchronous and the target fails permanently, a
  * rollback loses the most recent commits.
  *
- * The loss is measured with the probe, which sends test writes throughout the run (`writes`). In the state,
- * `authority` is the cluster that accepts writes, `switches` lists the cutovers and rollbacks, `openedAt` is
- * when one enabled writes, and `cut-back` is the phase after a rollback. `plan.windows` lists the
- * acknowledged risks.
+ * The period of possible loss ends when writes return to the source (phase `cut-back`, `authority` is
+ * `source`). Its start depends on the replication mode:
+ *
+ *   reverse replication                                     start
+ *   synchronous throughout                                  none
+ *   made asynchronous because commits stalled               `asynchronousSince`
+ *   configured asynchronous, risk listed in `plan.windows`  `openedAt` of the last cutover in `switches`
+ *
+ * The loss is measured with the probe, which sends test writes throughout the run (`writes`).
  */
 
 /** The name under which an operator acknowledges the risk of asynchronous reverse replication. */
@@ -39,8 +44,6 @@ export function lossWindowOf(state: RunState): LossWindow | undefined {
   if (!('migration' in state)) return undefined;
   const { migration, spec, plan, writes } = state;
   if (lostSide(migration) !== 'destination' || migration.authority !== 'source') return undefined;
-  // Replication was asynchronous either from the cutover on, by configuration, or from `asynchronousSince`,
-  // when commits had waited too long for the source.
   const { asynchronousSince } = migration;
   const accepted = plan?.windows.some((w) => w.name === reverseAsynchronous) === true;
   if (asynchronousSince === undefined && (spec.migration.observe.synchronousReverse || !accepted))

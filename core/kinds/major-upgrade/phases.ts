@@ -16,13 +16,19 @@ import { sideName } from './labels.js';
  * (`accepted`). A rollback after the cutover leads to `cut-back`, from which the run can cut over again or be
  * discarded.
  *
- * A cut is a pair of matching snapshots of both clusters, which a validation compares. Each cutover uses new
- * cut names, so that a validation cannot authorize two cutovers.
+ * A validation compares a cut, a pair of matching snapshots of both clusters. Cuts are numbered by the
+ * completed cutovers in `switches`, so that a validation cannot authorize two cutovers:
  *
- * In the state, `authority` is the cluster that accepts writes, `destination` is the target, `switches` lists
- * the cutovers and rollbacks, and `standby` is set if the target is built from a physical standby.
- * `standby.reached` is `upgraded` after its data files were upgraded, `checked` after its indexes were
- * checked, and `compared` after its first validation.
+ *   cut               accepts writes afterward (`authority`)  a passed validation permits
+ *   at-export         source                                  dual-writing
+ *   before-cutover-1  source                                  the first cutover
+ *   cutover-1         destination (the target)                accepted
+ *   cut-back-1        source                                  validating-cutover and the second cutover
+ *   before-cutover-2  source                                  the second cutover, superseding cut-back-1
+ *
+ * A target built from a physical standby has `standby` instead of `export` and `copy`, and skips
+ * `validating-export`. Within `dual-writing`, `standby.reached` advances from `upgraded` (data files) through
+ * `flowing` (replicating) and `checked` (indexes) to `compared` (validated).
  */
 
 /** The phases from which each phase can be entered. See R-MIG 1 in test/RULES.md. */

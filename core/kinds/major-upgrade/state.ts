@@ -9,6 +9,13 @@ import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './m
  * clients, and enables writes on the target. The target then replicates back (`observing`) until the upgrade
  * is finalized (`accepted`) or rolled back (`cut-back`).
  *
+ *   phase                      authority    course
+ *   preflight to cutting-over  source       forward; back while discarding
+ *   observing                  destination  forward; retiring while finalizing; back or alone in a rollback
+ *   accepted                   destination  retiring; alone if the source was lost
+ *   cut-back                   source       back, until the rollback is validated and another cutover follows
+ *   discarded                  source       back; alone if the target was lost; unchanged by an abort
+ *
  * `phases.ts` defines the transitions. All times are in ISO 8601 format.
  */
 
@@ -41,6 +48,7 @@ export interface SideSwitch {
   openedAt?: string;
   /** The time from the start of the write pause until writes were enabled, as measured by the activities. */
   writeGapMs?: number;
+  /** `undone` marks every failed attempt, even if its fence could not be lifted. */
   result: 'in-progress' | 'done' | 'undone';
 }
 
@@ -105,7 +113,7 @@ export interface MigrationState {
   comparison?: Progress & { readonly cut: string };
   validations: Validation[];
   switches: SideSwitch[];
-  /** The fence of a cutover whose outcome is still unknown. The other cluster may already accept writes. */
+  /** The latest fence, kept until a cutover or rollback succeeds so that a retry can complete it. */
   fence?: SideFence;
   /** The snapshots taken at the latest fence, which are compared during the observation period. */
   fenceCut?: Cut;
@@ -121,6 +129,7 @@ export interface MigrationState {
   asynchronousSince?: string;
   /** The start of the observation period after the cutover. */
   observedSince?: string;
+  /** Set when the period is over and the source has caught up, or an operator has skipped that wait. */
   observedUntil?: string;
   course: Course;
 }

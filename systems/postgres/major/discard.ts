@@ -19,11 +19,18 @@ import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
 
 /*
- * The last step in rolling back a major upgrade, also run by `rollgate major discard`. A fence locks clients
- * out of the inactive cluster, and a stream is logical replication to the target (`forward`) or from it
- * (`back`). Facts are JSON rows in rollgate's bookkeeping schema. On the target (`destination`), `rolesFact`
- * lists the roles that rollgate created, and `databaseFact` holds the SQL that restores the original
- * settings. `primaryOrError` returns an error value for an unreachable cluster.
+ * The last step in rolling back a major upgrade, also run by `rollgate major discard`. The first matching
+ * line applies. `primaryOrError` returns an error value for an unreachable cluster.
+ *
+ *   source                    target (`destination`)   action
+ *   fenced (rejects clients)  already finalized        remove only rollgate's objects from the source
+ *   any                       accepts writes (`open`)  fail
+ *   unreachable               any                      fail
+ *   reachable                 unreachable              unfence and clean the source if safe, then fail
+ *   reachable                 inactive                 unfence and clean the source, then empty the target
+ *
+ * Facts (JSON rows) on the target record what to undo: `rolesFact` lists the roles that rollgate created, and
+ * `databaseFact` holds the SQL that restores the original settings.
  */
 
 /**

@@ -61,16 +61,21 @@ import { openWriters, countStrayWrites } from './stray-writes.js';
  * fence.ts has fenced the sender (the cluster that had the writes), this module activates, or "opens", the
  * receiver. See ../README.md for the whole sequence.
  *
- * The fence keeps clients out in two layers: roles lose `LOGIN`, and the *database fence*, a database
- * setting, stops the roles that must keep it. Three types describe the same fence in different places:
- * - `SideFence` is the result that the workflow got from fence.ts. It may be stale by now.
- * - `FenceFact` is the authoritative record on the sender. A fact is a JSON row in the bookkeeping table.
- * - `FenceIdentity` is only the final LSN (`position`) and the start time (`from`). Stored on the receiver,
- *   it is the single-use *permit* to accept writes.
+ * The fence keeps clients out in two layers: roles lose `LOGIN` (`logins`), and the *database fence*, a
+ * database setting, stops the roles that must keep it (`stay`).
  *
- * In a `FenceFact`, `logins` lists the roles that lost `LOGIN`, and `stay` the standby roles that keep it.
- * `marker` names the last row replicated to the receiver, and `checkMs` is the timeout for finding stray
- * writes, which bypassed the fence.
+ * A fence is identified by its final LSN (`position`) and start time (`from`). The workflow's copy
+ * (`SideFence`) may be stale, so it is compared with the facts, JSON rows on each cluster:
+ *
+ *   sender's `FenceFact`  receiver's fact        outcome
+ *   this fence            permit for this fence  activate: exchange the permit for an `OpenedFact`
+ *   this fence            no such permit         FENCE_VOID: the fence is being reverted or retried
+ *   none or another       (not open)             FENCE_VOID
+ *   (ignored)             opened by this fence   return the result of the earlier call
+ *   (ignored)             opened by another      FENCE_VOID
+ *
+ * In a `FenceFact`, `marker` names the last row replicated to the receiver, and `checkMs` is the timeout for
+ * finding stray writes, which bypassed the fence.
  */
 
 interface CutOverOptions {

@@ -20,11 +20,16 @@ import { openWriters } from './stray-writes.js';
  * never reach the active cluster. The audit runs periodically during replication, and again before
  * finalization or a rollback would abandon such writes.
  *
- * The fence is a database setting that rejects clients, but a privileged client can bypass it.
- * `findForeignWrites` finds such writes by decoding the WAL through `auditSlot`. The result is `intact`,
- * `bypassed` (data was written, or the fence was lifted), or `unverified` (the WAL is unavailable). A fact is
- * a named JSON row in rollgate's bookkeeping schema; `resolvedFact` holds the LSN up to which an operator has
- * repaired the writes. `destination` is the target cluster.
+ * The fence is a database setting that a privileged client can bypass. `findForeignWrites` finds such writes
+ * by decoding the WAL through `auditSlot`. It ignores those up to the LSN in `resolvedFact`, a bookkeeping
+ * row that an operator updates after a repair.
+ *
+ *   finding                  result      finalizing (source)  discarding (target, `destination`)
+ *   no writes                intact      allowed              allowed
+ *   only repaired writes     intact      needs a comparison   allowed
+ *   WAL unavailable          unverified  needs a comparison   allowed
+ *   fence lifted, no writes  bypassed    rejected             allowed
+ *   unrepaired writes        bypassed    rejected             rejected
  */
 
 /** Lets a repeated finalization continue after its first attempt has dropped the slot. An operator sets it to waive the comparison. */

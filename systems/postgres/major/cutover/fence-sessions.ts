@@ -37,12 +37,13 @@ import {
  * watchdog, happens here, before writes are blocked. The sender is the cluster to be fenced, and the receiver
  * will take over its writes.
  *
- * The sender's fence record (`FenceFact`, a JSON row in the bookkeeping table) gets its `position`, the final
- * LSN, when the fence is complete. Only then does the receiver get its permit, the row that allows it to
- * accept writes.
- *
  * Fencing revokes `LOGIN` and activates the database fence, which rejects either logins or, with triggers,
- * writes (`method`). A row in the marker table proves by its arrival that the receiver has caught up.
+ * writes (`method`). An earlier attempt may have left its record (`FenceFact`, a JSON row) on the sender:
+ *
+ *   record                  state                                       preparation
+ *   none                    the sender accepts writes (`open`)          start a new fence
+ *   no `position`           fenced; the receiver cannot be active       resume the fence
+ *   `position` (final LSN)  the receiver may have a permit to activate  revoke it, check again, then resume
  */
 
 /** The sessions and catalog data of one fencing attempt. */
@@ -60,7 +61,7 @@ export interface FenceSessions {
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
   /** The published tables, which the fence locks. */
   readonly tables: readonly string[];
-  /** The marker table for this direction. */
+  /** The table of marker rows, whose arrival proves that the receiver has caught up. */
   readonly markers: string;
   /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
   readonly stay: readonly string[];

@@ -31,13 +31,18 @@ import { unfence } from './unfence.js';
  * the writes) and waits for the receiver to catch up. Afterward, cut-over.ts activates the receiver, or
  * unfence.ts reverts the fence. See ../README.md.
  *
- * The fence is recorded on the sender as a `FenceFact` (a JSON row in the bookkeeping table), stored on the
- * receiver as a `FenceIdentity` (the permit), and returned to the workflow as a `SideFence`. In these,
- * `position` is the final LSN, `from` the time at which writes were first blocked, `until` the time at which
- * a watchdog lifts an incomplete fence, and `stay` the standby roles that keep `LOGIN`.
+ * The sender's `FenceFact` and the receiver's permit, both JSON rows, determine what a crash leaves behind:
  *
- * `control` and `locker` are sessions on the sender, and `peer` is one on the receiver. `priorFence` is the
- * record of an interrupted attempt, which this one resumes.
+ *   last step              `FenceFact`             permit  if the worker dies
+ *   locked                 none                    no      the table locks end with its sessions
+ *   closed, gone, applied  no `position`           no      a watchdog lifts the fence at the time `until`
+ *   permitted              `position` (final LSN)  yes     the fence stays; the receiver may be active
+ *
+ * A retry finds the record as `priorFence` and resumes at `closed`. It keeps the disabled roles (`logins`)
+ * and the time at which writes were first blocked (`from`), but determines a new `position`.
+ *
+ * `control` and `locker` are sessions on the sender, and `peer` is one on the receiver. `stay` lists the
+ * standby roles that keep `LOGIN`.
  */
 
 /**

@@ -11,14 +11,21 @@ import { parseStandbyNames } from '../../server/standby-names.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /*
- * Defines the records (facts in the bookkeeping schema) that determine which cluster of a major upgrade
- * accepts writes. A cutover writes a fence fact on the sender and then a permit on the receiver, and finally
- * exchanges the permit for an opened fact. The module also has the cutover's helpers for synchronous
- * replication and marker rows.
+ * Defines the facts (named JSON rows in the bookkeeping schema) that determine which cluster of a major
+ * upgrade accepts writes, and the cutover's helpers for synchronous replication and marker rows.
  *
- * A fact is a named JSON row. The sender gives up the writes and the receiver takes them over; a side is
- * `source` or `destination` (the target). A fence locks clients out, and a permit allows the receiver to be
- * activated once. Reverse replication (`back`) keeps the source current after the cutover.
+ * A cutover moves writes from the sender (`source`) to the receiver (`destination`, the target), which then
+ * replicates `back`. A failback swaps the roles. Each line is one commit:
+ *
+ *   step                  sender's `fence` fact  receiver's facts            accepts writes
+ *   before                none                   no permit                   sender
+ *   clients locked out    without position       no permit                   neither
+ *   receiver caught up    position               no permit                   neither
+ *   activation allowed    position               permit                      neither
+ *   publication disabled  position, muted        permit                      neither
+ *   receiver activated    position, muted        opened; no permit or fence  receiver
+ *
+ * A cluster that is fenced again keeps its `opened` fact, so `fence` takes precedence.
  */
 
 /** Identifies a cluster and the upgrade in which it takes part. */

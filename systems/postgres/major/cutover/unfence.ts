@@ -23,10 +23,17 @@ import { fenceFact, type FenceFact, compareWithReceiver, permitFact, readSideSta
 
 /*
  * The cutover of a major upgrade fences the sender by revoking `LOGIN` and changing database settings, and
- * records that in a `FenceFact`, a JSON row in the bookkeeping table. Once the receiver has caught up, the
- * record gets the final LSN (`position`), and the receiver gets a permit, a row that it must consume to
- * accept writes. The fence also leaves a validation snapshot on each cluster, and an audit slot on the sender
- * for detecting writes that bypass it.
+ * records that in a `FenceFact`, a JSON row. Once the receiver has caught up, the record gets the final LSN
+ * (`position`), and the receiver gets a permit, a row that it must consume to accept writes.
+ *
+ *   record         receiver                              action
+ *   none           not consulted                         clean up
+ *   no `position`  not consulted                         lift the fence, and clean up
+ *   `position`     `closed` after its permit is revoked  lift the fence, and clean up
+ *   `position`     `open`, `ended` or `another server`   fail with PRIMARY_MOVED
+ *
+ * Cleanup releases the validation snapshot on each cluster, and the sender's audit slot, which detects writes
+ * that bypass the fence.
  */
 
 /**

@@ -36,13 +36,17 @@ import {
 } from './subscription.js';
 
 /*
- * At most one cluster of a major upgrade accepts writes (is `open`). The other is fenced against clients, and
- * its publication is muted (publishes nothing) so that rows do not loop. While it receives replication, it is
- * audited: its WAL is decoded through `auditSlot` and an audit publication to detect client writes. Marker
- * rows are rollgate's test writes, whose arrival proves that the receiver has caught up.
+ * At most one cluster of a major upgrade accepts writes. The other is fenced against clients, and its
+ * publication publishes nothing (is muted) so that rows do not loop. `readSideState` tells them apart:
  *
- * `limitRetainedWal` starts a watchdog that drops a slot before it fills the disk. `primaryOrError` returns
- * an error value for an unreachable cluster.
+ *   cluster               state                    its outgoing slot           `auditSlot` is created by
+ *   active                `open`                   cannot be recreated safely  (not audited)
+ *   target, never active  no `opened`, no `fence`  can be recreated            starting the forward stream
+ *   previously active     `fence`                  can be recreated            the cutover or failback
+ *
+ * The audit slot detects client writes on a fenced cluster while it receives replication. Marker rows prove
+ * by their arrival that the receiver has caught up. `limitRetainedWal` starts a watchdog that drops a slot
+ * before it fills the disk. `primaryOrError` returns an error value for an unreachable cluster.
  */
 
 export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopStream'>;
@@ -87,6 +91,7 @@ async function startDestinationAudit(
     if (!(await readSlot(client, auditSlot))) await createSlot(client, auditSlot);
   }, longTimeout);
   const maxBytes = await walLimit?.(destination, ctx);
+  // The watchdog is identified by the cluster's outgoing direction, and also covers the audit slot.
   if (maxBytes !== undefined) await limitRetainedWal(destination, 'back', maxBytes);
 }
 
