@@ -118,8 +118,14 @@ export async function predictConfiguration(
   const absent = await filterFailing(hostCtx, '[ -e "$item" ]', [internalFile, autoFile]);
   const externalFile = externalConfigFile(hostCtx, next);
   const fallbackFile = isBelow(primaryDataDir, primaryFile) ? undefined : primaryFile;
-  // Prefer the service's file, then the one in the node's data directory. Otherwise, the base backup supplies
-  // the file (`undefined`), unless the primary keeps it elsewhere, in which case the same path is assumed.
+  // The first matching case determines the node's postgresql.conf:
+  //
+  //   Its service names a file outside the data directory.  that file
+  //   It has one from before a rebuild.                     the file in `configDir`
+  //   The primary's is outside the data directory.          the same path on the node's host
+  //   Otherwise.                                            `undefined`: the base backup supplies it
+  //
+  // postgresql.auto.conf is the primary's (`isCopied`) in the last case, or if the node has none.
   const file = externalFile ?? (absent.includes(internalFile) ? fallbackFile : internalFile);
   const isCopied = file === undefined || absent.includes(autoFile);
   const written = isCopied ? await readServerFile(primary, autoConf) : await readHostText(hostCtx, autoFile);

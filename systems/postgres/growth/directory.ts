@@ -15,8 +15,16 @@ import type { Tablespace } from '../clone/members.js';
 import type { CloneDirectory } from '../clone/prerequisites.js';
 
 /*
- * Manages the directories of a new or rebuilt replica. Its base backup is staged in `<data>.rollgate-growth`
- * (see work.sh), and renamed to the data directory when it is complete.
+ * Manages the directories of a new or rebuilt replica. For the data directory /pg, the scripts' working
+ * directory `$work` is /pg.rollgate-growth. The steps are, in order:
+ *
+ *   `saveConfigFiles`       In a rebuild, copies the configuration files and links from /pg to $work/own.
+ *   `moveDirectoriesAside`  In a rebuild, renames /pg with a suffix, and leaves an empty /pg.
+ *   `stageBaseBackup`       Fills $work/copy, and `<path>.rollgate-growth` for linked WAL and tablespaces.
+ *   `installBaseBackup`     Applies $work/own to the backup, and renames its directories into place.
+ *   `removeWorkDir`         Removes $work.
+ *
+ * `discardCopy` undoes `stageBaseBackup`, and keeps $work/own.
  */
 
 const workScript = loadScript(import.meta.url, './work.sh');

@@ -1,9 +1,14 @@
 # Usage: install-copy.sh DATA_DIRECTORY <postgresql.auto.conf
 #
-# Makes a base backup the data directory (`$data`) of a new or rebuilt replica, for directory.ts. The working
-# directory `$work` contains the backup (`copy`), its completion marker (`whole`), and any configuration
-# files that were saved before a rebuild (`own`). `find_config_files` runs `find` on the configuration files
-# in the current directory, and `flush` and `flush_listed` call fsync.
+# Makes a base backup the data directory (`$data`) of a new or rebuilt replica, for directory.ts. For /pg with
+# its WAL in /wal, `$work` is /pg.rollgate-growth:
+#
+#   $work/copy            The backup, which is renamed to /pg. It is complete if $work/whole exists.
+#   $work/copy/pg_wal     A link to /wal.rollgate-growth, which is renamed to /wal. Tablespaces are similar.
+#   $work/own             Only in a rebuild: the node's previous configuration files.
+#
+# `find_config_files` runs `find` on the configuration files in the current directory, and `flush` and
+# `flush_listed` call fsync.
 . ./work.sh
 [ -e "$work/whole" ] && cd "$work/copy" || { echo "$work does not contain a complete base backup" >&2; exit 1; }
 # A base backup that an older release took still contains the first two files. The others are markers of a

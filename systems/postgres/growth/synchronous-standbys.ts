@@ -86,8 +86,13 @@ export async function admitToRule(
     );
   }
   const isAdded = baseline.added.includes(node);
-  // A new rule also lists the primary, which becomes a standby after a switchover. A new node adopts the
-  // primary's rule. A rebuilt node is not added to rules that the operator wrote.
+  // The first matching case applies. The primary is listed because it becomes a standby after a switchover.
+  //
+  //   The primary has no rule.                           ANY 1 of the primary and the eligible replicas
+  //   The member is the joiner, and new or has no rule.  the primary's rule, plus the primary and the joiner
+  //   The member has no rule.                            unchanged
+  //   The joiner is rebuilt under an operator's rule.    unchanged
+  //   Otherwise.                                         the member's rule, plus the joiner
   const desiredRule = (member: Member): StandbyRule | undefined => {
     if (!primaryRule) return { method: 'ANY', count: 1, names: [primary.node, ...eligible] };
     const current = ruleOf(member);

@@ -29,9 +29,12 @@ type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
  * an empty data directory, `start` lets Patroni clone the primary into it, and `admit` enables synchronous
  * mode if planned. https://patroni.readthedocs.io/en/latest/replica_bootstrap.html
  *
- * `inspect` runs the preflight checks. `retire` precedes a rebuild, or with `forGood` rolls back an addition,
- * and returns where the data was moved. `lock.claim` throws if a newer activity attempt has started, so it
- * precedes changes to the shared configuration, which Patroni would accept from any attempt.
+ *   addition                 `fill`, `start`, `admit`
+ *   rebuild                  `retire`, which recreates the node's slot, and then as for an addition
+ *   rollback of an addition  `retire` with `forGood`, which drops the slot and may disable synchronous mode
+ *
+ * `lock.claim` throws if a newer activity attempt has started, so it precedes changes to the shared
+ * configuration, which Patroni would accept from any attempt.
  */
 export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
   const { client, sessions } = deps;

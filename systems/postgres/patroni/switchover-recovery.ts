@@ -1,10 +1,17 @@
 // The switchover steps that restore a primary, or return a node to Patroni's control.
 //
 // During a switchover, Patroni is in maintenance mode, and rollgate fences the primary by writing
-// `standby.signal` and stopping it. A state machine selects these steps from the observed state of the nodes.
-// A watchdog timer on each host ends maintenance mode if no worker renews it. `requireMaintenance` throws
-// once that has happened, so that rollgate and Patroni never act concurrently. `maintenance.wake` triggers a
-// member's HA loop, and `maintenance.look` reads `/cluster`.
+// `standby.signal` and stopping it. A state machine selects a step from the observed state of the nodes:
+//
+//   situation                            step        maintenance mode afterward
+//   A promotion was interrupted.         `revive`    ended
+//   A promotion must be canceled.        `restrain`  unchanged
+//   The fenced primary must return.      `resume`    unchanged
+//   The primary has crashed.             `recover`   ended only if the restart fails
+//   A node must stream from the primary. `rejoin`    ended
+//
+// A watchdog timer on each host also ends the mode if no worker renews it. `requireMaintenance` then throws,
+// so that rollgate and Patroni never act concurrently. `maintenance.wake` triggers a member's HA loop.
 import {
   type ClusterSpec,
   type EffectContext,

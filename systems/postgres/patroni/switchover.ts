@@ -104,6 +104,13 @@ const usesHandover = (cluster: ClusterSpec): boolean => settingsOf(cluster).patr
 /**
  * Adjusts the servers' states for Patroni's view, and renews the watchdogs. Reporting nodes as `unknown`
  * makes the state machine wait. `options.quick` is set while writes are blocked.
+ *
+ *   Patroni      servers                      reported as    watchdogs
+ *   unreachable  any                          all `unknown`  not renewed
+ *   paused       no primary, some `unknown`   observed       left to expire
+ *   paused       otherwise                    observed       renewed
+ *   active       no primary                   all `unknown`  not renewed
+ *   active       a primary                    observed       not renewed
  */
 const observe =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['look'] =>

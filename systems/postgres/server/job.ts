@@ -11,7 +11,13 @@ import { poll } from '../../../util/poll.js';
 
 /*
  * Runs shell scripts on a node's host, either in the foreground or as background jobs that outlive the
- * worker. job.sh controls the jobs and defines their states.
+ * worker. job.sh starts (`begin`), polls (`look`) or terminates (`end`) the job in a directory, and reports
+ * a state:
+ *
+ *   runs      This job is running, so `runJob` polls it.
+ *   a number  This job has finished with that exit code, and `stdout` is its output.
+ *   other     A job with another ID is running, and `stdout` is its command line.
+ *   none      No job is running, and this job has left no exit code.
  */
 
 const controlScript = loadScript(import.meta.url, './job.sh');

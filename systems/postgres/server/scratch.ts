@@ -155,7 +155,8 @@ export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Pr
 
 /**
  * Returns the nodes that do not have the scratch tables yet, except delayed replicas.
- * @param scratch The result of {@link locateScratch}.
+ * @param scratch `cluster` itself if the tables are in `settings.database`. Otherwise, a copy that connects
+ * to their temporary database, which a lagging replica may not have yet.
  */
 function findLaggingNodes(sessions: Sessions, cluster: ClusterSpec, scratch: ClusterSpec): Promise<string[]> {
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;

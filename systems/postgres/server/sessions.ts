@@ -18,8 +18,15 @@ import { yieldsRows, hasSqlState, isQueryTimeout } from './query.js';
 
 /*
  * Opens and pools rollgate's database sessions. An activity that makes changes has a fencing token, which
- * increases with every attempt. Its sessions verify that token and the server's identity before use, so that
- * a delayed worker cannot interfere with its successor.
+ * increases with every attempt. Within such an activity, the two kinds of session are checked differently:
+ *
+ * - `on`: At a session's first use, the node's host validates the token (`lock.claim`), the server must have
+ *   the identity recorded for the node (unless `anyServer`), and sessions with older tokens are terminated.
+ *   The token is part of the session's name, so attempts never share a pool.
+ * - `open`: Only the identity is checked. A newer activity terminates the session only if the caller has
+ *   named it with {@link nameWithToken}.
+ *
+ * Without a current activity (`fencing.effect()`), and in {@link connect}, nothing is checked.
  */
 
 /**
@@ -285,7 +292,7 @@ const terminateTimeoutMs = 5000;
 
 /**
  * Terminates all sessions with an older fencing token. A frozen worker that resumes has therefore lost its
- * session, and the host rejects its token when it opens another.
+ * session, and the host rejects its token when `on` opens another.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
  */
 async function terminateSuperseded(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {

@@ -61,8 +61,12 @@ export const createFollow =
     const states = await Promise.all(
       targets.map(async (target) => ({ target, ...(await syncHostState(target.hostCtx)) })),
     );
-    // A clone cannot be reused once it has a promotion LSN (`position`), has been upgraded (`identity`) or
-    // has become the data directory. A spare has a complete base backup (`copied`) and none of these.
+    // The state files of each host show how far an earlier attempt got:
+    //
+    //   none of those below            There is no complete clone.
+    //   only `copied`                  The clone is still a standby, and is reusable as a spare.
+    //   `position`                     Its promotion has started, so it can no longer stream.
+    //   `identity`, or any `data`      The host has reached the new version, and must also start over.
     const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
     const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
     // `attempted` records a promotion attempt and survives `wipe`. Being back at this step means that it

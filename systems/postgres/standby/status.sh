@@ -12,8 +12,13 @@
 [ $# -eq 0 ] || [ -z "$(read_state mark)" ] || write_state "$1" "$2"
 # The data directory is empty (`none`), was filled by this upgrade (`ours`), or has other data (`others`).
 echo "data $(data_origin)"
-# Print the state files that exist. They record the upgrade's name (mark), a complete base backup (copied),
-# the promotion (attempted, its LSN in position, promoted), the target's system identifier (identity), the
-# roles set to NOLOGIN (logins), a complete target cluster (whole), and a rollback's approval to delete it
-# (condemned).
+# Print the state files that exist. The future primary gets them in this order, and a replica needs only 1, 5
+# and 6:
+#
+# 1. mark: The named upgrade has reserved the host.
+# 2. copied: The base backup is complete.
+# 3. attempted, position, promoted: The promotion was requested, was assigned this LSN, and has finished.
+# 4. logins: These roles are set to NOLOGIN after pg_upgrade.
+# 5. identity: Data with this system identifier belongs to the upgrade.
+# 6. whole: The target cluster is complete. A rollback must now write `condemned` before deleting it.
 for name in mark copied attempted position promoted identity logins whole condemned; do [ ! -e "$work/$name" ] || echo "$name $(read_state "$name")"; done

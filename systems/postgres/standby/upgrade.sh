@@ -7,11 +7,15 @@
 # In addition to the environment of new.sh, upgrade.ts passes `$JOBS` for pg_upgrade, the psql script
 # `$FENCE_SQL`, and the query `$LOGINS_SQL`, which lists the roles that the fence sets to NOLOGIN.
 #
-# The clone is a physical copy of a major upgrade's source, which still serves the clients. new.sh consumes
-# the first two arguments, and provides `init_cluster` (initdb), `upgrade` (pg_upgrade --link) and
-# `configure`, which installs the source's configuration files. `await true` waits until a server accepts
-# connections. `read_state` and `write_state` access one durable file per name in the working directory
-# `$work`. `upgraded` marks the first phase as complete, and `identity` the second.
+# The clone is a physical copy of a major upgrade's source. `$old`, `$new` and the state files are in a
+# directory next to the initially empty data directory `$data`. The last state file selects where to resume:
+#
+#   promoted               Run initdb (`init_cluster`) and `pg_upgrade --link` (`upgrade`) from the start.
+#   upgraded or logins     Start `$new` privately, wait for connections (`await true`), and fence it.
+#   identity, with `$new`  Install the source's configuration (`configure`), and rename `$new` to `$data`.
+#   identity, no `$new`    Remove `$old`, and print the settings that were saved in `unknown`.
+#
+# new.sh shifts the first two arguments, so `$@` is the initdb options.
 . ./new.sh
 [ -n "$(read_state promoted)" ] || fail 'the standby has not been promoted'
 if [ -z "$(read_state upgraded)" ]; then

@@ -19,9 +19,13 @@ import { upgradeMark, syncHostState, readHostStates, runStandbyJob, releaseHost 
  * target cluster (`destination`) is created by cloning the source and running `pg_upgrade` on the clone. A
  * fenced cluster rejects application writes.
  *
- * Each target host has state files. `mark` names the upgrade that reserved the host. `identity` is the
- * target's system identifier, and is set once the node may have data. `promoted` marks the node that became
- * the primary. `data` is `others` if the data directory has contents that this upgrade did not create.
+ * A host is wiped only if its state file `mark` names this upgrade, and its data directory has no foreign
+ * data (`others`). Two more state files show what it contains:
+ *
+ *   identity  promoted  contents
+ *   unset     either    At most a clone outside the data directory, so there is no service to stop.
+ *   set       unset     A target replica with that system identifier, or its unfinished base backup.
+ *   set       set       The target primary.
  */
 
 const script = loadScript(import.meta.url, './wipe.sh');
@@ -82,8 +86,12 @@ async function findReservedHosts(pair: Pair, hosts: readonly HostContext[]) {
 
 /**
  * Rolls back the upgrade. The source is restored first, even if target hosts are unreachable. A complete
- * target (`whole`) may have the only copy of some writes. It is therefore approved for deletion (`condemned`)
- * only after it was observed fenced and the source was unfenced.
+ * target (state file `whole`) may have the only copy of some writes, so deletion depends on its state:
+ *
+ *   no host is `whole`        Delete it, because it has never served clients.
+ *   any host is `condemned`   Delete it, because an earlier attempt passed the checks of the next case.
+ *   `whole` and fenced        Unfence the source, check for unreplicated rows, write `condemned`, and delete.
+ *   `whole`, otherwise        Keep the data.
  */
 export const createDiscard =
   (deps: StandbyDependencies): StandbyStart['discard'] =>

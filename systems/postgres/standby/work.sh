@@ -1,11 +1,14 @@
-# Included by the scripts that create a major upgrade's target from a physical standby. Consumes the first
-# argument, the data directory, and sets `$data` to its resolved path. The working directory `$work` contains
-# the clone of the source (`$old`), the cluster of the new version (`$new`), and the state files that
-# claim.sh and `HostState` in work.ts describe.
+# Included by the scripts that create a major upgrade's target from a physical standby. Shifts the first
+# argument, the data directory, into `$data`. For /pg, the layout is:
 #
-# `read_state NAME` prints a state file, or nothing if it is missing. `places` lists the tablespace
-# directories. `identity` is the target's system identifier. It is recorded before the upgrade puts anything
-# into `$data`, so data without it has another origin.
+#   /pg                          Empty until `$new`, or a replica's base backup, takes its place.
+#   /pg.rollgate-major/old       `$old`: the clone of the source, and the input of pg_upgrade.
+#   /pg.rollgate-major/new       `$new`: the output of pg_upgrade.
+#   /pg.rollgate-major/places    The tablespace directories, one per line.
+#   /pg.rollgate-major/identity  The target's system identifier. It is written before the upgrade puts anything
+#                                into /pg, so data without it has another origin.
+#
+# `read_state NAME` prints the file `$work/NAME`, or nothing if it is missing.
 # shellcheck disable=SC2034
 . ../clone/state.sh
 . ../clone/data-directory.sh

@@ -25,7 +25,15 @@ const workScript = loadScript(import.meta.url, './work.sh');
 const statusScript = loadScript(import.meta.url, './status.sh');
 const claimScript = loadScript(import.meta.url, './claim.sh');
 
-/** The progress on a target host. The optional properties are named after their state files. */
+/**
+ * The progress on a target host. The optional properties are state files, which accumulate in this order:
+ *
+ *   future primary  mark, copied, attempted, position, promoted, logins, identity, whole
+ *   spare clone     mark, copied (removed with the clone, after which the host continues as a replica)
+ *   replica         mark, identity, whole
+ *
+ * `data` can be `ours` only after `identity`. Removing a host's data keeps `mark`, `attempted` and `condemned`.
+ */
 interface HostState {
   readonly hostCtx: HostContext;
   /** Whether the data directory is empty, was filled by this upgrade (`ours`), or contains other data. */

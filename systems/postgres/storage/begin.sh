@@ -1,16 +1,18 @@
 # Usage: begin.sh DATA_DIRECTORY NEW_DIRECTORY CHANGE_ID RUN_ID CONFIG_FILE
 #
-# Starts a storage change for storage.ts, by creating the state files and an empty directory for the new
-# storage. NEW_DIRECTORY is empty if the location does not change. The state file `found` records a directory
-# that already existed. layout.sh defines the paths.
+# Creates the state files and an empty directory (`$storage`) for a second copy of a PostgreSQL data
+# directory. A later cutover swaps it in, to move the node or change its data checksums. For example:
 #
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). layout.sh consumes DATA_DIRECTORY
-# (`$data`, resolved in `$real_data`), so `$1` is NEW_DIRECTORY. `read_state` and `write_state` access one
-# durable file per name in the working directory `$work`.
+#   `$data` is      requested     `$pivot`  new copy              cutover swaps `$pivot` with
+#   /pg             nothing       /pg       /pg.rollgate-other    the new copy
+#   /pg -> /a/pg    nothing       /a/pg     /a/pg.rollgate-other  the new copy
+#   /pg -> /a/pg    /pg           /pg       /pg.rollgate-other    the new copy
+#   either          /b/pg         /pg       /b/pg                 the link /pg.rollgate-other -> /b/pg
+#
+# The last column is `$inactive`. `write_state NAME VALUE` durably writes `$work/NAME`, and `found` records a
+# directory that already existed, which a rollback must keep. layout.sh shifts DATA_DIRECTORY into `$data`
+# (resolved in `$real_data`), so `$1` is NEW_DIRECTORY, which may be empty.
 . ./layout.sh
-# `$storage` will contain the new copy. The cutover swaps the pivot, which is the path of the active copy,
-# with `$inactive`, which is `$storage` itself or a symbolic link to it.
 storage=$(new_storage_for "$1") pivot=$(pivot_for "$1"); inactive=$pivot.rollgate-other
 # Check before recording the pivot, because from then on a rollback deletes whatever is at these paths.
 [ ! -e "$inactive" ] && [ ! -L "$inactive" ] || fail "$inactive already exists"

@@ -3,11 +3,16 @@
 # Switches a stopped replica to the given storage. The script copies everything that the inactive storage lacks, and then swaps the
 # two storages atomically. The active storage only gains a marker file, so the script can be interrupted and repeated at any point.
 #
-# A storage is one of two copies of the data directory, which exist while a node moves to another directory or
-# changes its data checksums. `old` is requested in a rollback. The node's data directory `$data` leads to the
-# active one through the directory entry `$pivot`. A temporary standby has kept the other (`$inactive`) nearly
-# current. shadow.sh consumes DATA_DIRECTORY. `is_cut_over` reads the marker files `rollgate-old` and
-# `rollgate-new`.
+# A storage is one of two copies of the data directory. A temporary standby has kept the inactive one nearly
+# current, and a rollback requests `old`. For a move from /pg to /b/pg:
+#
+#                  `$data`: /pg             `$inactive`: /pg.rollgate-other
+#   old is active  the original directory   a link to /b/pg
+#   new is active  a link to /b/pg          the original directory
+#
+# `$pivot` is `$data`, or its resolved path if only data checksums change. Each copy takes its marker file
+# (`rollgate-old` or `rollgate-new`) along, from which `is_cut_over` tells that the new one is active.
+# shadow.sh shifts DATA_DIRECTORY into `$data`.
 . ./shadow.sh
 . ./copy-wal.sh
 . ./exchange.sh

@@ -112,9 +112,16 @@ export const storageChangeId = (to: WantedStorage): string =>
 
 interface DiskState {
   /**
-   * `serves` is the storage that the node uses. Any storage that matches the request counts as `new`.
-   * `hasOther` means that any part of a second storage exists, and `isOldPartial` that deleting the old one
-   * was interrupted.
+   * Which storage the node uses, and whether any part of a second one exists. For the requested change:
+   *
+   *   situation                             stage     serves  hasOther  isOldPartial
+   *   not started                           none      old     false
+   *   copying, or switched back             begun     old     true
+   *   swapped, and a rollback is possible   cut-over  new     true
+   *   deletion of the old one has started   cut-over  new     true      true
+   *   finalized, or already as requested    none      new     false
+   *
+   * `serves` is relative to the request, so it can be `old` after the cutover of a different change.
    */
   readonly view: StorageView;
   readonly isCutOver: boolean;

@@ -1,13 +1,15 @@
 # Usage: drop.sh DATA_DIRECTORY old|new
 #
-# Removes the given storage when a storage change is finalized or rolled back, and fails if that storage is
-# active. The working directory remains until storage.ts has also dropped the replication slot. layout.sh
-# defines the paths.
+# Removes one of the two copies (storages) of a data directory that exist while a PostgreSQL node moves or
+# changes its data checksums. Finalization removes `old`, and a rollback `new`. The script fails if that copy
+# is active. For a move from /pg to /b/pg:
 #
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). shadow.sh consumes DATA_DIRECTORY
-# (`$data`, resolved in `$real_data`). `$inactive` is the unused copy or a symbolic link to it, and `$work`
-# contains the state files.
+#                  `$data`: /pg             `$inactive`: /pg.rollgate-other
+#   old is active  the original directory   a link to /b/pg
+#   new is active  a link to /b/pg          the original directory
+#
+# The state directory `$work` remains until storage.ts has also dropped the replication slot. shadow.sh shifts
+# DATA_DIRECTORY into `$data` (resolved in `$real_data`), so `$1` is `old` or `new`.
 . ./shadow.sh
 # `$pivot`, the path that the cutover swaps, is recorded before a copy is created. Without it, none exists.
 [ -n "$pivot" ] || exit 0

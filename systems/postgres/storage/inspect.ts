@@ -25,8 +25,15 @@ import { queryServerFacts, findLocalConnection, type ServerFacts } from './shado
  * checksums (see storage.ts).
  *
  * The change copies the data directory on the same host, keeps the copy current with a temporary standby (the
- * shadow), and swaps the two at the cutover. The old storage remains for a rollback until finalization. `to`
- * is the requested storage, and `view.serves` is `new` if the node already uses it.
+ * shadow), and swaps the two at the cutover. The old storage remains for a rollback until finalization.
+ * `serves` is `new` if a node's storage already matches the request (`to`):
+ *
+ *   unfinished change on the node    serves  result
+ *   none, or the requested one       old     All checks run.
+ *   none, or the requested one       new     Nothing is left to check.
+ *   another, before its cutover      old     All checks run, and this run will replace the unused copy.
+ *   another, before its cutover      new     Blocked, because this run would not replace that copy.
+ *   another, after its cutover       either  Blocked until that change is finalized or rolled back.
  */
 
 const notes = [
@@ -60,7 +67,6 @@ export async function inspect(
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
     // `hasOther` means that the node has a second storage, and `wanted` identifies the change that created it.
     const hasOtherChange = view.hasOther && wanted !== '' && wanted !== storageChangeId(to);
-    // Another change does not block the plan if it left only an unused copy that this run will replace.
     if (hasOtherChange && (isCutOver || view.serves === 'new')) return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
     const facts = await queryServerFacts(server);

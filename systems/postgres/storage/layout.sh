@@ -1,16 +1,19 @@
-# Included by all scripts of a storage change. Consumes the first argument, the data directory (`$data`,
-# resolved in `$real_data`). The active storage is at `$pivot` and the other one at `$inactive`. Each is a
-# directory or a symbolic link, and a cutover swaps the two. The state files in `$work` include:
+# Included by all scripts of a storage change, which moves a PostgreSQL node to another directory or changes
+# its data checksums by swapping in a second copy (a storage) of the data directory. Shifts the first argument
+# into `$data`. Before and after that cutover, `$pivot` leads to the copy in use, and `$inactive` to the other:
 #
-# - wanted, run: The IDs of the change and of the run that started it.
-# - copied: The base backup is complete.
-# - position: The LSN of the recorded table checksums.
-# - made: Both storages are complete.
+#   `$data` is      requested     `$pivot`  new copy              cutover swaps `$pivot` with
+#   /pg             nothing       /pg       /pg.rollgate-other    the new copy
+#   /pg -> /a/pg    nothing       /a/pg     /a/pg.rollgate-other  the new copy
+#   /pg -> /a/pg    /pg           /pg       /pg.rollgate-other    the new copy
+#   either          /b/pg         /pg       /b/pg                 the link /pg.rollgate-other -> /b/pg
 #
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). Each copy is called a storage.
-# `read_state NAME` prints a state file, or nothing if it is missing, so `$pivot` is empty until a change has
-# started.
+# `read_state NAME` prints the file `$work/NAME`, or nothing. A change writes these files in order:
+#
+# 1. bin, libraries, wanted (the change's ID), pivot, run (the run's ID): The change has started.
+# 2. copied: The base backup is complete, and contains the marker `rollgate-new`.
+# 3. position: The node's table checksums were recorded at this LSN, for validation.
+# 4. made: Both storages are complete. The cutover may now mark the original `rollgate-old` and swap them.
 . ../clone/state.sh
 . ../clone/data-directory.sh
 data=$1 work=$1.rollgate-storage; shift

@@ -1,13 +1,14 @@
 # Usage: look.sh DATA_DIRECTORY NEW_DIRECTORY
 #
-# Prints the state of a storage change for `readDisks` in disks.ts, one value per line: the resolved data
-# directory, its checksum version, whether it is at NEW_DIRECTORY (which may be empty), the stage, and four
-# state files that layout.sh describes.
+# Prints the state of a storage change for disks.ts, one value per line. Such a change moves a PostgreSQL node
+# or changes its data checksums, by swapping in a second copy of the data directory. Line 4 is the stage:
 #
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). layout.sh consumes DATA_DIRECTORY
-# (`$data`), so `$1` is NEW_DIRECTORY, and an empty value counts as `there`. The working directory `$work`
-# exists only during a change.
+#   none      No change is in progress, so the state directory `$work` does not exist.
+#   begun     The node uses the old copy, either before the swap or after a rollback.
+#   cut-over  The node uses the new copy, and the change is not finalized.
+#
+# layout.sh shifts DATA_DIRECTORY into `$data` (resolved in `$real_data`), so `$1` is NEW_DIRECTORY. An empty
+# value requests no move, and counts as `there`.
 . ./layout.sh
 echo "$real_data"
 # An unreadable control file must not prevent a rollback from a broken storage.

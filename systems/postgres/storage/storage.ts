@@ -26,19 +26,27 @@ import { compareChecksums, saveChecksums } from './sums.js';
 import { readWireFingerprint } from './wire.js';
 
 /**
- * Moves a replica to another directory, changes its data checksums, or both.
+ * Moves a replica to another directory, changes its data checksums, or both, as `to` requests. The host gets
+ * a second copy (a storage) of the data directory. The node runs on the copy that `serves` names. The shadow,
+ * a private standby that streams from the node through the slot `shadowName`, runs on the other one.
  *
- * 1. `export` takes a base backup of the node itself, and records its table checksums at one LSN.
- * 2. `make` replays the backup to that LSN and runs `pg_checksums`.
- * 3. `compare` validates the inactive storage against the node's table checksums.
- * 4. `feed` keeps the inactive storage current with the shadow, a private standby of the node.
- * 5. `cutOver` swaps the storages of the stopped node. The old one stays available for a rollback.
- * 6. `drop` removes the inactive storage.
+ *   after      serves  other copy (`hasOther`)                           shadow
+ *   (nothing)  old     none
+ *   `export`   old     new: a base backup of the node                    not started
+ *   `make`     old     new: at the export's LSN, after `pg_checksums`    stopped
+ *   `compare`  old     new: validated at that LSN                        stopped
+ *   `feed`     old     new: kept current                                 streaming
+ *   `cutOver`  new     old: swapped out while the node was stopped       stopped
+ *   `feed`     new     old: kept current for a rollback                  streaming
+ *   `drop`     new     none
  *
- * A storage is one of the two copies of the data directory, and `to` describes the requested one. `look`
- * reports which one the node uses (`serves`) and whether a second exists (`hasOther`). `wire` returns the
- * properties that the node's peers see, which must not change. `server.job` and `server.change` run the named
- * shell script on the node's host: `rest` stops the shadow, and `forget` removes the state files.
+ * A rollback is `cutOver` to `old`, and then `drop` of `new`.
+ *
+ * Only `requestedChecksums` refers to PostgreSQL's data checksums. All other checksums here are hashes of each
+ * table's rows, which must be equal in both copies at the same LSN.
+ *
+ * `server.change(name, args)` runs the short script `name.sh` on the host. `server.job` runs a long one in the
+ * background, where it survives a worker crash. Both wait for the script, and return its output lines.
  * @param isStrict Whether Patroni may let any standby acknowledge commits, regardless of the current
  * settings.
  */
@@ -50,6 +58,7 @@ export function createStorage(
   // although it is on the same host.
   const mayBeSynchronous = async ({ cluster }: StorageServer, facts: ServerFacts): Promise<boolean> =>
     acceptsAnyStandby(facts.settings) || isStrict(cluster);
+  // Returns the shadow's command-line options. With `until`, its replay pauses at that LSN.
   const shadowOptions = async (server: StorageServer, until?: Position): Promise<string[]> => {
     const facts = await requireReplica(server);
     // A promotion starts a new timeline, so a shadow that is pinned to this one can never acknowledge the
@@ -60,6 +69,7 @@ export function createStorage(
   const feed = async (server: StorageServer): Promise<void> => {
     const shadow = await shadowOptions(server);
     await retainWal(deps, server);
+    // Start the shadow, and wait until it reaches the node's current replay LSN.
     await server.job('feed', [(await queryServerFacts(server)).replayed ?? '', ...shadow]);
     if (await waitUntil(() => server.on((client) => yieldsRows(client, activeSlot)), pollOptions, server.ctx))
       return;
@@ -74,6 +84,7 @@ export function createStorage(
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
     look: async (cluster, { node, to }, ctx) =>
       (await readDisks(storageServerFor(deps, cluster, node, ctx), to)).view,
+    // The properties that the node's peers see, which the change must preserve.
     wire: async (cluster, node, ctx) =>
       readWireFingerprint(await whenReady(storageServerFor(deps, cluster, node, ctx))),
     export: (cluster, { node, to }, ctx) => exportNode(deps, storageServerFor(deps, cluster, node, ctx), to),
@@ -169,6 +180,7 @@ async function receivedTimeline(server: StorageServer): Promise<string> {
 }
 
 async function requireConnection(server: StorageServer, facts: ServerFacts): Promise<string> {
+  // `keep` saves the password on the host, for the base backup and the shadow.
   const connection = await findLocalConnection(server, facts, 'keep');
   if (typeof connection === 'string') return connection;
   throw connection;
@@ -206,6 +218,7 @@ async function exportNode(
     ]);
   }
   await retainWal(deps, server);
+  // Take the base backup over a local connection, through the shadow's slot.
   await server.job('copy', [await requireConnection(server, facts), shadowName]);
   const recorded = await recordChecksums(server);
   if (recorded.reason === undefined) return recorded.position;
@@ -223,6 +236,7 @@ async function exportNode(
 async function recordChecksums(
   server: StorageServer,
 ): Promise<{ readonly position: Position; readonly reason?: string }> {
+  // `rest` stops the shadow, and prints the earliest LSN at which its copy is consistent.
   const [minLsn = ''] = await server.job('rest', []);
   const reading = await readTableChecksums(server, parseLsn(minLsn));
   const { position } = reading;
@@ -237,7 +251,9 @@ async function drop(server: StorageServer, which: WhichStorage): Promise<void> {
   await whenReady(server);
   // In a rollback, an interrupted validation may have left WAL replay paused on the node.
   if (which === 'new') await server.on((client) => restoreReplay(server, client));
+  // `shadowName` is both the slot's name and the `application_name` of its reader.
   await dropSlot(server, shadowName, shadowName, server.ctx);
   await server.on(removeSlotLimit);
+  // Remove the state files last, so that `hasOther` stays true for a retry.
   await server.change('forget', []);
 }
