@@ -4,6 +4,11 @@ import { nodeSpec } from '../core/index.js';
 /**
  * Controls client traffic during one attempt of a switchover or cutover. If the router (a connection pooler
  * or load balancer) can pause clients, they experience a delay instead of errors.
+ *
+ *   after         routedTo  pausedAt  clients
+ *   (start)       unset     unset     unknown, because an earlier attempt may have paused them
+ *   hold          unset     set       paused
+ *   sendTo(node)  node      unset     routed to the node
  */
 export interface Clients {
   /** Returns whether this attempt has routed the clients to `node`, or they need no routing. */

@@ -20,10 +20,16 @@ import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './e
  * Pauses clients and routes them to the other cluster (side) during the cutover or rollback of a major
  * upgrade.
  *
- * `pair` holds the source and the target (`destination`), and `direction` determines which of them publishes
- * changes to the other. That cluster is first fenced, so that it rejects all clients except rollgate. A
- * router is a connection pooler or load balancer, and has a `hold` method if it can pause clients. A pause
- * expires unless it is renewed.
+ * The publishing cluster is `pair.source` if `direction` is `forward`, and `pair.destination` if it is
+ * `back`.
+ *
+ *   after            publisher  other cluster  clients
+ *   (start)          writable   fenced         on the publisher
+ *   fenceSide        fenced     fenced         paused, until the pause expires
+ *   redirectClients  fenced     writable       on the other cluster
+ *
+ * The caller makes a cluster writable before `redirectClients`: the publisher again, if it reverts the
+ * cutover. A router (connection pooler or load balancer) can pause clients only if it has a `hold` method.
  */
 
 /**

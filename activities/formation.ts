@@ -25,11 +25,16 @@ import { systemForPlan } from './required-ports.js';
  * the other members. A mode file next to each data directory records the progress. See R-FORM in
  * test/RULES.md.
  *
- * The modes are `standalone` (no file), `preparing` (the new data is being built, and the node must not
- * start), `seeded` (the new data is in place) and `cluster` (the node is a member). The seed is stopped, and
- * a snapshot of it is restored into a working copy and verified. `finalizeSeed` then swaps that copy into
- * place, after which there is no automatic rollback. The nodes in `formation.expand` join as learners and are
- * promoted.
+ *   mode        seed's data directory         activities
+ *   standalone  original, with no mode file   writeMode
+ *   preparing   original, until finalizeSeed  stopStandalone, snapshotStandalone, restoreSeed,
+ *                                             verifySeed, finalizeSeed (in this order)
+ *   seeded      converted                     the workflow starts the seed
+ *   cluster     converted                     addLearner, startMember, promoteLearner, removeMember
+ *
+ * `restoreSeed` builds a working copy from the snapshot, and `finalizeSeed` swaps it into place.
+ * `restoreStandalone` leads from `preparing` back to `standalone`. Later modes have no automatic rollback.
+ * `formation.expand` lists the nodes to add.
  */
 
 /** Creates the read-only activities that inspect and plan a formation. */

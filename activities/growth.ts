@@ -22,11 +22,16 @@ import { requireNoBlockers } from './preflight.js';
  * or a later run resume. `withdrawNode` reverts a join, and `kept` is where previous data was moved. See
  * R-FORM 5 in test/RULES.md.
  *
- * The checkpoints, in order, are `clearing`, `cleared` (old data moved aside), `filled` (initial data
- * provided), `caught-up`, `admitted` (a voter or synchronous standby) and `proven` (the restarts that end the
- * run succeeded). A node is partially joined from `clearing` until it is admitted. The first two checkpoints
- * have the mode `preparing`, in which rollgate does not start the node. `facet` performs the
- * database-specific work.
+ *   checkpoint  mode       written by  state of the node
+ *   clearing    preparing  retire      being stopped, and its data moved aside
+ *   cleared     preparing  clearNode   stopped and empty
+ *   filled      seeded     fillNode    has its initial data
+ *   caught-up   seeded     admitNode   replicating, and possibly already admitted
+ *   admitted    cluster    admitNode   a full member
+ *   proven      cluster    noteProven  passed the restarts that end the run
+ *
+ * The first four count as partially joined. rollgate does not start a node in mode `preparing`. A withdrawal
+ * returns to `clearing`, and ends with no file (`how: 'add'`) or at `cleared` (`how: 'rebuild'`).
  */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {

@@ -25,11 +25,15 @@ import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.j
  * (`destination`), replicates changes, compares the data and cuts over. A side is one of the two clusters,
  * and a cut is a consistent snapshot at which data is copied or compared. See R-MIG in test/RULES.md.
  *
- * `pair` holds both clusters. Replication runs `forward` to the target before the cutover, and `back`
- * afterward to allow a rollback. The receiving cluster is fenced, so it rejects all clients except rollgate.
- * The target gets its initial data either by copying rows or, with `start: 'standby'`, by upgrading a
- * physical standby of the source. Most activities delegate to a facet, the database's implementation of these
- * operations.
+ *   period              direction  accepts clients  fenced (rejects all clients except rollgate)
+ *   before the cutover  forward    source           target
+ *   after the cutover   back       target           source, kept current for a rollback
+ *
+ * A cutover or rollback calls `fenceSide` for the sender of `direction`, which leaves both clusters fenced.
+ * `openSide` then opens the receiver, or `unfenceSide` reopens the sender.
+ *
+ * The target gets its initial data by copying rows or, with `start: 'standby'`, by upgrading a physical
+ * standby of the source. Most activities delegate to a facet, the database's implementation.
  */
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>

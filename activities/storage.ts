@@ -15,8 +15,13 @@ import { systemForPlan } from './required-ports.js';
  * settings, compare it, keep it up to date, cut over to it, and drop the unused copy. The `of` argument holds
  * the node and its new settings. See R-MIG 6 in test/RULES.md.
  *
- * The storage facet is the database's implementation of these steps. `reading` and `changing` wrap functions
- * as Temporal activities, and the latter gives each attempt a fencing token.
+ *   after                              node uses  inactive copy
+ *   exportStorage, makeStorage         old        new, at the export position
+ *   feedStorage                        old        new, kept up to date
+ *   cutOverStorage (new), feedStorage  new        old, kept up to date for a rollback
+ *   dropStorage (old)                  new        none
+ *
+ * The storage facet is the database's implementation. `changing` gives each attempt a fencing token.
  */
 export function createStorageActivities(deps: ActivityDependencies) {
   const facetOf = (cluster: ClusterSpec): StorageFacet => requireFacet(deps.system(cluster), 'storage');

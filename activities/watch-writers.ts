@@ -34,9 +34,15 @@ const diagnoseEveryMs = 5000;
  * Writers found by the first poll count as blocked from `known.since`, because nothing polled between the
  * calls.
  *
- * `known` is the stall that the workflow last recorded, and a router is a connection pooler or load balancer.
- * The result is `stalled` for a new stall or newly found causes, `pass` once the stall has ended, or
- * `unwatched` if neither the database nor the router can report blocked writers.
+ * `known` is the stall that the workflow last recorded. Successive calls return:
+ *
+ *   known                   observation                          result
+ *   none, or another stall  a writer has waited `reportAfterMs`  stalled, with empty `causes`
+ *   a stall without causes  `findCauses` finds some              stalled, with `causes`
+ *   any stall               no stalled writer and no poll error  pass
+ *
+ * The result is `unwatched` if neither the database nor the router (connection pooler or load balancer) can
+ * report blocked writers.
  */
 export async function watchWriters(
   deps: Dependencies,

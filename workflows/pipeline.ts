@@ -25,7 +25,13 @@ import { switchStage } from './version-switch/version-switch.js';
  *
  * A stage is a rolling upgrade, a feature level change (`VersionSwitch`) or a major upgrade
  * (`StorageMigration`). `input.state` is set only after continue-as-new, and `expectPlan` is the hash of the
- * plan that the operator reviewed.
+ * reviewed plan.
+ *
+ *   state.pipeline.direction  state.direction  the current stage
+ *   forward                   forward          executes normally
+ *   forward                   back             rolls back its own unfinished work
+ *   back                      forward          completed earlier, and `undo` has yet to turn it around
+ *   back                      back             completed earlier, and is being rolled back
  */
 export async function pipeline(input: PipelineInput): Promise<RunState> {
   const { pipeline: spec, stages, cluster, expectPlan } = input;

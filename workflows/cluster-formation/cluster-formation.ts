@@ -30,8 +30,13 @@ import {
 } from './steps.js';
 
 /*
- * The workflow of `rollgate form`. The seed's mode advances from `standalone` (no mode file) through
- * `preparing` (its data is being converted) and `seeded` (the converted data is in place) to `cluster`.
+ * The workflow of `rollgate form`. The seed's mode determines the next stage:
+ *
+ *   mode        seed's data             next stage                              can roll back
+ *   standalone  original, no mode file  init                                    yes
+ *   preparing   being converted         init (repeated)                         yes
+ *   seeded      converted               serve                                   no
+ *   cluster     in use by the member    expand, transfer-leader, remove-member  no
  *
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
  * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step

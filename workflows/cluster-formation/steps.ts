@@ -19,14 +19,13 @@ import { addMember, moveLeader, removeMember } from '../nodes/membership.js';
  * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
  * records checkpoints in the mode file next to the node's data, so that a later run can resume.
  *
- * The file's mode advances from `standalone` (no file) through `preparing` (the data is being converted) and
- * `seeded` (the converted data is in place) to `cluster`.
+ *   stage       seed's mode                                result
+ *   init        standalone (no file) → preparing → seeded  stopped, with the converted data in place
+ *   serve       seeded → cluster                           running as the only member
+ *   the others  cluster                                    only the seed's checkpoint name changes
  *
- * `act(name, summary, input)` calls an activity, and `run.target` is the input that all activities share.
- * `targetNodes` changes `run.target`, so that later activities see only the given nodes. `passGates` waits
- * for health conditions (gates), and fails the step on a timeout. `startChange` wraps a change that affects
- * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
- * otherwise passes the window's deadline as `limit`.
+ * `targetNodes` restricts later activities (`run.target`) to the given nodes. `startChange` postpones the
+ * step if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 export type FormationRun = Run<FormationRunState>;

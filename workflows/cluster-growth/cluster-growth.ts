@@ -38,10 +38,14 @@ import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJo
  * how to continue. The `prepare` step locks the nodes and starts the write probe, a process that detects
  * downtime and lost writes.
  *
- * `state.members` lists the full members. `targetNodes` changes `run.target`, so that later activities see
- * only the given nodes. In the plan, `joins: 'no'` marks an existing member, `begun` lists the nodes that an
- * earlier run partially joined, and `primaryStays` limits the restart test to the new nodes. To reconcile is
- * to ensure one writable primary, by promoting or restarting nodes if necessary.
+ *   in members  in open  direction `forward`                 direction `back` (rollback)
+ *   no          yes      waiting to join, or joining         partially joined, to be removed
+ *   yes         yes      admitted, with checks remaining     added by this run, to be removed
+ *   yes         no       original (`joins: 'no'`) or joined  stays in the cluster
+ *   no          no       -                                   removed, or never started
+ *
+ * `targetNodes` restricts later activities to the given nodes. `primaryStays` limits the restart test to the
+ * new nodes. Reconciling ensures one writable primary, and may promote or restart nodes.
  */
 
 /**

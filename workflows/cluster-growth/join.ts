@@ -19,15 +19,17 @@ import { sameVersionStep } from '../nodes/restarts.js';
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
  * a rollback.
  *
- * `state.members` lists the current members, `state.open` the nodes that still have to join, and
- * `state.inherited` the nodes that an earlier run left partially joined. `targetNodes` changes `run.target`,
- * so that later activities see only the given nodes. `passGates` waits for health conditions (gates), and
- * fails the step on a timeout.
+ *   state of the node                in state.members  undo action if the run ends here
+ *   not started                      no                none
+ *   drained, copying or catching up  no                withdraw-node (`joinerId`)
+ *   admitted, but still drained      yes               enable traffic (`routingId`, from `trackDrain`)
+ *   serving clients                  yes               none
  *
- * `pushUndo` registers an undo action for a failure or the end of the run, and `forgetChange` drops it.
- * `trackDrain` drains nothing: it registers the undo action that enables client traffic to a node.
- * `startChange` wraps a change that affects clients. Before a step's first such change, it throws `Deferred`
- * if the maintenance window has closed, and otherwise passes the window's deadline as `limit`.
+ * The node stays in `state.open` until `joinNode` returns. It is also in `state.inherited` if an earlier run
+ * left it partially joined.
+ *
+ * `targetNodes` restricts later activities (`run.target`) to the given nodes. `startChange` throws `Deferred`
+ * if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 export type GrowthRun = Run<GrowthRunState>;

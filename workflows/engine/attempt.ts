@@ -19,11 +19,16 @@ import { unblockWrites } from './writers.js';
  * rolls back or aborts, depending on `onFailure`. A retry returns to the control loop, which observes the
  * cluster and selects a step again.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `state.compensations` is its stack
- * of undo actions, `run.procedure` holds the hooks of the operation, and `direction` is `back` during a
- * rollback. Three errors are not failures: `Interrupted` (an operator requested a rollback or abort),
- * `StepObsolete` (the cluster changed), and its subclass `Deferred` (a maintenance window or pause postponed
- * the step).
+ *   the step throws  meaning                         recorded as  then
+ *   Deferred         postponed by a window or pause  (no record)  select a step again
+ *   StepObsolete     the cluster changed             skipped      select a step again
+ *   Interrupted      an operator's request           interrupted  roll back or abort
+ *   anything else    failure                         failed       apply `onFailure`
+ *
+ * `Deferred` extends `StepObsolete`. A node's status in an upgrade advances through `pending`, `draining`,
+ * `drained`, `upgrading`, `rejoining` and `complete`. Up to `drained`, the step's undo actions
+ * (`state.compensations`) return it to `pending`. Later, a failure leaves it drained and `failed`. A rollback
+ * changes `direction` from `forward` to `back`. `run.procedure` holds the hooks of the operation.
  */
 
 /** Attempts with these IDs are recorded as steps only if the plan lists them. */

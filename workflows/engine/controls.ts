@@ -42,10 +42,19 @@ import { changeStatus, runningStatus } from './status.js';
  * and records the request and sets a field of the `Run`, which the control loop then acts on. A request with
  * an `owner` comes from automation, such as a release train, and can lift only that owner's pause.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `proceed` lets one step start
- * outside its maintenance window, and `reschedule` replaces the windows. `rejoin` reports that external
- * maintenance of a drained node has finished, which ends the phase `waiting-for-caller`. A pipeline executes
- * several runs (stages) in one workflow.
+ *   request          accepted while                         sets
+ *   approve, reject  waiting-for-approval                   run.verdict
+ *   retry, skip      blocked (by a failure)                 run.unblock
+ *   proceed          waiting-for-window                     state.proceeding (exempts one step)
+ *   rejoin           waiting-for-caller (node maintenance)  run.rejoinRequested
+ *   pause, resume    any status                             state.pauses (one entry per owner)
+ *   reschedule       any status                             state.calendars (maintenance windows)
+ *   rollback         `direction` is `forward`               run.interrupt, run.unblock
+ *   abort            any status                             run.interrupt, run.unblock
+ *
+ * A pause sets `pauseRequested`, and the status becomes `paused` between steps. The phase is the status kind,
+ * or the current work while `running`. From the phase `finishing` on, requests are rejected unless they also
+ * apply to the later runs (stages) of a pipeline.
  */
 
 /**

@@ -30,9 +30,14 @@ import { changeStatus, setFailure, setWork } from './status.js';
  * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
  * throughout the run and records each acknowledged write.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `run.procedure` holds the hooks of
- * that operation. A stall is a period in which writes are blocked. `state.leftUndone` lists the cleanup that
- * an operator must do manually. A pipeline executes several runs (stages) in one workflow.
+ * The control loop proposes an ending (`completed`, `rolled-back`, `aborted` or `failed`), which cleanup can
+ * change only to `failed`:
+ *
+ *   finding                                             endings that become `failed`
+ *   lost writes, or a history that is not linearizable  all
+ *   the probe's writes could not be verified            all but `aborted`
+ *   writes are still blocked (a stall)                  `completed`
+ *   manual cleanup remains (`state.leftUndone`)         `completed`
  */
 
 /**

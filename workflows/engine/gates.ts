@@ -14,10 +14,12 @@ import { interruptible, type Run } from './run.js';
  * `awaitGates` activity polls the cluster and returns intermediate verdicts, so that the run's status can
  * show them.
  *
- * A verdict is `pass`, `hold` (the condition is not met) or `unknown`. The `no-obstacles` gate requires that
- * the database reports no blockers other than the `accepted` ones. `state.borrowed` lists the run's temporary
- * changes: drained nodes (`routing`) and overridden settings, where `opens` names the blocker that an
- * override causes.
+ * Each gate's verdict is `pass`, `hold` (not met) or `unknown`. One call of the activity ends as `passed`
+ * (all gates pass), `timed-out`, or `ask-again` (the verdicts changed, or the attempt is about to time out).
+ *
+ * The `no-obstacles` gate requires that the database reports no blockers other than the `accepted` ones.
+ * `state.borrowed` lists the run's temporary changes: drained nodes (`routing`) and overridden settings,
+ * where `opens` names the blocker that an override causes.
  */
 
 interface GateOptions {

@@ -12,9 +12,9 @@ import { safePoint } from './safe-point.js';
  * until the run completes, fails or is aborted. Pause, rollback and abort requests are applied between
  * iterations.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `work` labels its status.
- * `iterate` returns `done` after a step, `complete` if no step remains, and `give-up` after an unrecoverable
- * failure. Meanwhile, `withProbeMonitor` reports if the run's continuous test writes stall.
+ * `work` labels its status. `iterate` returns `done` after a step, `complete` if no step remains, and
+ * `give-up` after an unrecoverable failure. Meanwhile, `withProbeMonitor` reports if the run's continuous
+ * test writes stall.
  */
 export const loop: typeof runIterations = (run, work, iterate) =>
   withProbeMonitor(run, () => runIterations(run, work, iterate));

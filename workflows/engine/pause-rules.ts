@@ -9,9 +9,14 @@ import type { Run } from './run.js';
  * Decides whether a pause or maintenance window may delay the next step of a run. A pause with an owner was
  * requested by automation, such as a release train.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. An operator's pause has the owner
- * `undefined`. Windows and automation must not leave a cluster degraded for hours, so they yield to
- * unfinished changes. `procedure.isHalfDone` reports such a change if no node status shows it.
+ * Windows and automation must not leave a cluster degraded for hours, so they yield to unfinished changes. An
+ * operator's pause (owner `undefined`) always applies.
+ *
+ *   situation                                        window applies  owner's pause applies
+ *   rollback, or the operation reports `isHalfDone`  no              no
+ *   the step's node is out of service                no              no
+ *   another node is, or a switchover is unresolved   yes             no
+ *   otherwise                                        yes             yes
  */
 
 /** `withCaller` is set while the node is drained for maintenance by an operator or external tool. */

@@ -14,8 +14,8 @@ import { setWork } from './status.js';
  * report are rendered. The timeline and samples are bounded, because the state must fit in a Temporal
  * payload.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. A gate is a health condition that
- * a step waits for. `publish` refreshes the run's display in the Temporal UI.
+ * A gate is a health condition that a step waits for. `publish` refreshes the run's display in the Temporal
+ * UI.
  */
 
 const maxTimeline = 1500;

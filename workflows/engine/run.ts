@@ -16,11 +16,17 @@ import { Interrupted, now } from './failure.js';
  * Defines the in-memory context of a run and the hooks through which each kind of run customizes the shared
  * engine. The helpers at the end determine which waits an operator's rollback or abort can cancel.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. The engine's loop observes the
- * cluster and executes one step at a time. A gate is a health condition that a step waits for. The write
- * probe is a process that writes continuously to detect lost writes. The ledger (`state.borrowed`) lists
- * temporary changes, and `state.compensations` holds their undo actions. `state.stall` is set while the
- * database reports blocked writes.
+ * A run is one operation on a cluster, such as an upgrade. A request stays in `run.interrupt` until the
+ * control loop applies it. Its effect on a wait depends on `run.shielded` (set during a critical section) and
+ * `state.stall` (set while client writes are blocked):
+ *
+ *   wait                         scope stored in    canceled        then
+ *   interruptible, not shielded  interruptibleWait  always          throws Interrupted
+ *   interruptible, shielded      shieldedWait       during a stall  throws Interrupted
+ *   unlessInterrupted            interruptibleWait  always          returns undefined
+ *   unlessStalled                shieldedWait       during a stall  returns undefined
+ *
+ * The ledger (`state.borrowed`) lists temporary changes, and `state.compensations` holds their undo actions.
  */
 
 /** An operator request that interrupts the current step. */

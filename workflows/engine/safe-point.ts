@@ -18,10 +18,14 @@ import { changeStatus, runningStatus, setWork } from './status.js';
  * The places where a run waits for outside input: a pause, an approval, the end of external maintenance, or a
  * decision about a failed step. The handlers in `controls.ts` set the fields that end these waits.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `run.interrupt` is a pending
- * rollback or abort request, for which `checkInterrupt` throws. `state.proceeding` is an operator's
- * permission to start a step outside its maintenance window; a pause or an approval wait revokes it.
- * `withCaller` is the time at which a node was handed over for external maintenance.
+ *   status                the wait ends when
+ *   paused                no pause applies any longer
+ *   waiting-for-approval  `run.verdict` is set, or the request expires
+ *   waiting-for-caller    `run.rejoinRequested` is set (the node's `withCaller` is the start time)
+ *   blocked               `run.unblock` is set to retry, skip, rollback or abort
+ *
+ * A rollback or abort request (`run.interrupt`) ends all four, and makes `checkInterrupt` throw. The first
+ * two revoke `state.proceeding`, an operator's permission to start a step outside its maintenance window.
  */
 
 /**

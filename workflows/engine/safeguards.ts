@@ -11,10 +11,11 @@ import { pushUndo } from './saga.js';
  * The precautions that a run takes before its first change and repeats after a long wait: node locks, the
  * write probe (a process that detects lost writes), data comparison and backups.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `act(name, summary, input)` calls
- * an activity, and `run.target` is the input that all activities share. A comparison's verdict is `pass`,
- * `hold` (the data differs) or `unknown`. `probePlace` records where the probe runs, so that any worker can
- * find it.
+ * `plan.means.backup` is `false` or unset if the database has no backups, and `unrestored` if it cannot test
+ * them. Otherwise, `saveBackup` includes a test restore.
+ *
+ * A comparison's verdict is `pass`, `hold` (the data differs) or `unknown`. `probePlace` records where the
+ * probe runs, so that any worker can find it.
  */
 
 /**

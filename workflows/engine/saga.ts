@@ -16,10 +16,13 @@ import { type Run, targetOf, targetWith } from './run.js';
  * `state.compensations` contains the undo actions that run automatically when a step fails or the run ends.
  * Entries for the same change share an ID.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `act(name, summary, input)` calls
- * an activity, and `run.target` is the input that all activities share. The write probe is a process that
- * writes to temporary (scratch) tables or keys to detect lost writes. The feature level is the cluster-wide
- * protocol version. `staysOut` marks a node that was drained before the run and must stay drained.
+ *   ledger  stack  after                    meaning
+ *   yes     yes    trackChange with `undo`  possibly in effect, and reverted automatically
+ *   yes     no     dropUndo, or no `undo`   left to an operator or to another undo action
+ *   no      yes    pushUndo                 reverted automatically, but not listed as a change
+ *   no      no     forgetChange             reverted or permanent
+ *
+ * `staysOut` marks a node that was drained before the run and must stay drained.
  *
  * A major upgrade replicates (`stream`) between a source and a target cluster, and fences one of them
  * (`side`) for the cutover. The operation itself implements such specific undo actions in `procedure.undo`.

@@ -9,10 +9,14 @@ import { hasCompensation } from './saga.js';
  * Suspends a run during a long pause or a wait for a maintenance window, and reactivates it afterward.
  * `state.restingSince` is set while the run is suspended.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. Its `prepare` step locks the
- * nodes, stops the hosts' package update timers, and starts the write probe, a process that writes
- * continuously and journals each acknowledged write. The pending undo actions (compensations) `data-lock` and
- * `probe` show which of these have happened.
+ *   state                            restingSince  hasWaited  write probe       package update timers
+ *   active                           unset         not true   running           stopped
+ *   after a short wait for a window  unset         true       may have expired  stopped
+ *   suspended                        set           any        stopped           running
+ *
+ * The probe is a process that writes continuously and journals each acknowledged write. The `prepare` step
+ * starts it and locks the nodes, which stops the timers. The pending undo actions (compensations) `probe` and
+ * `data-lock` show which of these have happened.
  */
 
 /** A run is suspended for waits longer than this. The write probe's lease would expire after a day. */

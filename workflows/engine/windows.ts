@@ -20,11 +20,14 @@ import { changeStatus, runningStatus } from './status.js';
  * then waits for its gates (health checks), and makes its first change through `startChange`, which checks
  * the window again. After that change, the step continues even if the window closes.
  *
- * `run.deferrable` tracks whether the step can still be postponed: it is `untouched` at first, `drained`
- * after a drain that affected no client, and unset afterward. `state.calendars` is a schedule that a
- * `reschedule` request substituted. An owner's pause comes from automation, such as a release train.
- * `suspend` stops the run's test writes (the write probe) and re-enables package updates for a long wait, and
- * `reactivate` reverts that.
+ *   run.deferrable  when                                     the step is postponed by
+ *   untouched       after awaitWindow                        a closed window or an owner's pause
+ *   drained         after a drain that affected no client    a closed window
+ *   undefined       after startChange, or in an exempt step  nothing
+ *
+ * `state.calendars` is a schedule that a `reschedule` request substituted. An owner's pause comes from
+ * automation, such as a release train. `suspend` stops the run's test writes (the write probe) and re-enables
+ * package updates for a long wait, and `reactivate` reverts that.
  */
 
 type Closed = Extract<CalendarStatus, { kind: 'closed' }>;

@@ -10,8 +10,7 @@ import { overrideSettings } from './saga.js';
  * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
  * synchronous replica.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `state.stall` describes the
- * blocked writes and their causes, and is unset while writes succeed.
+ * `state.stall` describes the blocked writes and their causes, and is unset while writes succeed.
  */
 
 /** The delay before the monitor restarts after a non-retryable failure. */

@@ -19,10 +19,14 @@ import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } f
  * service after `rollgate rejoin`. Node drains use this module, as do upgrades in which the caller installs
  * the software. The node's `withCaller` field is set in between.
  *
- * The ledger (`state.borrowed`) lists the run's temporary changes, including the drain (`routingId`).
- * `dropUndo` cancels the automatic undo of a change but keeps its entry. `rejoin` waits for the node to catch
- * up, reverts the changes, and removes their entries. Activities verify the recorded (pinned) identity of
- * each host and server.
+ *   period                                withCaller  drain in the ledger  undone automatically
+ *   drained                               unset       yes                  yes
+ *   after handOver, or a failed rejoin    set         yes                  no
+ *   `rejoin` has restored client traffic  set         no                   -
+ *   back in service                       unset       no                   -
+ *
+ * The ledger (`state.borrowed`) lists the run's temporary changes, with the drain under `routingId`.
+ * Activities verify the recorded (pinned) identity of each host and server.
  */
 
 /** The delay before a failed attempt to drain the node again is retried. */

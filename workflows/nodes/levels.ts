@@ -20,13 +20,16 @@ import { awaitWindow, startChange } from '../engine/windows.js';
  * must be lowered before a downgrade.
  *
  * `how` is `by-last-node` (the automatic rise), `lower` (start a downgrade) or `cancel` (cancel one). Each
- * change has a record in `state.switches` that survives retries: `predicates` holds the preconditions that
- * passed, `clearedAt` is when the change was permitted, and `at` is when all nodes reached the level.
+ * change has a record in `state.switches` that survives retries:
  *
- * `passGates` waits for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an
- * undo action for a failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change
- * that affects clients. Before a step's first such change, it throws `Deferred` if the maintenance window has
- * closed, and otherwise passes the window's deadline as `limit`.
+ *   predicates  clearedAt  at     state
+ *   empty       unset      unset  created
+ *   filled      unset      unset  the preconditions passed, so a retry skips them
+ *   filled      set        unset  the command succeeded, or the last node may be upgraded
+ *   filled      set        set    all nodes have reached the level
+ *
+ * `awaitWindow` and `startChange` throw `Deferred` to postpone the step until a maintenance window, whose
+ * deadline is `limit`.
  */
 
 type Switch = Extract<NextStep, { kind: 'switch' }>;

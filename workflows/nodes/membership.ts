@@ -19,11 +19,13 @@ import { switchOver } from './switchover.js';
  * Steps that change the member list of a consensus cluster, one verified change at a time. Cluster formation
  * and upgrades by membership use them. See R-FORM 4 and R-ROLL 11 in test/RULES.md.
  *
- * `targetNodes` changes `run.target`, so that later activities see only the given nodes. `passGates` waits
- * for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an undo action for a
- * failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change that affects
- * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
- * otherwise passes the window's deadline as `limit`.
+ *   new node                       undo action if the run ends here
+ *   being installed, or a learner  remove-learner
+ *   voter without client traffic   restore-routing (only behind a proxy)
+ *   voter with client traffic      none
+ *
+ * `targetNodes` restricts later activities to the given nodes. `startChange` postpones a step's first change
+ * if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 /**

@@ -19,11 +19,15 @@ import { confirmSwitchover, reconcilePrimary } from './switchover.js';
  * Reconciles replication groups, so that each has one writable primary from which its replicas replicate.
  * Runs do this before selecting a step, after a failure, and when they end.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `reconcilePrimary` does the work,
- * and can start, promote and reconfigure nodes; its `undefined` argument means that no switchover is
- * requested. `shielded` defers operator requests meanwhile. `withCaller` marks a node under external
- * maintenance, and `run.ending` is set during the final cleanup. Special replicas, such as cascading ones,
- * may have an upstream other than the primary.
+ *   capability (`plan.means`)             reconciling
+ *   reconcilesPrimary (as in PostgreSQL)  ensures a primary, and restarts and rejoins replicas
+ *   only `attaches`                       points running nodes at the existing primary
+ *   neither (as in etcd)                  does nothing
+ *
+ * `reconcilePrimary` does the work, and can start, promote and reconfigure nodes; its `undefined` argument
+ * means that no switchover is requested. `shielded` defers operator requests meanwhile. `withCaller` marks a
+ * node under external maintenance, and `run.ending` is set during the final cleanup. Special replicas, such
+ * as cascading ones, may have an upstream other than the primary.
  */
 
 /**

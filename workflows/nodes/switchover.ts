@@ -32,14 +32,24 @@ import { withBackupWorkers } from './backup-workers.js';
  * `settlePrimary` activity, and verifies the new primary. That activity fences, promotes and rejoins, or
  * transfers leadership in a consensus system. An epoch is a PostgreSQL timeline or a Raft term.
  *
- * A run is the workflow of one operation on a cluster, such as an upgrade. `run.interrupt` is a pending
- * rollback or abort request. `state.stall` is set while commits are blocked, and its `relief` proposes
- * settings that would unblock them. `state.borrowed` lists temporary changes. The probe is a process that
- * writes continuously. `reconcilesPrimary` is true if the database relies on rollgate to ensure a primary.
- * Special replicas (`asides`), such as delayed or cascading ones, are never promoted.
+ * A record in `state.switchovers` starts as `in-progress`, and becomes:
+ * - `done` once the new primary is verified.
+ * - `restored` if the switchover failed and `from` is still the primary.
+ * - `failed` if the outcome is unknown or unverified. `confirmSwitchover` resolves it to one of the above.
  *
- * `startChange` wraps a change that affects clients. Before a step's first such change, it throws `Deferred`
- * if the maintenance window has closed, and otherwise passes the window's deadline as `limit`.
+ * The record is removed if `startChange` throws `Deferred`, for example because the maintenance window
+ * closed.
+ *
+ * The activity's result combines these fields, plus `refused` if the switchover had to be reverted:
+ *
+ *   primary  waiting  meaning
+ *   any      unset    finished
+ *   set      set      writable, but not fully reconciled: the step fails
+ *   unset    set      no primary: the run shows as blocked and calls the activity again
+ *
+ * `reconcilesPrimary` is true if the database relies on rollgate to ensure a primary. `state.stall` is set
+ * while writes are blocked, and has `relief` if a setting can unblock them. Special replicas (`asides`), such
+ * as delayed ones, are never promoted.
  */
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
@@ -170,7 +180,9 @@ async function prepareSwitchover(
 
 /**
  * Ensures that a group has one primary from which all replicas replicate, and performs a switchover if `move`
- * is given. While the group has no primary, keeps trying until the run is aborted or ends.
+ * is given. While the group has no primary, keeps trying until the run is aborted or ends. A pending rollback
+ * or abort request is in `run.interrupt`.
+ *
  * @param leave The stopped nodes that a later step restarts.
  */
 export async function reconcilePrimary(

@@ -29,11 +29,19 @@ import { commitDowngrade } from './levels.js';
  * restore traffic and soak. Gates (health conditions) are checked between the operations. Restarts, drains
  * and storage changes reuse the individual parts.
  *
- * To soak is to stay healthy for a set period. `state.borrowed` lists the run's temporary changes, such as
- * drains (`routing`). `plan.means` lists the capabilities of the database system. With `handsOver`, a drained
- * node also gives up the leadership of its consensus groups. `startChange` wraps a change that affects
- * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
- * otherwise passes the window's deadline as `limit`.
+ * The node's status advances through `pending`, `draining`, `drained`, `upgrading`, `rejoining` (catch up,
+ * restore traffic, and stay healthy for the soak period) and `complete`. A resumed step starts from the
+ * observed state:
+ *
+ *   node                                                    drains  reinstalls
+ *   reachable, on the target version                        no      no
+ *   unreachable                                             no      yes
+ *   on another version, with its drain in `state.borrowed`  no      yes
+ *   on another version, not drained                         yes     yes
+ *
+ * Until the step first affects clients, `run.deferrable` is set, and `startChange` postpones the step if the
+ * maintenance window has closed (`limit` is its deadline). If the database has the capability
+ * `means.handsOver`, a drain also gives up the node's leaderships.
  */
 
 export type NodeStep = Extract<NextStep, { kind: 'replace' }>;

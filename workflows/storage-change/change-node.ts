@@ -28,15 +28,16 @@ import { nodesOutOfService } from '../nodes/reconcile.js';
  * finalization. To "feed" the unused copy is to keep applying writes to it, and the "wire" settings are the
  * identity and replication protocol that the node presents to its peers.
  *
- * `cutsOver` is false if the node already uses the desired copy and only the later operations remain.
- * `isOldPartial` means that an interrupted removal has made the old copy unusable. `takeOutOfService` drains
- * a node, and `rejoin` restores its traffic after it has caught up. The verdict `hold` means that a check
- * found a difference.
+ *   period                    uses    other copy                  tracked as
+ *   buildAndCompare           old     new, built and then fed     new-storage/NODE (dropped on failure)
+ *   cutOver                   either  may have the latest writes  second-storage/NODE (only reported)
+ *   until finalization        new     old, fed                    second-storage/NODE
+ *   interrupted finalization  new     unusable (`isOldPartial`)   second-storage/NODE
  *
- * `passGates` waits for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an
- * undo action for a failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change
- * that affects clients. Before a step's first such change, it throws `Deferred` if the maintenance window has
- * closed, and otherwise passes the window's deadline as `limit`.
+ * `cutsOver` is false if the node already uses the desired copy. The node is drained from `takeOutOfService`
+ * to `rejoin`, but `nodesOutOfService` omits it while its status is `copying`. The verdict `hold` means that
+ * a check found a difference. `startChange` throws `Deferred` if the maintenance window has closed, and
+ * otherwise passes its deadline as `limit`.
  */
 
 export type StorageRun = Run<StorageRunState>;

@@ -44,10 +44,19 @@ import {
 } from './change-node.js';
 
 /*
- * The workflow of a storage change, which builds a second copy of each node's data and cuts over to it. A
- * node `serves` from its `old` or `new` storage, or from `neither` after an interrupted cutover. `cutsOver`
- * means that it still has to switch. `state.changed` lists the finished nodes, `state.wires` holds their
- * original replication protocol settings, and `acceptedAt` marks the point of no return.
+ * The workflow of a storage change, which builds a second copy of each node's data and cuts over to it. The
+ * next step for a node follows from the storage that it uses (`serves`) and whether a second copy exists
+ * (`hasOther`):
+ *
+ *   serves   hasOther  forward                                    rollback
+ *   old      no        build the copy and cut over                nothing
+ *   old      yes       discard it, or cut over if out of service  drop the new copy
+ *   neither  any       finish the interrupted cutover             cut over to the old copy
+ *   new      yes       verify, add to `state.changed`, finalize   cut over, unless `isOldPartial`
+ *   new      no        nothing                                    impossible
+ *
+ * `cutsOver` means that `serves` is not yet the storage for the run's direction. Finalizing sets
+ * `acceptedAt`, the point of no return. An interrupted removal of the old copy leaves it `isOldPartial`.
  *
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
  * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step

@@ -18,14 +18,17 @@ import { burnIn, passPreconditions, recordLevelReached } from '../nodes/levels.j
  * The main step of a version switch, which changes a cluster's feature level (its cluster-wide protocol or
  * data format version) with an explicit command.
  *
- * Each replication group has a record in `state.switches` that survives retries: `predicates` holds the
- * preconditions that passed, `clearedAt` is when the command was issued, and `at` is when all nodes reached
- * the level. The burn-in is a period for which all nodes must stay healthy first. `StepObsolete` makes the
- * control loop select a step again.
+ * Each replication group has a record in `state.switches` that survives retries:
  *
- * `pushUndo` registers an undo action for a failure or the end of the run, and `forgetChange` drops it.
- * `startChange` wraps a change that affects clients. Before a step's first such change, it throws `Deferred`
- * if the maintenance window has closed, and otherwise passes the window's deadline as `limit`.
+ *   predicates  clearedAt  at     state
+ *   empty       unset      unset  created
+ *   filled      unset      unset  the preconditions passed, and this run has not changed the level
+ *   filled      set        unset  the command may have taken effect, so a rollback must revert it
+ *   filled      set        set    all nodes have reached the level
+ *
+ * The undo action `restore-level` exists only while the outcome of a reversible forward command is unknown.
+ * The burn-in is a period for which all nodes must stay healthy first. `startChange` postpones the step if
+ * the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 export type SwitchRun = Run<SwitchRunState>;
