@@ -43,7 +43,7 @@ import { findBlockedWriters } from './upgrade/blocked-writers.js';
  * clusters that Patroni manages.
  *
  * The adapter is how rollgate's system-independent workflows operate on a cluster. `deps.effect` returns the
- * current activity, whose fencing token the database sessions verify.
+ * current activity, whose fencing token the pooled sessions verify.
  */
 export function createPostgresSystem(deps: SystemDependencies): DataSystem {
   const sessions = createSessions(deps.secrets, deps.effect && { effect: deps.effect, host: deps.host });

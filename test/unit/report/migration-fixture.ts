@@ -309,7 +309,8 @@ export const differingRun = (): MigrationRunState => ({
     {
       code: 'COPIES_DIFFER',
       message: '3 rows of "public"."orders" differ at before-cutover-1@0/3000012',
-      remedy: 'See them in the report. Find out who wrote to the destination, then roll back and start a new run.',
+      remedy:
+        'See them in the report. Find out who wrote to the destination, then roll back and start a new run.',
       step: 'validate/cutover',
       at: at(20.6),
     },
