@@ -47,7 +47,7 @@ export const hostScriptTests: readonly string[] = [
   'shell/scripts',
   'shell/shell',
   'hosts/installed',
-  'hosts/local/lock-file',
+  'hosts/local/lock',
   'hosts/local/obstacles',
   'hosts/local/fencing-token',
   'routers',
