@@ -141,7 +141,7 @@ function clientsOf(model: Model, standbys: number) {
         own.waitedMs = by.length > 0 || !couldServe ? 0 : own.waitedMs + elapsedMs;
         if (by.length > 0) own.acknowledged.push(n);
         if (own.waitedMs > maxOutageMs)
-          found.push(`nobody of ${own.group} takes writes for ${maxOutageMs} ms`);
+          found.push(`no node in ${own.group} accepts writes for ${maxOutageMs} ms`);
       }
       n++;
     },
@@ -226,7 +226,7 @@ function whyOutOfService(model: Model, node: ModelNode, terminated: boolean): st
   if (model.leading?.barred.has(node.id) === true && !terminated) return 'may not lead';
   return node === primary || node.upstream === primary?.id
     ? undefined
-    : `follows ${node.upstream ?? 'nobody'}`;
+    : `follows ${node.upstream ?? 'no node'}`;
 }
 
 /** Checks a node after the run completed or rolled back. A terminated run may have left changes of its own. */

@@ -60,7 +60,7 @@ export function simulatedDeps(world: World, { judge, train, packs }: Actor, acti
           if (run) judgeRun(run);
           return run?.id;
         };
-        if (faultOccurs(world, 'somebody starts between look and start', 0.004))
+        if (faultOccurs(world, 'another run starts after the check', 0.004))
           startRun(world, cluster, upgrade.to, []);
         if (!faultOccurs(world, 'start arrives after its error', 0.004)) return temporal(arrive);
         // Temporal becomes unavailable while the request is in flight.

@@ -95,7 +95,7 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
     model.onEffect = (effect) => {
       if (effect !== 'hold at a1') return;
       tries++;
-      throw new RollgateError('CLIENTS_NOT_HELD', 'a transaction goes on', 'End it.');
+      throw new RollgateError('CLIENTS_NOT_HELD', 'a transaction is running', 'End it.');
     };
     const run = await harness.migrate(model, { timeouts: { gate: '1m', switchover: '2500ms' } });
     expect(currentFailure(await blocked(run))?.code).toBe('CLIENTS_NOT_HELD');

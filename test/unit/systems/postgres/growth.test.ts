@@ -107,9 +107,9 @@ it('R-FORM-5: a copy that fails verification is not installed and is removed fro
 
 it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {
   await copy();
-  stub.write('data/PG_VERSION', 'of somebody');
+  stub.write('data/PG_VERSION', 'foreign data');
   await expect(installBaseBackup(machine, '')).rejects.toThrow(/into place.*not empty/);
-  expect(stub.read('data/PG_VERSION')).toBe('of somebody');
+  expect(stub.read('data/PG_VERSION')).toBe('foreign data');
 });
 
 it('R-FORM-5: rejects a location that is too small, has no parent or is a mount point', async () => {
