@@ -1,4 +1,4 @@
-import { open, readdir, realpath, stat } from 'node:fs/promises';
+import { type FileHandle, readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { RollgateError } from '../../core/index.js';
 import { errorCode, ifExists } from '../../util/errors.js';
@@ -22,31 +22,44 @@ import type { ProcessOwner } from './run-as.js';
 export async function readDataFile(layout: Layout, path: string): Promise<DataFile | undefined> {
   const resolved = await resolveInside(layout, path, 'read');
   if (resolved === undefined) return undefined;
-  const reading = withFile(openNoFollow(resolved), async (file) => {
-    const stats = await file.stat();
-    if (!stats.isFile()) throw refused(layout, path, 'is not a regular file');
-    return { content: await file.readFile(), modifiedAt: stats.mtime };
+  const read = async (file: FileHandle) => ({
+    modifiedAt: (await file.stat()).mtime,
+    content: await file.readFile(),
   });
-  return ifExists(reading).catch((error: unknown) => {
+  return ifExists(withRegularFile(layout, resolved, read));
+}
+
+/** Opens a file for reading. @throws HOST_PATH_REFUSED if it is a symbolic link or a special file. */
+function withRegularFile<T>(
+  layout: Layout,
+  path: string,
+  read: (file: FileHandle) => Promise<T>,
+): Promise<T> {
+  return withFile(openNoFollow(path), async (file) => {
+    if (!(await file.stat()).isFile()) throw refused(layout, path, 'is not a regular file');
+    return read(file);
+  }).catch((error: unknown) => {
     throw errorCode(error) === 'ELOOP' ? refused(layout, path, 'is a symbolic link') : error;
   });
 }
 
 /**
  * Reads the first bytes of the matching file whose name sorts last. Returns undefined if no file matches.
+ * The directory can be outside the data directory, as with a WAL on its own disk.
+ * @throws HOST_PATH_REFUSED if the file is a symbolic link.
  * @throws Error if the directory does not exist.
  */
 export async function readHead(
-  { dataDir }: Layout,
+  layout: Layout,
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
 ): Promise<Buffer | undefined> {
-  const path = resolve(dataDir, directory);
+  const path = resolve(layout.dataDir, directory);
   const last = (await readdir(path))
     .filter((name) => name.endsWith(suffix))
     .sort()
     .at(-1);
   if (last === undefined) return undefined;
-  return withFile(open(join(path, last), 'r'), async (file) => {
+  return withRegularFile(layout, join(path, last), async (file) => {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(bytes), 0, bytes, 0);
     return buffer.subarray(0, bytesRead);
   });

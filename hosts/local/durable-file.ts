@@ -19,8 +19,8 @@ export const openNoFollow = (path: string, flags = 0): Promise<FileHandle> =>
   open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | flags);
 
 /** Opens a file for appending. The node's user may own the directory, so a symbolic link is not followed. */
-export const openForAppend = (path: string, mode: number): Promise<FileHandle> =>
-  open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW, mode);
+export const openForAppend = (path: string, mode: number, access = constants.O_WRONLY): Promise<FileHandle> =>
+  open(path, access | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW, mode);
 
 /** Makes renames and removals in a directory survive a power failure. */
 export const flushDirectory = (path: string): Promise<void> =>

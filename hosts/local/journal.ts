@@ -1,4 +1,4 @@
-import { readFile, stat } from 'node:fs/promises';
+import { constants, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LaunchSpec } from '../../core/index.js';
 import { ifExists } from '../../util/errors.js';
@@ -21,8 +21,11 @@ import type { Layout, LocalNode } from './layout.js';
 export async function appendToJournal(local: LocalNode, entry: JournalEntry): Promise<void> {
   const line = formatJournalLine(entry, local.ctx.runId, local.now());
   await ensureDirectory(local.record);
-  await withFile(openForAppend(local.journal, 0o644), async (file) => {
-    await file.appendFile(`${line}\n`);
+  await withFile(openForAppend(local.journal, 0o644, constants.O_RDWR), async (file) => {
+    const { size } = await file.stat();
+    const { buffer: lastByte } = await file.read(Buffer.alloc(1), 0, 1, Math.max(0, size - 1));
+    const isLastLineTruncated = size > 0 && lastByte.toString() !== '\n';
+    await file.appendFile(isLastLineTruncated ? `\n${line}\n` : `${line}\n`);
     await file.sync();
   });
 }

@@ -1,3 +1,5 @@
+import { tryParseJson } from '../../util/json.js';
+
 /*
  * The format of a node's journal, which has one JSON line for each change that rollgate makes. Hosts also use
  * the journal to distinguish a stop by rollgate from a crash or a manual stop.
@@ -25,12 +27,9 @@ export interface JournalLine extends JournalEntry {
 export const formatJournalLine = ({ action, detail }: JournalEntry, runId: string, at: Date): string =>
   JSON.stringify({ at: at.toISOString(), runId, action, detail } satisfies JournalLine);
 
-/** Parses a journal, oldest line first. A last line that a power failure has truncated is ignored. */
+/** Parses a journal, oldest line first. Lines that a power failure or a full disk has truncated are ignored. */
 export const parseJournal = (text: string): JournalLine[] =>
-  text
-    .split('\n')
-    .slice(0, -1)
-    .map((line) => JSON.parse(line) as JournalLine);
+  text.split('\n').flatMap((line) => (tryParseJson(line) as JournalLine | undefined) ?? []);
 
 /** Returns the host's time of rollgate's last stop in milliseconds, unless rollgate has started the node since. */
 export function lastStopTime(journal: readonly JournalLine[]): number | undefined {

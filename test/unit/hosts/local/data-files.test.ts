@@ -64,3 +64,12 @@ test('R-SAFE-2: rejects reading a directory, and treats a missing parent as a mi
   await expect(f.host(f.node).files.read('base', f.ctx)).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
   expect(await f.host(f.node).files.read('none/such', f.ctx)).toBeUndefined();
 });
+
+test('R-SAFE-2: `readHead` reads the last matching file, and rejects a symbolic link', async () => {
+  const readHead = () => f.host(f.node).files.readHead({ directory: '.', suffix: '.wal', bytes: 3 }, f.ctx);
+  await writeFile(join(f.dataDir, '1.wal'), 'first');
+  await writeFile(join(f.dataDir, '2.wal'), 'second');
+  expect((await readHead())?.toString()).toBe('sec');
+  await symlink('../../outside', join(f.dataDir, '3.wal'));
+  await expect(readHead()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
+});

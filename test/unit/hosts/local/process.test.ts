@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { cp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
+import { appendFile, cp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { inspectProcess } from '../../../../hosts/local/process-facts.js';
@@ -215,4 +215,11 @@ test('R-SAGA-1: a node whose directory is absent is unknown, not stopped', async
   await expect(f.host(node).lifecycle.start(f.launch(), f.ctx)).rejects.toMatchObject({
     code: 'HOST_UNKNOWN',
   });
+});
+
+test('R-TRUTH-1: records a stop after a journal entry that a full disk truncated', async () => {
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
+  await appendFile(join(f.directory, 'node', 'rollgate', 'journal.ndjson'), '{"at":"2026-01\0');
+  await stop();
+  expect(await status()).toEqual({ kind: 'stopped', version: '1.0', ours: true });
 });
