@@ -1,17 +1,17 @@
-# The prelude of every script that `applyChange` in data-files.ts runs. It checks the fencing token, and
-# consumes four arguments: the token file, the token, the journal file and the JSON entry (`$line`).
-# `append_journal "$line"` adds the host's time in seconds to the entry, appends it and flushes the journal.
-# If a full disk truncated the previous entry, it starts a new line first.
-#
-# The journal has one line for each change that rollgate makes to the node. The fencing token increases with
-# each operation, and claim.sh exits with 75 if a newer operation has already stored its token.
+# Runs a script that changes a node, or exits with 75 if a newer operation has superseded this one. The script
+# receives the remaining arguments, and can call `flush` (fsync) and `record_change`. Called by `applyChange`.
+token_file=$1 token=$2 journal_file=$3 journal_entry=$4 change_script=$5; shift 5
 . ../../shell/flush.sh
 . ./claim.sh
-# shellcheck disable=SC2034 # The appended script uses these variables.
-journal=$3 line=$4; shift 4
-append_journal() {
-  # Command substitution strips a final newline, so the result is empty if the last line is complete.
-  [ -z "$(tail -c 1 "$journal" 2>/dev/null | tr -d '\0')" ] || echo >>"$journal"
-  # `${1%?}` drops the closing brace of the JSON object, so that a field can be added.
-  printf '%b,"clock":%s}\n' "${1%?}" "$(date +%s)" >>"$journal" && flush "$journal"
+
+# Appends the JSON entry, with the host's time in seconds, to the node's journal of changes.
+record_change() {
+  # A full disk may have truncated the previous entry. Command substitution strips a final newline, so the
+  # result is empty if the last line is complete.
+  if [ -n "$(tail -c 1 "$journal_file" 2>/dev/null | tr -d '\0')" ]; then echo >>"$journal_file"; fi
+  # `%?` drops the closing brace, so that a field can be added.
+  printf '%b,"clock":%s}\n' "${journal_entry%?}" "$(date +%s)" >>"$journal_file" && flush "$journal_file"
 }
+
+claim_node "$token_file" "$token"
+eval "$change_script"

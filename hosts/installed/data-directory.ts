@@ -5,16 +5,13 @@ import { outputLines } from '../../shell/output.js';
 import { targetExistsError, requireSuffix } from '../paths.js';
 import { applyChange } from './data-files.js';
 import type { InstalledNode } from './node.js';
-import { requireStopped } from './service/run.js';
+import { requireStopped } from './service/process.js';
 import { requireSuccess, unknownHost } from './errors.js';
 
 /*
  * Measures, creates and renames the data directory on an installed host (the `NodeData` interface).
  *
- * A run moves old data aside instead of deleting it when it rebuilds or re-adds a node. `applyChange` runs a
- * script as the owner of the data unless a newer operation has superseded this one. The script can call
- * `flush` (fsync) and `append_journal "$line"`, which records the change. `host.record` is the state
- * directory.
+ * A run moves old data aside instead of deleting it when it rebuilds or re-adds a node.
  */
 
 const planMoveScript = loadScript(import.meta.url, './plan-move-aside.sh');
@@ -30,7 +27,7 @@ const stateDirEntry = ({ dataDir, record }: InstalledNode): string =>
 /** Creates the data directory with mode 0700, as database servers require. */
 export function makeDataDirectory(host: InstalledNode): Promise<void> {
   const path = host.dataDir;
-  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && append_journal "$line"; }';
+  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && record_change; }';
   return applyChange(host, { action: 'make-data', detail: { path } }, script, [path]);
 }
 
@@ -42,21 +39,21 @@ export function makeDataDirectory(host: InstalledNode): Promise<void> {
  */
 export async function moveDataAside(
   host: InstalledNode,
-  { suffix, stays }: { readonly suffix: string; readonly stays: string | undefined },
+  { suffix, stays: startBlocker }: { readonly suffix: string; readonly stays: string | undefined },
   launch: LaunchSpec,
 ): Promise<string> {
   requireSuffix(host, suffix);
   const { dataDir } = host;
-  const record = stateDirEntry(host);
-  const output = (await host.queryAsOwner(`inspect ${dataDir}`, planMoveScript, [dataDir, record])).trim();
+  const stateDir = stateDirEntry(host);
+  const output = (await host.queryAsOwner(`inspect ${dataDir}`, planMoveScript, [dataDir, stateDir])).trim();
   // The script prints `whole PATH` (rename the directory) or `contents PATH` (move its entries).
   const [method = '', ...path] = output.split(' ');
   const to = `${path.join(' ')}.${suffix}`;
   await requireStopped(host, launch, 'move the data directory');
-  // `stays` is a file whose presence keeps the service from starting, so it must remain in place.
-  const args = [dataDir, to, stays === undefined ? method : 'contents', record, stays ?? ''];
-  const refusals = { [targetExistsCode]: targetExistsError(host, to) };
-  await applyChange(host, { action: 'move-data-aside', detail: { to }, refusals }, moveScript, args);
+  // A file whose presence keeps the service from starting must remain in place.
+  const args = [dataDir, to, startBlocker === undefined ? method : 'contents', stateDir, startBlocker ?? ''];
+  const errorsByExitCode = { [targetExistsCode]: targetExistsError(host, to) };
+  await applyChange(host, { action: 'move-data-aside', detail: { to }, errorsByExitCode }, moveScript, args);
   return to;
 }
 

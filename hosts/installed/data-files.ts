@@ -10,6 +10,7 @@ import { recordPaths } from '../records/paths.js';
 import { contentDiffers, type LockFile } from '../records/run-lock.js';
 import type { InstalledNode } from './node.js';
 import { requireSuccess, unknownHost } from './errors.js';
+import type { Script } from './service/service.js';
 
 /*
  * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
@@ -46,26 +47,29 @@ const encodeBytes = (content: string | Buffer): string =>
     )
     .join('');
 
-const claimScript = loadScript(import.meta.url, './claim.sh');
-const changePrelude = loadScript(import.meta.url, './change.sh');
-const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && append_journal "$line"';
+const claimScript = `${loadScript(import.meta.url, './claim.sh')}\nclaim_node "$@"`;
+const changeWrapper = loadScript(import.meta.url, './change.sh');
+const fencedWrapper = loadScript(import.meta.url, './run-fenced.sh');
+const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && record_change';
 const writeFile = loadScript(import.meta.url, './write-file.sh');
 const readFirstBytes = loadScript(import.meta.url, './read-head.sh');
 const swapScript = loadScript(import.meta.url, './swap-lock.sh');
 
-/**
- * A prelude that checks the fencing token in a script of the SSH user. It consumes {@link loginClaimArgs}.
- */
-export const loginClaimPrelude = loadScript(import.meta.url, './claim-as-owner.sh');
-
 const claimArguments = (host: InstalledNode): string[] => [statePaths(host).token, tokenArgument(host.ctx)];
 
+/** The script, token file and token with which a script of the SSH user checks the fencing token. */
 export const loginClaimArgs = (host: InstalledNode): string[] => [claimScript, ...claimArguments(host)];
 
 /** Passes on the result of a script that checks the fencing token. @throws EFFECT_OVERTAKEN */
 export function requireLatest({ node, ctx }: InstalledNode, result: ScriptResult): ScriptResult {
   throwIfSuperseded(node, ctx, result.code);
   return result;
+}
+
+/** Runs a service script as the SSH user after checking the fencing token. @throws EFFECT_OVERTAKEN */
+export async function runFenced(host: InstalledNode, script: Script, timeoutMs: number) {
+  const args = [...loginClaimArgs(host), script.text, ...script.args];
+  return requireLatest(host, await host.asLogin(fencedWrapper, args, timeoutMs));
 }
 
 /** Describes each journal action for error messages. */
@@ -81,12 +85,12 @@ const actionText: Record<CommonAction, string> = {
 
 interface Change extends JournalEntry<CommonAction> {
   /** The errors to throw for specific exit codes. */
-  readonly refusals?: Readonly<Record<number, RollgateError>>;
+  readonly errorsByExitCode?: Readonly<Record<number, RollgateError>>;
 }
 
 /**
- * Runs a script after checking the fencing token. The script receives `args`, and must call `append_journal
- * "$line"` to record `entry` (see `change.sh`).
+ * Runs a script after checking the fencing token. The script receives `args`, and must call `record_change` to
+ * add `entry` to the journal (see `change.sh`).
  */
 export async function applyChange(
   host: InstalledNode,
@@ -95,10 +99,10 @@ export async function applyChange(
   args: readonly string[],
 ): Promise<void> {
   const line = encodeBytes(formatJournalLine(entry, host.ctx.runId, new Date()));
-  const allArgs = [...claimArguments(host), statePaths(host).journal, line, ...args];
-  const result = await host.asOwner(`${changePrelude}\n${script}`, allArgs);
-  const refusal = entry.refusals?.[result.code];
-  if (refusal) throw refusal;
+  const allArgs = [...claimArguments(host), statePaths(host).journal, line, script, ...args];
+  const result = await host.asOwner(changeWrapper, allArgs);
+  const error = entry.errorsByExitCode?.[result.code];
+  if (error) throw error;
   requireSuccess(host, actionText[entry.action], requireLatest(host, result));
 }
 

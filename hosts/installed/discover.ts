@@ -24,7 +24,9 @@ export interface FoundHost {
 /** Maps the output of `uname -m` to the architecture names in Go release archives. */
 const goArchitectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
 
-const findHostScript = loadScript(import.meta.url, './find-host.sh');
+const findProcess = loadScript(import.meta.url, './find-process.sh');
+const findDataDir = loadScript(import.meta.url, './find-data-dir.sh');
+const findInstallation = loadScript(import.meta.url, './find-installation.sh');
 
 interface DiscoveredNode {
   readonly id: string;
@@ -34,7 +36,7 @@ interface DiscoveredNode {
   readonly process: DiscoveredProcess;
 }
 
-/** Returns the non-empty values that `find-host.sh` printed for a key. */
+/** Returns the non-empty values that the scripts printed for a key. */
 type HostFacts = (key: string) => string[];
 
 /**
@@ -58,19 +60,7 @@ export async function discoverHost(
   };
   const spec: NodeSpec = { id: node.id, group: 'default', address: 'unknown:1', host: settings };
   const host = createNodeBinder()(spec, ctx);
-  // An empty argument means unknown. To find the data directory, the script uses `file`, which the server
-  // keeps open there, and `dataDirBy`, the option and environment variable that set it.
-  const args = [
-    process.pid === undefined ? '' : String(process.pid),
-    process.program,
-    process.file,
-    process.dataDir ?? '',
-    process.supervised ? 'supervised' : '',
-    ...(process.dataDirBy ?? ['', '']),
-    node.to ?? '',
-  ];
-  const output = await host.query('inspect the server process', findHostScript, args);
-  const facts: HostFacts = (key) => taggedValues(output, key).filter(Boolean);
+  const facts = await collectFacts(host, node);
   const installer = detectInstaller(facts, process);
   const artifacts = installer ? await findArtifacts(host, installer, facts, node) : {};
   const decide = reviewItems(facts, process);
@@ -79,9 +69,8 @@ export async function discoverHost(
     decide.push(
       `version ${node.to} is not available on this host (available versions: ${listed(Object.keys(artifacts)) || 'none'})`,
     );
-  // `apart` is the data directory if its parent is not writable. The state directory (`record`) then goes
-  // inside.
-  const [unit, dataDir, user, stateParent] = ['unit', 'data', 'user', 'apart'].map((key) => facts(key)[0]);
+  const [unit, dataDir, user] = ['controlling-unit', 'data-dir', 'user'].map((key) => facts(key)[0]);
+  const keepsStateInDataDir = dataDir !== undefined && facts('parent-writable').includes('false');
   const detected: FoundHost['host'] = {
     kind: 'installed',
     machine: connection,
@@ -89,18 +78,34 @@ export async function discoverHost(
     ...(installer && { package: installer }),
     ...(dataDir !== undefined && { dataDir }),
     ...(user !== undefined && { user }),
-    ...(stateParent !== undefined && { record: `${stateParent}/.rollgate` }),
+    ...(keepsStateInDataDir && { record: `${dataDir}/.rollgate` }),
   };
   return { host: detected, artifacts, decide };
 }
 
-/**
- * Chooses the installer from the origin of the server binary: a symbolic link to a version directory
- * (`link`), a Debian `package`, an `rpm`, or a standalone `file`. `releases` is the URL template of the
- * upstream archives.
- */
+/** Inspects the server process and, if it is running, its data directory and installation. */
+async function collectFacts(host: InstalledNode, { process, to }: DiscoveredNode): Promise<HostFacts> {
+  const { program: binary, file: openFile, dataDir = '', dataDirBy: optionAndVariable = ['', ''] } = process;
+  const processArgs = [String(process.pid ?? ''), binary, String(process.supervised === true)];
+  let output = await host.query('inspect the server process', findProcess, processArgs);
+  const fact = (key: string): string => taggedValues(output, key)[0] ?? '';
+  if (fact('pid') !== '') {
+    const hasSudo = String(fact('login-without-sudo') === '');
+    const server = [fact('pid'), fact('user'), fact('enclosing-unit')];
+    const dataDirArgs = [...server, hasSudo, dataDir, openFile, ...optionAndVariable];
+    output += await host.query('find the data directory', findDataDir, dataDirArgs);
+    const refreshLists = String(to !== undefined);
+    const installationArgs = [binary, fact('executable'), fact('exec-start'), fact('argv0'), refreshLists];
+    output += await host.query('inspect the installation', findInstallation, installationArgs);
+  }
+  return (key) => taggedValues(output, key).filter(Boolean);
+}
+
+/** Chooses the installer from the origin of the server binary. `releases` is the URL template of the upstream archives. */
 function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): PackageSettings | undefined {
-  const [link, deb, rpm, path] = ['link', 'package', 'rpm', 'file'].map((key) => facts(key)[0]);
+  const [link, deb, rpm, path] = ['version-link', 'deb', 'rpm', 'standalone-binary'].map(
+    (key) => facts(key)[0],
+  );
   if (link !== undefined) return { kind: 'directory', link };
   if (deb !== undefined) return { kind: 'apt', name: deb };
   if (rpm !== undefined) return { kind: 'dnf', name: rpm };
@@ -113,25 +118,22 @@ function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): Pac
 /** Lists the findings about the server process that an operator must review. */
 function reviewItems(facts: HostFacts, process: DiscoveredProcess): string[] {
   const items: string[] = [];
-  if (facts('running').length > 1) {
+  if (facts('matching-pid').length > 1) {
     items.push(
-      `${facts('running').length} ${process.program} processes are running on this host, so check that these settings describe the right one`,
+      `${facts('matching-pid').length} ${process.program} processes are running on this host, so check that these settings describe the right one`,
     );
   }
-  // `blind` is the name of the SSH user if that user lacks sudo.
-  const [patroni, unprivilegedUser, unit, dataDir] = ['patroni', 'blind', 'unit', 'data'].map(
-    (key) => facts(key)[0],
-  );
+  const [patroni, unprivilegedUser] = ['patroni-unit', 'login-without-sudo'].map((key) => facts(key)[0]);
   if (patroni !== undefined) {
     items.push(
       `Patroni manages this node (${patroni}), so run discover with the Patroni REST API URL instead, such as http://db-1:8008`,
     );
-  } else if (unit === undefined) {
+  } else if (facts('controlling-unit').length === 0) {
     items.push(
       'the server was not started by systemd: set host.service, and restart the server through that service',
     );
   }
-  if (dataDir === undefined) {
+  if (facts('data-dir').length === 0) {
     const reason =
       unprivilegedUser === undefined
         ? ''
@@ -150,8 +152,7 @@ async function findArtifacts(
 ): Promise<FoundHost['artifacts']> {
   const artifacts: Record<string, ArtifactSpec> = {};
   if (installer.kind === 'directory') {
-    // `version` lists the installation directories next to the target of the link.
-    for (const path of facts('version')) {
+    for (const path of facts('version-dir')) {
       const version = extractVersion(basename(path));
       const sha256 = version === undefined ? undefined : await digestOnHost(host, path);
       if (version !== undefined && sha256 !== undefined) artifacts[version] = { path, sha256 };
@@ -164,9 +165,8 @@ async function findArtifacts(
         upstream !== undefined &&
         (artifacts[upstream] === undefined || version === facts('installed')[0])
       ) {
-        // Include the packages that require exactly this version.
-        const packages = [installer.name, ...facts('bound')].map((name) => [name, version] as const);
-        artifacts[upstream] = { packages: Object.fromEntries(packages) };
+        const names = [installer.name, ...facts('same-version-package')];
+        artifacts[upstream] = { packages: Object.fromEntries(names.map((name) => [name, version])) };
       }
     }
   } else if (installer.kind === 'file') {
@@ -175,8 +175,7 @@ async function findArtifacts(
     const sha256 = digestEntries(await listBinaries(host, file));
     if (node.version !== undefined)
       artifacts[node.version] = { path: defaultReleaseDir(file, node.version), sha256 };
-    // `kept` lists the releases that are already in /var/cache/rollgate.
-    for (const path of facts('kept')) {
+    for (const path of facts('cached-release')) {
       const version = extractVersion(basename(path));
       if (version !== undefined) artifacts[version] ??= { path };
     }

@@ -8,9 +8,7 @@
 is_armed "$1" || { echo 'the routes were not changed, because the watchdog timer that would restore them is no longer active' >&2; exit 1; }
 shift
 for address; do
-  # `route_to` prints the route. With the empty suffix, it fails for a route that already has `quickack` or is
-  # too complex to restate.
-  route=$(route_to "$address" '') || continue
+  route=$(route_without_quickack "$address") || continue
   # shellcheck disable=SC2086 # Word splitting is intended.
   as_root ip route change $route quickack 1 || exit 1
 done

@@ -4,14 +4,12 @@
 #
 # `quickack` disables delayed TCP acknowledgments, which shortens a Patroni switchover. This script changes
 # nothing: `sudo -l` only tests the permission.
-grep -qsxF "$1" /proc/[0-9]*/comm || exit 0
-shift
+process_name=$1; shift
+grep -qsxF "$process_name" /proc/[0-9]*/comm || exit 0
 . ./routes.sh
 seen=''
 for address in $(for name; do getent ahostsv4 "$name"; done | awk '{ print $1 }' | sort -u); do
-  # `route_to` prints the route. With the empty suffix, it fails for a route that already has `quickack` or is
-  # too complex to restate.
-  route=$(route_to "$address" '') || continue
+  route=$(route_without_quickack "$address") || continue
   # Several peers can share one route.
   case $seen in *"<$route>"*) continue ;; esac
   # shellcheck disable=SC2086 # Word splitting is intended.

@@ -30,9 +30,10 @@ import { checkPermissions } from './permissions.js';
 import { enableQuickack } from './routes.js';
 import { serviceObstacles } from './service-checks.js';
 import { fetchBinaries, scratchNode } from './scratch.js';
-import { stopService } from './service/stop-service.js';
+import { stopNode, stopService } from './service/stop.js';
 import { readNextStart } from './service/next-start.js';
-import { requireStopped, startNode, readStatus, stopNode } from './service/run.js';
+import { requireStopped, readStatus } from './service/process.js';
+import { startNode } from './service/start.js';
 import { runTool, whyToolFails } from './tool.js';
 import { ShellUnavailable, unknownHost } from './errors.js';
 

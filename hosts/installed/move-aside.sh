@@ -1,32 +1,27 @@
-# Moves a node's data aside, or resumes an interrupted move. data-directory.ts runs it after change.sh, which
-# provides `$line`, `append_journal` and `flush`.
-# Arguments: the data directory, the destination, `whole` or `contents`, and two entry names that must not
-# move.
-# Exits with 46 if the destination exists.
+# Moves a node's old data out of the way before a rebuild, or resumes an interrupted move. Exits with 46 if the
+# destination exists. Runs inside change.sh, which provides `flush` (fsync) and `record_change` (a journal entry).
 #
-# A run keeps the old data when it rebuilds or re-adds a node. `whole` renames the directory. `contents`,
-# which a mount point requires, moves the entries through these states:
-#
-#   $data      $to.part   $to
-#   all        absent     absent   not started
-#   the rest   some       absent   interrupted; a retry continues
-#   none       absent     all      complete; a retry does nothing
-#
-# These entries never move: `.rollgate` (which can contain `$to`), `lost+found`, `$record` (rollgate's state
-# directory) and `$stays` (a file that blocks the service). The last two names can be empty.
-# shellcheck disable=SC2154
-data=$1 to=$2 part=$2.part record=$4 stays=$5
-entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$record" ! -name "$stays" "$@"; }
-[ -e "$data" ] || exit 0
-first_entry=$(entries -print -quit) || exit 1
-# An empty directory needs no move, unless an interrupted move has left its contents in `$part`.
-[ -n "$first_entry" ] || [ -d "$part" ] || exit 0
-[ ! -e "$to" ] && [ ! -L "$to" ] || exit 46
-if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && append_journal "$line"; exit; fi
-# The destination gets its final name only when it is complete. Top-level files move first, because a server
-# needs them to recognize its data directory and so cannot start on the remainder.
+# The method `whole` renames the directory. `contents`, which a mount point requires, collects its entries in a
+# staging directory and renames that. The last two arguments name entries that must not move, and can be empty.
+data_dir=$1 destination=$2 method=$3 state_dir_name=$4 start_blocker_name=$5
+staging_dir=$destination.part
+
+# `.rollgate` can contain the destination.
+find_movable() { find "$data_dir/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$state_dir_name" ! -name "$start_blocker_name" "$@"; }
+rename_to_destination() { mv -T "$1" "$destination" && flush "${destination%/*}/" && record_change; }
+
+[ -e "$data_dir" ] || exit 0
+first_entry=$(find_movable -print -quit) || exit 1
+# An empty directory needs no move, unless an interrupted move has already staged its contents.
+if [ -z "$first_entry" ] && [ ! -d "$staging_dir" ]; then exit 0; fi
+if [ -e "$destination" ] || [ -L "$destination" ]; then exit 46; fi
+if [ "$method" = whole ]; then rename_to_destination "$data_dir"; exit; fi
+
 umask 077
-mkdir -p "$part" && entries -type f -exec mv -n -t "$part" {} + && flush "$part" "$data/" && entries -exec mv -n -t "$part" {} + || exit 1
+mkdir -p "$staging_dir" || exit 1
+# Top-level files move first. A server needs them to recognize its data, and so cannot start on the remainder.
+find_movable -type f -exec mv -n -t "$staging_dir" {} + && flush "$staging_dir" "$data_dir/" || exit 1
+find_movable -exec mv -n -t "$staging_dir" {} + || exit 1
 # `mv -n` does not overwrite, so a remaining entry indicates a name conflict.
-[ -z "$(entries -print -quit)" ] || { echo "$data and $part contain entries with the same name" >&2; exit 1; }
-flush "$part" "$data/" && mv -T "$part" "$to" && flush "${to%/*}/" && append_journal "$line"
+[ -z "$(find_movable -print -quit)" ] || { echo "$data_dir and $staging_dir contain entries with the same name" >&2; exit 1; }
+flush "$staging_dir" "$data_dir/" && rename_to_destination "$staging_dir"

@@ -50,15 +50,14 @@ export async function checkPermissions(
   const blocker = (message: string, remedy: string): Obstacle[] => [
     { code: 'HOST_RIGHTS', node, message, remedy },
   ];
-  // The `said` line has the error from switching to the owner of the data.
-  const [sudoError = ''] = taggedValues(report.trim(), 'said');
+  const [sudoError = ''] = taggedValues(report.trim(), 'sudo-error');
   if (/\btty\b/.test(sudoError)) {
     return blocker(
       `sudo on the host of ${node} requires a terminal for ${login}, but rollgate connects without one: ${sudoError}`,
       `Add the line "Defaults:${login} !requiretty" to /etc/sudoers.d/rollgate.`,
     );
   }
-  const [home] = taggedValues(report.trim(), 'home');
+  const [home] = taggedValues(report.trim(), 'unwritable-home');
   if (home !== undefined) {
     return blocker(
       `${login} needs a writable home directory on the host of ${node} for the lock file that prevents concurrent installations (${home ? `${home} is not writable` : 'no home directory is set'})`,
@@ -89,8 +88,7 @@ export async function checkPermissions(
       'Install the output of "rollgate host-access" in /etc/sudoers.d under a file name that sorts last, because sudo applies the last matching rule.',
     );
   }
-  // The `record` line means that the state directory is not writable.
-  if (!lines.includes('record')) return [];
+  if (!lines.includes('unwritable-state-dir')) return [];
   const message = `${user} cannot write to ${stateDir} on the host of ${node}, where rollgate stores the node's state files`;
   return [{ code: 'HOST_RECORD', node, message, remedy: stateDirRemedy(host) }];
 }

@@ -61,16 +61,13 @@ export async function restartObstacles(host: InstalledNode): Promise<Obstacle[]>
     'name' in host.package && service.kind === 'systemd' ? [service.unit, host.package.name] : ['', ''];
   const args = [unit, name, host.dataDir, ...configManagers, ...failoverManagers];
   const output = await host.query('check for services that might restart the server', findScript, args);
-  // The kinds are `manager` (an active tool or cron job), `upgrade` (an installation in progress), and
-  // `other` and `starts` (units that installing the package would restart or start). An operator can
-  // acknowledge a blocker that has `acceptAs`.
   const values = (kind: string): string[] => taggedValues(output, kind);
-  const others = [...new Set(values('other'))];
+  const others = [...new Set(values('would-restart'))];
   const active = values('manager').filter((tool) => !failoverManagers.includes(tool));
   const activeFailover = values('manager').filter((tool) => failoverManagers.includes(tool));
   const obstacles: Obstacle[] = [
-    ...values('starts').map((line) => leftoverUnitObstacle(host, line.split(' '))),
-    ...values('upgrade').map((service) => ({
+    ...values('would-start').map((line) => leftoverUnitObstacle(host, line.split(' '))),
+    ...values('installing').map((service) => ({
       code: 'UPGRADE_UNDER_WAY',
       node,
       message: `${service} is installing packages on the host of ${node} and might restart the server`,

@@ -7,11 +7,9 @@
 . ./routes.sh
 for address; do
   tries=3
-  # `route_to` prints the route only if it still ends in `quickack 1`.
-  while route=$(route_to "$address" ' quickack 1'); do
-    # Continue with the next address if the change succeeds.
+  while route=$(route_with_quickack "$address"); do
     # shellcheck disable=SC2086 # Word splitting is intended.
-    ! error=$(as_root ip route change ${route% quickack 1} quickack 0 2>&1) || break
+    if error=$(as_root ip route change ${route% quickack 1} quickack 0 2>&1); then break; fi
     tries=$((tries - 1))
     [ "$tries" -gt 0 ] || { logger -t rollgate -p user.warning -- "could not restore the original settings of route $route: $error"; break; }
     sleep 1

@@ -5,6 +5,8 @@
 set -f
 # `ip route change` must restate the whole route, so only simple routes qualify. Multipath, expiring and IPv6
 # routes do not match this pattern.
-plain='(local )?(default|[0-9./]+)( (via|dev|table|proto|scope|src|metric|mtu) [A-Za-z0-9_.-]+| onlink)+'
-# `route_to ADDRESS SUFFIX` prints the route to an address if it is a simple route followed by SUFFIX.
-route_to() { ip -4 route get "$1" fibmatch 2>/dev/null | xargs | grep -xE "$plain$2"; }
+simple_route='(local )?(default|[0-9./]+)( (via|dev|table|proto|scope|src|metric|mtu) [A-Za-z0-9_.-]+| onlink)+'
+route_matching() { ip -4 route get "$1" fibmatch 2>/dev/null | xargs | grep -xE "$2"; }
+# Each of these functions prints the simple route to an address, or fails if that route does not match its name.
+route_without_quickack() { route_matching "$1" "$simple_route"; }
+route_with_quickack() { route_matching "$1" "$simple_route quickack 1"; }

@@ -2,11 +2,11 @@
 # them after a crash. Called by restarts.ts.
 # Arguments: the text of record-timers.sh, the state file, then the timers.
 command -v systemctl >/dev/null || exit 0
-append=$1 record=$2; shift 2
+record_timers_script=$1 state_file=$2; shift 2
 active=''
-for unit; do ! systemctl is-active -q "$unit" || active="$active $unit"; done
+for unit; do if systemctl is-active -q "$unit"; then active="$active $unit"; fi; done
 [ -n "$active" ] || exit 0
 # Append the active timers to the state file, which belongs to the owner of the data. `rollgate` only fills
 # `$0`.
-as_owner /bin/sh -c "$append" rollgate "$record" "$active" || exit
+as_owner /bin/sh -c "$record_timers_script" rollgate "$state_file" "$active" || exit
 for unit in $active; do as_root systemctl stop "$unit" || exit; done

@@ -5,8 +5,8 @@
 #
 # The run lock is a file that names the run which is working on the node. The command replaces or removes it,
 # and does not inherit the descriptors. This shell holds the mutex until the command exits.
+file=$1 expected_content=$2; shift 2
 . ../records/fencing-token.sh
 lock_token || exit 74
-require_content "$1" "$2"
-shift 2
+require_content "$file" "$expected_content"
 "$@" 3<&- 4>&-

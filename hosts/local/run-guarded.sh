@@ -6,7 +6,7 @@
 # The token increases with each operation. `advance_token` exits if the stored token is higher, and otherwise
 # stores this one. This shell holds the lock until the command exits, so a stalled worker cannot apply an
 # outdated change. The command, such as `mv` or `kill`, does not inherit the descriptors.
+token=$1; shift
 . ../records/fencing-token.sh
-if [ -n "$1" ]; then lock_token || exit 74; advance_token "$1" >&4; fi
-shift
+if [ -n "$token" ]; then lock_token || exit 74; advance_token "$token" >&4; fi
 "$@" 3<&- 4>&-

@@ -23,11 +23,8 @@ export interface PackageSources {
   readonly withdrawn: readonly string[];
 }
 
-/**
- * `there` means that the packages are on the host, and `to-fetch` that a run can download or rebuild them.
- * Any other value explains why they are unavailable.
- */
-type Availability = 'there' | 'to-fetch' | ArtifactState;
+/** An `ArtifactState` explains why the packages are unavailable. */
+type Availability = { kind: 'on-host' } | { kind: 'needs-staging' } | ArtifactState;
 
 /**
  * Determines whether packages are on the host, or can be staged there before a node is changed. A run needs
@@ -39,14 +36,14 @@ export async function checkAvailability(
   artifact: PackageArtifact,
   { installed, cached, remote, withdrawn }: PackageSources,
 ): Promise<Availability> {
-  if (installed ? cached : !remote) return 'there';
+  if (installed ? cached : !remote) return { kind: 'on-host' };
   const missing = installed ? await confirmWithdrawn(host, artifact, withdrawn) : withdrawn;
   if (missing.length > 0) return checkRepack(host, artifact, missing);
   const commands = installed ? cacheCommands(artifact) : fetchCommands(artifact);
   const [denied] = await checkPermissions(host, commands);
-  if (!denied) return 'to-fetch';
+  if (!denied) return { kind: 'needs-staging' };
   // The packages cannot be cached, but their local source is sufficient for this run.
-  if (!remote && withdrawn.length === 0) return 'there';
+  if (!remote && withdrawn.length === 0) return { kind: 'on-host' };
   const wanted = exactPackages(artifact).join(' ');
   return unavailable(
     `${wanted} must be downloaded first, but ${denied.message}`,
@@ -92,13 +89,12 @@ async function checkRepack(
     const reason = errors.length > 0 ? errors.join(' ') : check.stderr;
     return unavailable(`${problem}, and apt cannot install dpkg-repack: ${reason}`, remedy);
   }
-  // `offered` means that dpkg-repack is available but must be installed first.
   const setup =
-    check.stdout.toString('utf8').trim() === 'offered'
+    check.stdout.toString('utf8').trim() === 'installable'
       ? [await repackInstaller(host), ['apt-get', 'update']]
       : [];
   const [denied] = await checkPermissions(host, [...setup, ...repackCommands(artifact)]);
-  if (!denied) return 'to-fetch';
+  if (!denied) return { kind: 'needs-staging' };
   return unavailable(`${problem}, and ${denied.message}`, denied.remedy.replace(/\.$/, ''));
 }
 

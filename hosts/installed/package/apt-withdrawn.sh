@@ -2,4 +2,4 @@
 . ./apt-cache.sh
 . ./fresh-lists.sh
 fresh_lists || exit
-for package; do is_offered "${package%%=*}" "${package#*=}" || echo "$package"; done
+for package; do is_downloadable "${package%%=*}" "${package#*=}" || echo "$package"; done

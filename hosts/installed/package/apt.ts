@@ -63,8 +63,8 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
     const state = await inspect(host, name, version, artifact);
     if (artifact.packages === undefined || (state.kind === 'ok' && state.fetch === undefined)) return;
     const args = [
-      (await isInstalled(host, artifact)) ? 'installed' : '',
-      exactPackages(artifact).join(' '),
+      String(await isInstalled(host, artifact)),
+      Object.keys(artifact.packages).sort().join(' '),
       (await repackInstaller(host)).join(' '),
     ];
     const { code, output } = await runInstaller(host, fetchScript, [...args, ...fetchCommand(artifact)]);
@@ -126,13 +126,11 @@ async function inspect(
     const problem = `installing ${wanted.join(' ')} requires ${needed} kB in /usr and /var, but only ${free} kB is free`;
     return unavailable(problem, 'Free up disk space on the host, for example with "apt-get clean"');
   }
-  // apt prints each package's URI in quotes, such as `'http://…'`. Only `file:` and `copy:` are local. The
-  // script prints `kept` if rollgate has cached the packages, and `stale` if the host's package lists are
-  // outdated.
+  // apt prints each package's URI in quotes, such as `'http://…'`. Only `file:` and `copy:` are local.
   const sources = {
     installed: await isInstalled(host, artifact),
-    cached: lines.includes('kept'),
-    remote: lines.includes('stale') || lines.some((line) => /^'(?!file:|copy:)/.test(line)),
+    cached: lines.includes('cached'),
+    remote: lines.includes('outdated-lists') || lines.some((line) => /^'(?!file:|copy:)/.test(line)),
     withdrawn: lines.flatMap((line) => /^Reinstallation of (\S+) is not possible/.exec(line)?.[1] ?? []),
   };
   // The sudoers rules are generated from the declared versions, so they may not cover a detected one.
@@ -142,15 +140,13 @@ async function inspect(
     if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
   }
   const availability = await checkAvailability(host, artifact, sources);
-  // The strings are `there` (on the host) and `to-fetch`. An object explains why the packages are
-  // unavailable.
-  if (typeof availability !== 'string') return availability;
+  if (availability.kind !== 'on-host' && availability.kind !== 'needs-staging') return availability;
   const sums = lines.filter((line) => line.startsWith('sum ')).join('\n');
   return {
     kind: 'ok',
     sha256: sha256Hex(sums),
     ...(artifact !== declared && { packages: artifact.packages }),
-    ...(availability === 'to-fetch' && { fetch: true }),
+    ...(availability.kind === 'needs-staging' && { fetch: true }),
   };
 }
 
@@ -163,11 +159,12 @@ async function findPackages(
   version: string,
 ): Promise<PackageArtifact | undefined> {
   const action = `list the available versions of ${name}`;
-  for (const lists of ['', 'fresh']) {
+  for (const lists of ['existing', 'fresh']) {
     const output = await host.query(action, versionsScript, [name, lists], 120_000);
-    const exact = taggedValues(output, 'offered').find((candidate) => upstreamVersion(candidate) === version);
-    // `bound` packages require the exact version of the server package.
-    const names = [name, ...taggedValues(output, 'bound')];
+    const exact = taggedValues(output, 'available').find(
+      (candidate) => upstreamVersion(candidate) === version,
+    );
+    const names = [name, ...taggedValues(output, 'dependent')];
     if (exact !== undefined) return { packages: Object.fromEntries(names.map((pkg) => [pkg, exact])) };
   }
   return undefined;

@@ -1,11 +1,8 @@
-import { loadScript } from '../../../shell/load-script.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { unavailable } from '../../verify-artifact.js';
 import type { InstalledNode } from '../node.js';
 import type { PackageSettings } from '../settings.js';
 import { installFailed, runInstaller, type Installer, extractVersion } from './installer.js';
-
-const installScript = loadScript(import.meta.url, './run-installer.sh');
 
 /** Creates an installer that runs the operator's commands, and verifies the installed version afterward. */
 export const customInstaller = (
@@ -32,7 +29,7 @@ export const customInstaller = (
     async install(version, _artifact, ensureStopped) {
       if ((await installed()) === version) return;
       await ensureStopped();
-      const { code, output } = await runInstaller(host, installScript, [...install, version]);
+      const { code, output } = await runInstaller(host, '"$@"', [...install, version]);
       const actual = await installed();
       if (code === 0 && actual === version) return;
       throw installFailed(

@@ -32,7 +32,7 @@ import { installAsRoot, runInstaller, type Installer } from './installer.js';
 
 const siblingsScript = loadScript(import.meta.url, './rpm-siblings.sh');
 const installScript = loadScript(import.meta.url, './dnf-install.sh');
-const listOffered = `${loadScript(import.meta.url, './offered.sh')}\noffered "$@"`;
+const listOffered = `${loadScript(import.meta.url, './offered.sh')}\navailable_rpms "$@"`;
 
 /** Extracts the upstream version, such as `17.10` from `1:17.10-1PGDG.rhel9`. */
 const upstreamVersion = (exact: string): string => exact.replace(/^\d+:/, '').replace(/-[^-]*$/, '');

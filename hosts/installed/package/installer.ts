@@ -39,16 +39,19 @@ export const extractVersion = (text: string): string | undefined =>
 
 const timeoutMs = 30 * 60_000;
 
-/** Runs a script that includes `install.sh`, and returns its exit code (0 or 1) and the end of its output. */
+const installWrapper = loadScript(import.meta.url, './install.sh');
+
+/**
+ * Runs a script after any earlier installation has finished. Returns its exit code (0 or 1) and the end of its output.
+ * @throws EFFECT_OVERTAKEN if a newer operation has superseded this one.
+ */
 export async function runInstaller(
   host: InstalledNode,
   script: string,
   args: readonly string[],
 ): Promise<{ readonly code: number; readonly output: string }> {
-  // `install.sh` waits for any earlier installation, and then checks the fencing token (`loginClaimArgs`).
-  // `requireLatest` throws if a newer operation has superseded this one.
-  const allArgs = [String(timeoutMs / 1000), ...loginClaimArgs(host), ...args];
-  const result = requireLatest(host, await host.asLogin(script, allArgs, timeoutMs));
+  const allArgs = [String(timeoutMs / 1000), ...loginClaimArgs(host), script, ...args];
+  const result = requireLatest(host, await host.asLogin(installWrapper, allArgs, timeoutMs));
   const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-2000);
   return { code: result.code, output };
 }

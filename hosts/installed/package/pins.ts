@@ -22,7 +22,7 @@ export async function packagePinObstacles(
   if (names.length === 0) return [];
   const [script, listCommand] =
     installer.kind === 'dnf'
-      ? [`${versionLockScript}\nlocked "$@"`, 'dnf versionlock list']
+      ? [`${versionLockScript}\nversion_locked_rpms "$@"`, 'dnf versionlock list']
       : ['apt-mark showhold', 'apt-mark showhold'];
   const pinned = outputLines(await host.query('list the held packages', script, names));
   const held = names.filter((name) => pinned.includes(name));

@@ -10,7 +10,7 @@ export interface Script {
   readonly args: readonly string[];
 }
 
-/** The scripts that a service manager provides. `run.ts` uses them to start and stop the server. */
+/** The scripts that a service manager provides to start and stop the server. */
 export interface Service {
   readonly name: string;
   /** Prints the ID of the main process. The output is 0 or empty if the service is not running. */

@@ -1,0 +1,52 @@
+# Detects how a server's binary was installed and which other versions are available, for `rollgate discover`.
+# Prints `KEY VALUE` lines for the first match: a symbolic link to a version directory, a Debian package, an RPM,
+# or a standalone binary. `$exec_start` is the executable in the systemd unit, and can be empty.
+binary_name=$1 executable=$2 exec_start=$3 argv0=$4 refresh_package_lists=$5
+. ./package/deb-dependents.sh
+. ./package/rpm-siblings.sh
+. ./package/offered.sh
+. ./package/fresh-lists.sh
+
+# A system directory is never a version link, although /bin is a symbolic link on most distributions.
+is_version_link() {
+  case $1 in /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin | [!/]*) false ;; *) [ -L "$1" ] ;; esac
+}
+
+describe_link() {
+  link=$1 target=$(readlink "$1")
+  echo "version-link $link"
+  case $target in /*) ;; *) target=$(dirname "$link")/$target ;; esac
+  for sibling in "$(dirname "$target")"/*; do if [ ! -L "$sibling" ] && [ -x "$sibling/$binary_name" ]; then echo "version-dir $sibling"; fi; done
+}
+
+describe_deb() {
+  package=$1
+  printf '%s\n' "deb $package" "installed $(dpkg-query -W -f '${Version}' "$package")"
+  deb_dependents "$package" | sed 's/^/same-version-package /'
+  # `fresh_lists` points APT_CONFIG to a temporary download. If that fails, use the host's own lists.
+  if [ "$refresh_package_lists" = true ]; then fresh_lists >/dev/null 2>&1 || unset APT_CONFIG; fi
+  apt-cache madison "$package" | cut -d '|' -f 2 | tr -d ' ' | sed 's/^/available /'
+}
+
+describe_rpm() {
+  package=$1
+  printf '%s\n' "rpm $package" "installed $(rpm -q --qf '%{EVR}' "$package")"
+  rpm_siblings "$package" | sed 's/^/same-version-package /'
+  available_rpms "$package" | sed "s/^$package-/available /"
+}
+
+describe_standalone() {
+  # Prefer the path in the unit, unless that is a wrapper.
+  if [ "${exec_start##*/}" = "$binary_name" ] || [ "$(readlink -f "$exec_start")" = "$executable" ]; then binary=$exec_start; else binary=$executable; fi
+  # Only a statically linked binary can be replaced on its own.
+  if [ ! -x "$binary" ] || ldd "$binary" >/dev/null 2>&1; then return 0; fi
+  printf '%s\n' "standalone-binary $binary" "arch $(uname -m)"
+  for release in "/var/cache/rollgate/$binary_name"-*; do if [ -x "$release/$binary_name" ]; then echo "cached-release $release"; fi; done
+}
+
+# The unit may start a wrapper such as `/bin/bash -c`, so check the command line of the process first.
+if [ -n "$exec_start" ] && is_version_link "${argv0%/*}"; then describe_link "${argv0%/*}"
+elif is_version_link "${exec_start%/*}"; then describe_link "${exec_start%/*}"
+elif match=$(dpkg -S "$executable" 2>/dev/null); then describe_deb "${match%%:*}"
+elif match=$(rpm -qf --qf '%{NAME}\n' "$executable" 2>/dev/null); then describe_rpm "$match"
+else describe_standalone; fi

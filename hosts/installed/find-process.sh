@@ -1,0 +1,31 @@
+# Describes a running server for `rollgate discover`, as `KEY VALUE` lines. If the process ID is empty, the server
+# is found by the name of its binary. A supervised server is the child of a process such as Patroni.
+pid=$1 binary_name=$2 is_supervised=$3
+
+if [ -z "$pid" ]; then
+  for process_dir in /proc/[0-9]*; do
+    if [ "$(cat "$process_dir/comm" 2>/dev/null)" = "$binary_name" ]; then pid=${process_dir#/proc/}; echo "matching-pid $pid"; fi
+  done
+fi
+if [ -z "$pid" ] || [ ! -e "/proc/$pid/cgroup" ]; then exit 0; fi
+
+# `as_owner` runs a command as `$owner`, and fails if sudo does not permit that.
+owner=$(stat -c %U "/proc/$pid")
+argv0=$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1)
+if as_owner echo yes >/dev/null 2>&1; then executable=$(as_owner readlink "/proc/$pid/exe")
+else executable=$argv0; echo "login-without-sudo $(id -un)"; fi
+# The kernel appends this suffix if the binary was replaced after the server started.
+executable=${executable% (deleted)}
+# The command line may name the binary through a symbolic link, which no package owns.
+case $executable in /*) executable=$(readlink -m "$executable") ;; esac
+# The cgroup line `0::/system.slice/etcd.service` yields `etcd`.
+unit=$(sed -n 's/^[^:]*:[^:]*:.*\/\([^/]*\)\.service$/\1/p' "/proc/$pid/cgroup" | tail -n 1)
+printf '%s\n' "pid $pid" "user $owner" "argv0 $argv0" "executable $executable" "enclosing-unit $unit"
+
+# The enclosing unit controls the server only if its main process is the server or an expected supervisor.
+[ -n "$unit" ] || exit 0
+if [ "$is_supervised" = true ]; then echo "controlling-unit $unit"; exit; fi
+main_pid=$(systemctl show -p MainPID --value "$unit" 2>/dev/null)
+if [ "$main_pid" = "$pid" ]; then echo "controlling-unit $unit"; fi
+if grep -qs patroni "/proc/${main_pid:-0}/cmdline"; then echo "patroni-unit $unit"; fi
+systemctl show -p ExecStart --value "$unit" | sed -n 's/^{ path=\([^;]*\) ;.*/exec-start \1/p'
