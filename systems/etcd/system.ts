@@ -57,11 +57,11 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
-    switchover: createTransfer(client),
+    switchover: createTransfer(etcdDeps),
     // Writes continuously during a run to measure downtime and detect lost writes.
     probe: createProbe(deps.secrets),
     // Enables and cancels downgrades of the cluster version.
-    versionSwitch: createVersionSwitch(client),
+    versionSwitch: createVersionSwitch(etcdDeps),
     backup: createBackup(etcdDeps),
     membership: createMembership(etcdDeps),
     // `growth` adds or rebuilds members, and `formation` turns a standalone etcd into a cluster's first

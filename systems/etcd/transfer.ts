@@ -2,10 +2,11 @@ import { z } from 'zod';
 import type { NodeId, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
+import { claimHosts } from '../claim-hosts.js';
 import { orUnknown } from '../failures.js';
 import { readLinearizable } from './member-reports.js';
-import { type EtcdClient, settingsOf } from './client.js';
-import { type EtcdContext, post } from './context.js';
+import { settingsOf } from './client.js';
+import { type EtcdContext, type EtcdDeps, type EtcdOperation, post } from './context.js';
 import { readStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
 
 /**
@@ -35,11 +36,11 @@ interface Pending {
  * The transfer is confirmed when all responding members recognize the new leader and it completes a
  * linearizable read. `epoch` is the Raft term.
  */
-export function createTransfer(client: EtcdClient): TransferSwitchover {
+export function createTransfer(deps: EtcdDeps): TransferSwitchover {
   return {
     kind: 'transfer',
     async transfer(cluster, from, options, ctx) {
-      const etcd = { client, cluster, ctx };
+      const etcd = { ...deps, cluster, ctx };
       const transfer: Transfer = { ...options, from, deadline: Date.now() + options.timeoutMs };
       const result = await poll(() => advance(etcd, transfer), isConfirmed, options, ctx);
       if (isConfirmed(result)) return result;
@@ -51,7 +52,7 @@ export function createTransfer(client: EtcdClient): TransferSwitchover {
 const isConfirmed = (result: Promotion | Pending): result is Promotion => !('reason' in result);
 
 /** Requests the transfer while the previous leader still leads. Otherwise, verifies the new leader. */
-async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion | Pending> {
+async function advance(etcd: EtcdOperation, transfer: Transfer): Promise<Promotion | Pending> {
   const statuses = await readStatuses(etcd);
   const leader = latestLeader(statuses);
   if (!leader)
@@ -60,7 +61,11 @@ async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion
   const remainingMs = transfer.deadline - Date.now();
   const timeoutMs = Math.max(100, Math.min(remainingMs, settingsOf(etcd.cluster).requestTimeout));
   if (node === transfer.from) return requestTransfer(etcd, transfer, status, timeoutMs);
-  rejectUnexpectedLeader(node, status.term, transfer.from, transfer);
+  if (status.term <= transfer.epoch)
+    return {
+      reason: `${node} reports that it is the leader, but in term ${status.term} (expected a term after ${transfer.epoch})`,
+    };
+  if (!transfer.candidates.includes(node)) throw unexpectedLeaderError(node, status.term, transfer);
   const dissenters = statuses.filter(
     (s) => s.status && (s.status.leaderId !== status.memberId || s.status.term !== status.term),
   );
@@ -80,7 +85,7 @@ async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion
 
 /** Sends one request if a candidate has applied every committed entry. The next poll observes the outcome. */
 async function requestTransfer(
-  etcd: EtcdContext,
+  etcd: EtcdOperation,
   { from, candidates, epoch }: Transfer,
   { term, committed }: MemberStatus,
   timeoutMs: number,
@@ -102,6 +107,7 @@ async function requestTransfer(
   if (candidate?.status === undefined)
     return { reason: describeLag(candidates, statuses, committed), candidatesBehind: true };
   const body = { targetID: candidate.status.memberId };
+  await claimHosts(etcd.host, etcd.cluster, etcd.ctx);
   try {
     await post(etcd, from, '/v3/maintenance/transfer-leadership', body, z.looseObject({}), { timeoutMs });
     return { reason: `${from} reported that it transferred leadership to ${candidate.node}` };
@@ -122,16 +128,14 @@ const describeLag = (candidates: readonly NodeId[], statuses: Statuses, committe
   return `no candidate reached Raft index ${committed} (${details.join(', ')})`;
 };
 
-/**
- * Throws PRIMARY_MOVED if a node other than a candidate won a later term. Leadership is not transferred again
- * in that case.
- */
-function rejectUnexpectedLeader(leader: NodeId, term: number, from: NodeId, options: TransferOptions): void {
-  if (term > options.epoch && options.candidates.includes(leader)) return;
-  if (term <= options.epoch) return;
-  throw new RollgateError(
+function unexpectedLeaderError(
+  leader: NodeId,
+  term: number,
+  { from, epoch, candidates }: Transfer,
+): RollgateError {
+  return new RollgateError(
     'PRIMARY_MOVED',
-    `${leader} unexpectedly became the leader in term ${term} (the planned transfer was from ${from}, the leader in term ${options.epoch}, to ${options.candidates.join(' or ')})`,
+    `${leader} unexpectedly became the leader in term ${term} (the planned transfer was from ${from}, the leader in term ${epoch}, to ${candidates.join(' or ')})`,
     'Check the cluster status, then retry. rollgate leaves the new leader in place.',
   );
 }

@@ -11,10 +11,10 @@ import {
   valueOf,
 } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
+import { claimHosts } from '../claim-hosts.js';
 import { isUnreachable, orUnknown } from '../failures.js';
 import { type MemberReport, leaderOf } from './member-reports.js';
-import type { EtcdClient } from './client.js';
-import { type EtcdContext, post } from './context.js';
+import { type EtcdContext, type EtcdDeps, type EtcdOperation, post } from './context.js';
 import { asRollgateError, EtcdError, grpcCode, isTransient } from './errors.js';
 import {
   readStatuses,
@@ -39,11 +39,11 @@ const limits = { timeoutMs: 10_000, pollMs: 100 };
  * This module also reads the level for observations. Levels are release series, such as `3.5`. Both
  * operations are idempotent: they read the state first and confirm it afterward.
  */
-export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
+export function createVersionSwitch(deps: EtcdDeps): SelfRaisingSwitch {
   return {
     kind: 'by-last-node',
     async lower(cluster, to, ctx) {
-      const etcd = { client, cluster, ctx };
+      const etcd = { ...deps, cluster, ctx };
       const state = await waitForLeader(etcd);
       if (state.downgrade.kind === 'known') {
         if (state.downgrade.value === to) return;
@@ -77,7 +77,7 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
     },
 
     async cancel(cluster, ctx) {
-      const etcd = { client, cluster, ctx };
+      const etcd = { ...deps, cluster, ctx };
       const state = await waitForLeader(etcd);
       if (state.downgrade.kind === 'known' && state.downgrade.value === undefined) return;
       let outcome = `${state.recipient} accepted the request`;
@@ -164,9 +164,11 @@ function waitForTarget(etcd: EtcdContext, target: string | undefined): Promise<b
   return waitUntil(hasTarget, limits, etcd.ctx);
 }
 
-const postDowngrade = (etcd: EtcdContext, node: NodeId, body: object): Promise<unknown> =>
+async function postDowngrade(etcd: EtcdOperation, node: NodeId, body: object): Promise<void> {
+  await claimHosts(etcd.host, etcd.cluster, etcd.ctx);
   // Committing an entry can take longer than the default request timeout.
-  post(etcd, node, downgradePath, body, z.looseObject({}), { timeoutMs: 10_000 });
+  await post(etcd, node, downgradePath, body, z.looseObject({}), { timeoutMs: 10_000 });
+}
 
 /** The first series whose servers report their storage version and whether a downgrade is enabled. */
 const reportingSince = '3.6';

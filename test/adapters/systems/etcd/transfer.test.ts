@@ -1,7 +1,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { type NodeId, type Promotion, valueOf } from '../../../../core/index.js';
+import { type NodeId, nodeSpec, type Promotion, valueOf } from '../../../../core/index.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
@@ -36,9 +37,10 @@ const transfer = (
   candidates: readonly NodeId[],
   epoch: number,
   timeoutMs = 10_000,
+  attempt = ctx,
 ): Promise<Promotion> => {
   const options = { candidates, group: 'default', epoch, timeoutMs, pollMs: 50 };
-  return requireSwitchover('transfer', system).transfer(sample.cluster, from, options, ctx);
+  return requireSwitchover('transfer', system).transfer(sample.cluster, from, options, attempt);
 };
 
 test('R-ROLL-7: transfers leadership to the candidate in a later term, idempotently', async () => {
@@ -68,6 +70,23 @@ test('R-ROLL-8: does not transfer leadership that has already moved to another m
   expect(await codeOf(transfer(from, [candidate], term))).toBe('PRIMARY_MOVED');
   expect(await sample.leader()).toBe(moved);
   expect((await sample.status(moved)).term).toBe(after);
+});
+
+test('R-ROLL-8: does not confirm a transfer until the new leader reports a later term', async () => {
+  const leader = await sample.leader();
+  const [from, other] = followersOf(sample, leader);
+  const { term } = await sample.status(leader);
+  for (const candidate of [other, leader])
+    expect(await codeOf(transfer(from, [candidate], term, 500))).toBe('PROMOTION_UNVERIFIED');
+});
+
+test('R-ROLL-8: does not transfer leadership with a stale fencing token', async () => {
+  const from = await sample.leader();
+  const [to, other] = followersOf(sample, from);
+  const { term } = await sample.status(from);
+  await createLocalHost()(nodeSpec(sample.cluster, other)).lock.claim({ ...ctx, token: 2 });
+  expect(await codeOf(transfer(from, [to], term, 10_000, { ...ctx, token: 1 }))).toBe('EFFECT_OVERTAKEN');
+  expect(await sample.leader()).toBe(from);
 });
 
 test('R-ROLL-8: skips a frozen candidate, and keeps the leader if no other candidate exists', async () => {

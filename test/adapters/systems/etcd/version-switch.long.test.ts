@@ -6,7 +6,7 @@ import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { launch } from '../../../../systems/etcd/launch.js';
-import { ctx, etcdSystem, groupIn, nodeIn } from './fixture.js';
+import { codeOf, ctx, etcdSystem, groupIn, nodeIn } from './fixture.js';
 import { requireSwitchover, requireVersionSwitch } from '../../../../activities/effect.js';
 
 const system = etcdSystem();
@@ -69,6 +69,20 @@ test('R-SWITCH-3: starts, reports and cancels a feature level downgrade idempote
 
   await cancel();
   expect((await level())?.downgrade).toEqual(known(undefined));
+  await cancel();
+  await onLevel('3.6');
+});
+
+test('R-SWITCH-3: neither starts nor cancels a downgrade with a stale fencing token', async () => {
+  await createLocalHost()(nodeSpec(sample.cluster, 'etcd-1')).lock.claim({ ...ctx, token: 2 });
+  const stale = { ...ctx, token: 1 };
+  expect(await codeOf(versionSwitch.lower(sample.cluster, '3.5', stale))).toBe('EFFECT_OVERTAKEN');
+  expect((await level())?.downgrade).toEqual(known(undefined));
+
+  await lower('3.5');
+  await onLevel('3.5');
+  expect(await codeOf(versionSwitch.cancel(sample.cluster, stale))).toBe('EFFECT_OVERTAKEN');
+  expect((await level())?.downgrade).toEqual(known('3.5'));
   await cancel();
   await onLevel('3.6');
 });
