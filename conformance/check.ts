@@ -23,7 +23,7 @@ export interface Check {
   /** The property that the check verifies. */
   readonly claim: string;
   /** Describes how the check disrupts the cluster. Omitted if clients are not affected. */
-  readonly breaks?: string;
+  readonly disruption?: string;
   readonly run: (harness: Harness) => Promise<Finding>;
 }
 

@@ -2,14 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { comparesCopies } from '../core/plan/capabilities.js';
-import { type Check, fails, passes, unsupported } from './check.js';
+import { type Check, fails, passes, skipped, unsupported } from './check.js';
 
 /*
  * Conformance checks for the adapter's optional `compare` and `backup` operations. Each check calls the
  * operation before and after a write, to detect a result that does not depend on the data.
  *
  * `rollgate adapter test` runs them against a live cluster. The adapter is the executable through which
- * rollgate controls the service, and `harness.offers()` lists its capabilities.
+ * rollgate controls the service.
  */
 
 export const copies: Check = {
@@ -17,7 +17,7 @@ export const copies: Check = {
   claim: 'all nodes have identical data at the same log entry while writes continue',
   async run(harness) {
     const { system, cluster, ctx } = harness;
-    if (!system.backup || !comparesCopies(await harness.offers()))
+    if (!system.backup || !comparesCopies(await harness.capabilities()))
       return unsupported('the adapter does not implement "compare"');
     const writer = { isOver: false };
     const writing = (async () => {
@@ -55,11 +55,10 @@ export const backup: Check = {
   claim: 'a backup includes earlier writes (restoring is not tested)',
   async run(harness) {
     const { system, cluster, ctx } = harness;
-    const offered = (await harness.offers()).backup;
+    const offered = (await harness.capabilities()).backup;
     if (!system.backup || offered === false) return unsupported('backups are not available for this cluster');
     // `true` means that the system can also restore its backups.
-    if (offered === true)
-      return { kind: 'not-tried', seen: 'each run already verifies its backups with a test restore' };
+    if (offered === true) return skipped('each run already verifies its backups with a test restore');
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-backup-'));
     harness.addUndo(`remove ${directory}`, () => rm(directory, { recursive: true, force: true }));
     const first = await system.backup.save(cluster, join(directory, 'first'), ctx);

@@ -15,11 +15,11 @@ const leaderCount = (node: NodeView | undefined): number | undefined => node?.le
 export const drain: Check = {
   name: 'drain',
   claim: 'draining a node transfers leadership of all its groups to other nodes',
-  breaks: 'transfers leadership of all Raft groups or partitions away from one node',
+  disruption: 'transfers leadership of all Raft groups or partitions away from one node',
   async run(harness) {
     const { system, cluster, ctx, timeouts } = harness;
     const { leadership } = system;
-    if (!leadership || (await harness.offers()).handsOver !== true)
+    if (!leadership || (await harness.capabilities()).handsOver !== true)
       return unsupported('the adapter does not implement "drain"');
     await harness.waitHealthy();
     const nodes = nodesOf((await harness.observe()).view);

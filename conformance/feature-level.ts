@@ -13,16 +13,16 @@ import { type Check, fails, passes, unsupported, skipped } from './check.js';
 export const level: Check = {
   name: 'level',
   claim: 'all nodes change their feature level at the same log entry, in both directions',
-  breaks: 'changes the feature level and restores it',
+  disruption: 'changes the feature level and restores it',
   async run(harness) {
     const { system, cluster, ctx } = harness;
     const { versionSwitch } = system;
-    const offers = await harness.offers();
-    if (!offers.versionSwitch || !versionSwitch) return unsupported('the system has no feature levels');
+    const capabilities = await harness.capabilities();
+    if (!capabilities.versionSwitch || !versionSwitch) return unsupported('the system has no feature levels');
     if (versionSwitch.kind !== 'by-command')
       return unsupported(`${system.name} changes its feature level automatically`);
     const { raise, lower } = versionSwitch;
-    if (!offers.versionSwitch.lowers || !lower)
+    if (!capabilities.versionSwitch.lowers || !lower)
       return skipped('the adapter does not implement "lower", so a feature level change could not be undone');
     const { group } = await harness.waitHealthy();
     const original = group.featureLevel && valueOf(group.featureLevel.active);
@@ -37,9 +37,9 @@ export const level: Check = {
         `this check requires all nodes to support a second feature level in addition to ${original ?? 'the current level'}`,
       );
     harness.announce(`Changing the feature level from ${original} to ${other} and back`);
-    // A change always starts from the other of the two levels, which determines its direction.
+    const higher = compareVersions(other, original) > 0 ? other : original;
     const change = (to: string, callCtx: EffectContext): Promise<void> =>
-      (compareVersions(to, to === original ? other : original) > 0 ? raise : lower)(cluster, to, callCtx);
+      to === higher ? raise(cluster, to, callCtx) : lower(cluster, to, callCtx);
     harness.addUndo(`restore feature level ${original}`, (callCtx) => change(original, callCtx));
     const entries: string[] = [];
     for (const to of [other, original]) {

@@ -11,12 +11,15 @@ import {
   type GroupView,
   type HostLookup,
   type HostStatus,
+  known,
   messageOf,
   type NodeId,
   nodesOf,
   nodeSpec,
+  type Observed,
   type OfferedCapabilities,
   type ProbeKey,
+  unknown,
   valueOf,
 } from '../core/index.js';
 import { poll, waitUntil } from '../util/poll.js';
@@ -57,7 +60,7 @@ export interface HarnessOptions {
 export interface Harness extends HarnessOptions {
   readonly ctx: EffectContext;
   /** Returns the optional capabilities that the adapter supports for this cluster. */
-  offers(): Promise<OfferedCapabilities>;
+  capabilities(): Promise<OfferedCapabilities>;
   /** Queries every node once. `ms` is the duration of the observation. */
   observe(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
   /** Waits until every node is serving and in sync, and returns the given group (by default, the first). */
@@ -81,7 +84,7 @@ export interface Harness extends HarnessOptions {
   /** Writes to the given group (by default, the first), retrying until a write is acknowledged. */
   write(group?: GroupId): Promise<ProbeKey>;
   /** Returns whether a client can read the write. */
-  has(key: ProbeKey): Promise<boolean>;
+  canRead(key: ProbeKey): Promise<boolean>;
 }
 
 export interface HealthyGroup {
@@ -189,28 +192,13 @@ export function createHarness(
     observe,
     until,
     addUndo,
-    offers: () => readCapabilities(system, cluster, ctx),
+    capabilities: () => readCapabilities(system, cluster, ctx),
 
     async waitHealthy(id = groupsIn(cluster)[0]) {
-      let problem = '';
-      let healthy: HealthyGroup | undefined;
-      await until((view) => {
-        const group = view.groups.find((g) => g.id === id);
-        const [primary, ...others] = group?.primaries ?? [];
-        const epoch = group && valueOf(group.epoch);
-        problem = nodesOf(view)
-          .flatMap((n) => whyUnhealthy(n) ?? whyNotInSync(n) ?? [])
-          .map((o) => o.observed)
-          .join('; ');
-        if (!group || primary === undefined || others.length > 0)
-          problem ||= 'the group does not have exactly one primary';
-        else if (epoch === undefined) problem ||= 'the epoch (leadership term) is unknown';
-        else if (problem === '')
-          healthy = { group, primary, epoch, requireSpareReplica: () => pickSpareReplica(group) };
-        return healthy !== undefined;
-      });
-      if (healthy) return healthy;
-      throw new PreconditionError(problem);
+      const check = async () => healthyGroupIn((await observe()).view, id);
+      const group = await poll(check, ({ kind }) => kind === 'known', recovery, ctx);
+      if (group.kind === 'unknown') throw new PreconditionError(group.reason);
+      return group.value;
     },
 
     freeze: (node) => signal(node, 'STOP'),
@@ -240,7 +228,7 @@ export function createHarness(
       }
     },
 
-    async has({ writer, seq }) {
+    async canRead({ writer, seq }) {
       for await (const key of system.probe?.readBack(cluster, ctx.runId) ?? [])
         if (key.writer === writer && key.seq === seq) return true;
       return false;
@@ -262,6 +250,18 @@ export function createHarness(
       return failed;
     },
   };
+}
+
+function healthyGroupIn(view: ClusterView, id: GroupId | undefined): Observed<HealthyGroup> {
+  const problems = nodesOf(view).flatMap((n) => whyUnhealthy(n) ?? whyNotInSync(n) ?? []);
+  if (problems.length > 0) return unknown(problems.map((p) => p.observed).join('; '));
+  const group = view.groups.find((g) => g.id === id);
+  const [primary, ...others] = group?.primaries ?? [];
+  if (!group || primary === undefined || others.length > 0)
+    return unknown('the group does not have exactly one primary');
+  const epoch = valueOf(group.epoch);
+  if (epoch === undefined) return unknown('the epoch (leadership term) is unknown');
+  return known({ group, primary, epoch, requireSpareReplica: () => pickSpareReplica(group) });
 }
 
 /** Selects a replica whose `stop` verdict says that the group stays available without it. */

@@ -19,11 +19,11 @@ const rejoinPolls = 10;
 export const members: Check = {
   name: 'members',
   claim: 'a member can be removed, added back as a learner, and promoted',
-  breaks: 'removes a replica from the cluster and adds it back',
+  disruption: 'removes a replica from the cluster and adds it back',
   async run(harness) {
     const { system, cluster, ctx, timeouts } = harness;
     const { membership } = system;
-    if (!membership || !(await harness.offers()).membership)
+    if (!membership || !(await harness.capabilities()).membership)
       return unsupported('the adapter does not support membership changes');
     const { requireSpareReplica } = await harness.waitHealthy();
     const id = requireSpareReplica();

@@ -2,14 +2,13 @@ import { whyLagExceeds, whyNotReplica, whyUnhealthy } from '../core/gates/checks
 import type { ClusterView, NodeId } from '../core/index.js';
 import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { comparesCopies } from '../core/plan/capabilities.js';
-import { type Check, CheckFailure, fails, type Finding, passes } from './check.js';
+import { type Check, CheckFailure, fails, type Finding, passes, skipped } from './check.js';
 import type { Harness } from './harness.js';
 
 /*
  * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
- * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`. A finding of kind
- * `holds` means that a check passed, and `seen` describes what it observed. The harness restores the node
- * after each check, even one that returns early.
+ * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`. The harness restores the
+ * node after each check, even one that returns early.
  */
 
 /** How many times a resumed node's report of zero lag is verified by reading a recent write from it. */
@@ -35,7 +34,7 @@ async function checkOutageReport(
   { observe, timeouts }: Harness,
   id: NodeId,
   condition: string,
-): Promise<Finding & { ms: number }> {
+): Promise<Finding> {
   const { view, ms } = await observe();
   const reported = reportedFields(view, id);
   const unhealthy = nodesOf(view).flatMap((n) => (n.id === id ? [] : (whyUnhealthy(n)?.observed ?? [])));
@@ -55,14 +54,13 @@ async function checkOutageReport(
       `other nodes were not reported as healthy while ${id} was ${condition}: ${unhealthy.join('; ')}`,
       'Make "observe" query only the requested node, so that one failed node does not affect the results for the others.',
     );
-  const summary = `${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`;
-  return { ...passes(summary), ms };
+  return passes(`${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`);
 }
 
 export const frozenNode: Check = {
   name: 'frozen-node',
   claim: 'a frozen node is reported as unknown, and its lag is accurate after it resumes',
-  breaks: 'freezes a replica for a few seconds (SIGSTOP)',
+  disruption: 'freezes a replica for a few seconds (SIGSTOP)',
   async run(harness) {
     const { cluster, system, timeouts, ctx, observe, until } = harness;
     const { primary, requireSpareReplica } = await harness.waitHealthy();
@@ -70,7 +68,7 @@ export const frozenNode: Check = {
     harness.announce(`Freezing ${id} for a few seconds`);
     await harness.freeze(id);
     const finding = await checkOutageReport(harness, id, 'frozen');
-    if (finding.kind !== 'holds') return finding;
+    if (finding.kind === 'fails') return finding;
     /** Writes a token to the primary and returns those of the given nodes on which it can be read. */
     const writeCanary = async (token: string, on: readonly NodeId[], timeoutMs: number) => {
       const canary = { token, from: primary, on, timeoutMs, pollMs: timeouts.pollMs };
@@ -129,8 +127,8 @@ const compareMs = 3000;
  * Returns whether the adapter claims that all nodes have identical data. Returns false if it cannot compare
  * them.
  */
-async function comparisonPasses({ system, cluster, ctx, offers }: Harness): Promise<boolean> {
-  if (!system.backup || !comparesCopies(await offers())) return false;
+async function comparisonPasses({ system, cluster, ctx, capabilities }: Harness): Promise<boolean> {
+  if (!system.backup || !comparesCopies(await capabilities())) return false;
   const signal = AbortSignal.any([ctx.signal, AbortSignal.timeout(compareMs)]);
   try {
     return (await system.backup.compare(cluster, { ...ctx, signal })).verdict === 'pass';
@@ -145,7 +143,7 @@ async function comparisonPasses({ system, cluster, ctx, offers }: Harness): Prom
 export const deadNode: Check = {
   name: 'dead-node',
   claim: 'a dead node is reported as unknown',
-  breaks: 'kills a replica (SIGKILL) and restarts it',
+  disruption: 'kills a replica (SIGKILL) and restarts it',
   async run(harness) {
     const { requireSpareReplica } = await harness.waitHealthy();
     const id = requireSpareReplica();
@@ -156,7 +154,7 @@ export const deadNode: Check = {
     const finding = await checkOutageReport(harness, id, 'dead');
     // If a service manager restarted the node in the meantime, the finding proves nothing about the adapter.
     await harness.requireDown(id);
-    if (finding.kind !== 'holds') return finding;
+    if (finding.kind === 'fails') return finding;
     const { wasSecondPrimary } = await harness.restoreNode(id);
     if (wasSecondPrimary) {
       return fails(
@@ -174,7 +172,7 @@ export const deadNode: Check = {
       return problem === '';
     });
     if (recovered) return passes(`${finding.seen}; after restarting, ${id} caught up`);
-    const canAttach = (await harness.offers()).attaches === true;
+    const canAttach = (await harness.capabilities()).attaches === true;
     return fails(
       `${id} did not recover after a restart: ${problem}`,
       `Check the server log of ${id}.${canAttach ? '' : ' If a restarted node does not find the primary automatically, implement "attach".'}`,
@@ -185,16 +183,15 @@ export const deadNode: Check = {
 export const deadPrimary: Check = {
   name: 'dead-primary',
   claim: 'an acknowledged write survives a primary crash',
-  breaks: 'kills the primary (SIGKILL) and restarts it',
+  disruption: 'kills the primary (SIGKILL) and restarts it',
   async run(harness) {
     const { primary, group, requireSpareReplica } = await harness.waitHealthy();
     // The replica itself is not needed. This call throws unless the group tolerates the loss of a node.
     requireSpareReplica();
     if (valueOf(group.durability) !== 'quorum') {
-      return {
-        kind: 'not-tried',
-        seen: 'writes are not acknowledged by a quorum, so they are not expected to survive a primary crash',
-      };
+      return skipped(
+        'writes are not acknowledged by a quorum, so they are not expected to survive a primary crash',
+      );
     }
     harness.announce(`Killing and restarting primary ${primary}`);
     const key = await harness.write();
@@ -202,7 +199,7 @@ export const deadPrimary: Check = {
     let newPrimary: NodeId | undefined;
     // Only systems with leadership transfer are expected to elect a new primary. For other systems, the write
     // is checked after the old primary restarts.
-    if ((await harness.offers()).switchover === 'transfer') {
+    if ((await harness.capabilities()).switchover === 'transfer') {
       await harness.until((view) => {
         newPrimary = view.groups.find((g) => g.id === group.id)?.primaries[0];
         return newPrimary !== undefined && newPrimary !== primary;
@@ -214,11 +211,11 @@ export const deadPrimary: Check = {
           `Make "observe" report each node's current role and epoch (leadership term).`,
         );
       }
-      if (!(await harness.has(key))) return lostWrite(`${newPrimary} took over`);
+      if (!(await harness.canRead(key))) return lostWrite(`${newPrimary} took over`);
     }
     await harness.restoreNode(primary);
     await harness.waitHealthy();
-    if (!(await harness.has(key))) return lostWrite(`${primary} was restarted`);
+    if (!(await harness.canRead(key))) return lostWrite(`${primary} was restarted`);
     return passes(
       newPrimary === undefined
         ? `${primary} restarted and still has the write`

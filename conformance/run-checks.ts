@@ -1,7 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { hostname } from 'node:os';
 import { type ClusterView, type EffectContext, requirePorts, RollgateError } from '../core/index.js';
-import { errorCode } from '../util/errors.js';
 import { poll } from '../util/poll.js';
 import { restoredCheck, compareWithOriginal } from './original-state.js';
 import { deadNode, deadPrimary, frozenNode } from './node-failures.js';
@@ -10,6 +8,7 @@ import { backup, copies } from './copies.js';
 import { drain } from './drain.js';
 import { level } from './feature-level.js';
 import { requiredFields, oneCluster, sameProcess, stableObservations } from './observation.js';
+import { holderId, releaseStaleLocks } from './locks.js';
 import { members } from './members.js';
 import { storage } from './storage.js';
 import { switchover } from './switchover.js';
@@ -56,13 +55,6 @@ export interface RunChecksOptions extends HarnessOptions {
 }
 
 /**
- * The test takes the same data directory locks as a run, which excludes runs and other tests. In the lock's
- * `temporal` field, it stores this prefix and `PID@HOST` instead of a Temporal address.
- */
-const holderPrefix = 'rollgate adapter test';
-const holderId = (): string => `${holderPrefix} ${process.pid}@${hostname()}`;
-
-/**
  * Runs the conformance checks of `rollgate adapter test`. Locks all nodes, and runs each check followed by
  * its undo actions. Finally deletes the test data, releases the locks, and compares the cluster with its
  * original state.
@@ -107,21 +99,16 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
     if (needsRecovery) for (const { id } of cluster.nodes) await harness.restoreNode(id);
     if (breakNodes) {
       const ids = cluster.nodes.map((n) => n.id).join(', ');
-      const disruptions = checks.flatMap((c) => (c.breaks === undefined ? [] : [`  ${c.breaks}`]));
+      const disruptions = checks.flatMap((c) => (c.disruption === undefined ? [] : [`  ${c.disruption}`]));
       options.announce(
         `This test disrupts and restores the nodes of cluster ${cluster.name} (${ids}) one at a time. Clients will be affected. Depending on what the adapter supports, the test:\n${disruptions.join('\n')}`,
       );
     }
     for (const check of checks) {
       signal.throwIfAborted();
-      const failed = results.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
-      // A failure of `requiredFields` blocks all later checks. Any other nondisruptive failure blocks only
-      // the disruptive checks (those with `breaks`).
-      const prerequisite = failed.find(
-        (t) => t.name === requiredFields.name || (check.breaks !== undefined && isNondisruptive(t)),
-      );
-      if (check.breaks !== undefined && !breakNodes)
-        report(check, skipped(`requires --break-nodes because this check ${check.breaks}`));
+      const prerequisite = failedPrerequisite(check, results);
+      if (check.disruption !== undefined && !breakNodes)
+        report(check, skipped(`requires --break-nodes because this check ${check.disruption}`));
       else if (prerequisite) report(check, blocked(`the "${prerequisite.name}" check must pass first`, ''));
       else {
         // Record the original state before the first check that modifies the cluster.
@@ -139,7 +126,7 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
       );
     // Test data may exist if this test reached its first write, or if an earlier test was killed. Undo
     // actions run in reverse order, so the data is deleted before the locks are released.
-    if (before ?? needsRecovery)
+    if (before !== undefined || needsRecovery)
       harness.addUndo('delete the test data', (undoCtx) => system.scratch.drop(cluster, undoCtx));
     await cleanUp();
     const difference =
@@ -166,8 +153,16 @@ async function verifyRestored(
 
 const blocked = (seen: string, remedy: string): Finding => ({ kind: 'blocked', seen, remedy });
 
-const isNondisruptive = ({ name }: CheckResult): boolean =>
-  checks.find((c) => c.name === name)?.breaks === undefined;
+/**
+ * Every check depends on `requiredFields`. A disruptive check also depends on all nondisruptive checks, and on
+ * the cleanup after each earlier check.
+ */
+function failedPrerequisite(check: Check, results: readonly CheckResult[]): CheckResult | undefined {
+  const nondisruptive = checks.filter((c) => c.disruption === undefined);
+  const prerequisites = nondisruptive.includes(check) ? [requiredFields] : [...nondisruptive, restoredCheck];
+  const failed = results.filter(({ kind }) => kind === 'fails' || kind === 'blocked');
+  return failed.find(({ name }) => prerequisites.some((c) => c.name === name));
+}
 
 async function runCheck(check: Check, harness: Harness): Promise<Finding> {
   try {
@@ -178,58 +173,5 @@ async function runCheck(check: Check, harness: Harness): Promise<Finding> {
     if (error instanceof CheckFailure || error instanceof RollgateError)
       return fails(error.message, error.remedy);
     throw error;
-  }
-}
-
-/**
- * Releases the locks of an earlier test that was killed before it could clean up.
- * @returns Whether any such locks existed.
- * @throws `DATA_HELD` if the lock holder may still be active, or if recovery is needed and `breakNodes` is
- * false.
- */
-async function releaseStaleLocks(
-  { cluster, host, announce, breakNodes }: RunChecksOptions,
-  ctx: EffectContext,
-): Promise<boolean> {
-  const entries = await Promise.all(
-    cluster.nodes.map(async (node) => ({ node, holder: await host(node).lock.holder(ctx) })),
-  );
-  const locks = entries.flatMap(({ node, holder }) => (holder ? [{ node, holder }] : []));
-  const active = locks.find(({ holder }) => !isDead(holder.temporal))?.holder;
-  if (active) {
-    const owner = active.temporal.startsWith(holderPrefix) ? active.temporal : `run ${active.runId}`;
-    throw new RollgateError(
-      'DATA_HELD',
-      `cluster ${active.cluster} has been locked by ${owner} since ${active.since}`,
-      'Wait for the other run or test to finish, then run this test again.',
-    );
-  }
-  if (locks.length === 0) return false;
-  if (!breakNodes) {
-    throw new RollgateError(
-      'DATA_HELD',
-      'a previous adapter test was killed and may have left a node frozen or stopped, or left the cluster at a different feature level',
-      'Run the test again with --break-nodes, which first resumes or restarts all nodes. Check the feature level manually.',
-    );
-  }
-  announce(
-    'A previous adapter test was killed before it restored the cluster. Resuming or restarting the nodes before this test begins.',
-  );
-  for (const { node, holder } of locks) await host(node).lock.release(holder.runId, ctx);
-  return true;
-}
-
-/**
- * Returns whether the holder is a test on this host that has exited. A process on another host cannot be
- * checked.
- */
-function isDead(holder: string): boolean {
-  const [, pid, holderHost] = new RegExp(`^${holderPrefix} (\\d+)@(.+)$`).exec(holder) ?? [];
-  if (pid === undefined || holderHost !== hostname()) return false;
-  try {
-    process.kill(Number(pid), 0);
-    return false;
-  } catch (error) {
-    return errorCode(error) === 'ESRCH';
   }
 }

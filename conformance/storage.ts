@@ -15,15 +15,17 @@ import { type Harness, PreconditionError } from './harness.js';
 export const storage: Check = {
   name: 'storage',
   claim: 'a node can switch to another storage engine and back, and both engines receive every write',
-  breaks: 'switches a replica to another storage engine and back, with restarts',
+  disruption: 'switches a replica to another storage engine and back, with restarts',
   async run(harness) {
     const { system, cluster, ctx } = harness;
     const facet = system.storage;
     const none = unsupported('no other storage engine is available');
     // Check for support first, so that a cluster without another engine is not required to have a spare
     // replica.
-    const offers = await Promise.all(cluster.nodes.map(async ({ id }) => facet?.another?.(cluster, id, ctx)));
-    if (!facet || offers.every((offer) => offer === undefined)) return none;
+    const engines = await Promise.all(
+      cluster.nodes.map(async ({ id }) => facet?.another?.(cluster, id, ctx)),
+    );
+    if (!facet || engines.every((engine) => engine === undefined)) return none;
     const node = (await harness.waitHealthy()).requireSpareReplica();
     const to = await facet.another?.(cluster, node, ctx);
     if (!to) return none;

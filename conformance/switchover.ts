@@ -26,9 +26,9 @@ const pauseWritesRemedy =
 export const switchover: Check = {
   name: 'switchover',
   claim: 'switching over and back under write load loses no acknowledged writes',
-  breaks: 'switches each group over to a replica and back',
+  disruption: 'switches each group over to a replica and back',
   async run(harness): Promise<Finding> {
-    if ((await harness.offers()).switchover === undefined)
+    if ((await harness.capabilities()).switchover === undefined)
       return unsupported('the adapter does not support switchover');
     const groups = groupsIn(harness.cluster);
     const summaries: string[] = [];
@@ -159,7 +159,7 @@ async function requireFollowers(harness: Harness, { group }: HealthyGroup, prima
   if (isFollowed) return;
   throw new CheckFailure(
     `${detached.map((n) => n.id).join(', ')} did not start replicating from the new primary ${primary}: ${[...new Set(detached.map((n) => n.reason))].join('; ')}`,
-    (await harness.offers()).attaches
+    (await harness.capabilities()).attaches
       ? 'Make "attach" configure the node to replicate from the primary given in "to".'
       : 'If replicas do not find a new primary automatically, implement "attach".',
   );

@@ -1,5 +1,5 @@
 import type { ClusterSpec, EffectContext, HostLookup } from '../core/index.js';
-import { RollgateError } from '../core/index.js';
+import { isSuperseded } from './failures.js';
 
 /**
  * Presents the activity's fencing token (`EffectContext.token`) to every host before a cluster-wide change.
@@ -15,7 +15,6 @@ export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: Ef
   ctx.signal.throwIfAborted();
   // If at least one host accepts the token, every error except EFFECT_OVERTAKEN is ignored, whether the host
   // was unreachable or failed in another way. Such hosts are assumed to have no newer token than the others.
-  const isSuperseded = (e: Error): boolean => e instanceof RollgateError && e.code === 'EFFECT_OVERTAKEN';
   const failure =
     failures.find(isSuperseded) ?? (failures.length === claims.length ? failures[0] : undefined);
   if (failure !== undefined) throw failure;

@@ -13,6 +13,10 @@ import {
 export const isUnreachable = (error: unknown): boolean =>
   error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
 
+/** Whether a newer attempt has superseded this activity's fencing token, so that the activity must stop. */
+export const isSuperseded = (error: unknown): boolean =>
+  error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN';
+
 /** Returns the result of a request, or its error message as an unknown value. Throws only on cancellation. */
 export async function orUnknown<T>(request: Promise<T>, ctx: EffectContext): Promise<Observed<T>> {
   try {

@@ -25,13 +25,13 @@ interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
   /** Runs system-specific preflight checks. It is called only if the member list could be read. */
   readonly inspect?: (
     cluster: ClusterSpec,
-    wanted: GrowthRequest,
+    request: GrowthRequest,
     state: ClusterState,
     ctx: EffectContext,
   ) => Promise<Partial<Pick<GrowthPreflight, 'obstacles' | 'notes' | 'cures' | 'effects'>>>;
   /**
    * The name of a file in the data directory that prevents the node's service from starting. The file stays
-   * in place when the data is moved aside, unless the node is removed permanently (`forGood`).
+   * in place when the data is moved aside, unless the node is removed permanently.
    */
   readonly startBlocker?: string;
 }
@@ -66,15 +66,15 @@ const pollMs = 100;
 export function growthByMembership(deps: Dependencies): GrowthFacet {
   const { membership, host, launch, startBlocker } = deps;
   return {
-    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx),
-    async retire(cluster, { node }, { suffix, forGood, stopMs }, ctx) {
+    inspect: (cluster, request, ctx) => inspect(deps, cluster, request, ctx),
+    async retire(cluster, { node }, { suffix, forGood: isPermanent, stopMs }, ctx) {
       requireRemovable(await readState(deps, cluster, ctx), node);
       const spec = nodeSpec(cluster, node);
       const limits = { timeoutMs: stopMs, pollMs };
       await membership.removeMember(cluster, node, limits, ctx);
       await host(spec).lifecycle.stop(launch(cluster, node), limits, ctx);
       const kept = await moveDataAside(deps, cluster, spec, suffix, ctx);
-      if (forGood && startBlocker !== undefined && (await host(spec).data.inspect(ctx)))
+      if (isPermanent && startBlocker !== undefined && (await host(spec).data.inspect(ctx)))
         await host(spec).files.remove(startBlocker, ctx);
       return kept === undefined ? {} : { kept };
     },
@@ -188,17 +188,17 @@ async function moveDataAside(
 async function inspect(
   deps: Dependencies,
   cluster: ClusterSpec,
-  wanted: GrowthRequest,
+  request: GrowthRequest,
   ctx: EffectContext,
 ): Promise<GrowthPreflight> {
-  const prospect: GrowthPreflight = {
+  const preflight: GrowthPreflight = {
     joinsAs: 'learner',
     // No original state is needed for a rollback (`before`), and growth resolves no existing blockers
     // (`cures`).
     before: {},
     cures: [],
     obstacles: clusterSizeObstacles(cluster),
-    notes: planNotes(cluster, wanted),
+    notes: planNotes(cluster, request),
     effects: {
       fill: ['adds the node to the cluster as a learner (non-voting member)'],
       admit: ['promotes the learner to a voting member'],
@@ -207,20 +207,27 @@ async function inspect(
   let state: ClusterState;
   try {
     // `add` lists the new nodes, and `begun` the nodes that have already started to join.
-    const nodes = cluster.nodes.filter(({ id }) => !wanted.add.includes(id) || wanted.begun.includes(id));
+    const nodes = cluster.nodes.filter(({ id }) => !request.add.includes(id) || request.begun.includes(id));
     state = await readState(deps, { ...cluster, nodes }, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError)) throw error;
     const { message, remedy } = error;
-    return { ...prospect, obstacles: [...prospect.obstacles, { code: 'MEMBERS_UNKNOWN', message, remedy }] };
+    return {
+      ...preflight,
+      obstacles: [...preflight.obstacles, { code: 'MEMBERS_UNKNOWN', message, remedy }],
+    };
   }
-  const specific = await deps.inspect?.(cluster, wanted, state, ctx);
+  const specific = await deps.inspect?.(cluster, request, state, ctx);
   return {
-    ...prospect,
+    ...preflight,
     ...specific,
-    obstacles: [...prospect.obstacles, ...memberListObstacles(wanted, state), ...(specific?.obstacles ?? [])],
-    notes: [...prospect.notes, ...(specific?.notes ?? [])],
+    obstacles: [
+      ...preflight.obstacles,
+      ...memberListObstacles(request, state),
+      ...(specific?.obstacles ?? []),
+    ],
+    notes: [...preflight.notes, ...(specific?.notes ?? [])],
   };
 }
 

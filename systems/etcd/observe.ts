@@ -17,7 +17,7 @@ import type { ListedMember } from './member-list.js';
 import { clusterObstacles, addressMismatch } from './obstacles.js';
 import { whyNotOnHost } from './same-server.js';
 import type { MemberStatus } from './status.js';
-import { readGroupLevel, nodeLevel } from './version-switch.js';
+import { readGroupLevel, nodeLevel } from './feature-level.js';
 
 /*
  * Converts the responses of etcd's members to the system-independent `ClusterView` on which plans and gates

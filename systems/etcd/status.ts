@@ -159,8 +159,11 @@ export function leadersOfLatestTerm<T extends { readonly status?: MemberStatus }
  */
 export function preferredNodes(statuses: Statuses): readonly NodeId[] {
   const leader = latestLeader(statuses)?.node;
-  const rank = (s: Statuses[number]): number =>
-    s.node === leader ? 0 : s.status?.learner === false ? 1 : s.status ? 2 : 3;
+  const rank = ({ node, status }: Statuses[number]): number => {
+    if (node === leader) return 0;
+    if (!status) return 3;
+    return status.learner ? 2 : 1;
+  };
   return [...statuses].sort((a, b) => rank(a) - rank(b)).map((s) => s.node);
 }
 

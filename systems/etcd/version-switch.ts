@@ -1,31 +1,18 @@
 import { z } from 'zod';
 import {
-  type FeatureLevelView,
-  known,
   messageOf,
   type NodeId,
   type Observed,
   RollgateError,
   type SelfRaisingSwitch,
-  unknown,
-  valueOf,
 } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { claimHosts } from '../claim-hosts.js';
 import { isUnreachable, orUnknown } from '../failures.js';
-import { type MemberReport, leaderOf } from './member-reports.js';
 import { type EtcdContext, type EtcdDeps, type EtcdOperation, post } from './context.js';
 import { asRollgateError, EtcdError, grpcCode, isTransient } from './errors.js';
-import {
-  readStatuses,
-  compareSeries,
-  latestLeader,
-  type MemberStatus,
-  readClusterLevel,
-  seriesBefore,
-  seriesOf,
-  type Statuses,
-} from './status.js';
+import { downgradeInProgress, downgradePath, readDowngrade } from './feature-level.js';
+import { readStatuses, latestLeader, readClusterLevel, seriesOf, type Statuses } from './status.js';
 
 /** See https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go. */
 const noDowngrade = 'etcdserver: no inflight downgrade job';
@@ -36,8 +23,7 @@ const limits = { timeoutMs: 10_000, pollMs: 100 };
  * raises the cluster version automatically when the last member is upgraded, and lowers it a few seconds
  * after a downgrade is enabled. See https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
  *
- * This module also reads the level for observations. Levels are release series, such as `3.5`. Both
- * operations are idempotent: they read the state first and confirm it afterward.
+ * Both operations are idempotent: they read the state first and confirm it afterward.
  */
 export function createVersionSwitch(deps: EtcdDeps): SelfRaisingSwitch {
   return {
@@ -85,8 +71,8 @@ export function createVersionSwitch(deps: EtcdDeps): SelfRaisingSwitch {
         await postDowngrade(etcd, state.recipient, { action: 'CANCEL' });
       } catch (error) {
         ctx.signal.throwIfAborted();
-        const done = error instanceof EtcdError && error.message === noDowngrade;
-        if (!done && !mayHaveSucceeded(error)) {
+        const isAlreadyCanceled = error instanceof EtcdError && error.message === noDowngrade;
+        if (!isAlreadyCanceled && !mayHaveSucceeded(error)) {
           const remedy = "Check the leader's server log.";
           throw asRollgateError(error, state.recipient, 'cancel the downgrade', remedy);
         }
@@ -168,95 +154,4 @@ async function postDowngrade(etcd: EtcdOperation, node: NodeId, body: object): P
   await claimHosts(etcd.host, etcd.cluster, etcd.ctx);
   // Committing an entry can take longer than the default request timeout.
   await post(etcd, node, downgradePath, body, z.looseObject({}), { timeoutMs: 10_000 });
-}
-
-/** The first series whose servers report their storage version and whether a downgrade is enabled. */
-const reportingSince = '3.6';
-
-const downgradePath = '/v3/maintenance/downgrade';
-/** See https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go. */
-const downgradeInProgress = 'etcdserver: cluster has a downgrade job in progress';
-
-/**
- * Returns a member's feature level, which is its cluster version. From 3.6 on, the storage version must match
- * too, and it follows within seconds. While the two differ, the level is unknown: an older server cannot read
- * the data yet, or the newer format is not in effect yet.
- */
-export function nodeLevel(report: MemberReport): Observed<string> {
-  const { status, clusterLevel } = report;
-  if (!status) return unknown(report.failure ?? 'no response');
-  if (clusterLevel.kind === 'unknown') return clusterLevel;
-  const server = seriesOf(status.version);
-  if (server === undefined) return unknown(`could not parse server version "${status.version}"`);
-  if (compareSeries(server, reportingSince) < 0) return clusterLevel;
-  if (status.storageLevel === undefined) return unknown('the member reports no storage version');
-  if (status.storageLevel === clusterLevel.value) return clusterLevel;
-  return unknown(
-    `the member's storage version (${status.storageLevel}) does not match its cluster version (${clusterLevel.value})`,
-  );
-}
-
-/** Returns the cluster version on which the members agree, and the target of any enabled downgrade. */
-export async function readGroupLevel(
-  etcd: EtcdContext,
-  reports: readonly MemberReport[],
-): Promise<FeatureLevelView> {
-  const active = activeLevel(reports);
-  const leader = leaderOf(reports);
-  if (!leader?.status) return { active, downgrade: unknown('no leader is responding') };
-  const node = leader.spec.id;
-  if (valueOf(leader.quorumRead) !== true) {
-    return { active, downgrade: unknown(`${node} reports being the leader but could not confirm a quorum`) };
-  }
-  const statuses = reports.flatMap((r) => r.status ?? []);
-  return { active, downgrade: await readDowngrade(etcd, { node, status: leader.status, statuses, active }) };
-}
-
-function activeLevel(reports: readonly MemberReport[]): Observed<string> {
-  const responding = reports.filter((r) => r.status && r.clusterLevel.kind === 'known');
-  const levels = new Set(responding.map((r) => valueOf(r.clusterLevel)));
-  const [level] = levels;
-  if (level === undefined) return unknown('no member reports the cluster version');
-  if (levels.size === 1) return known(level);
-  const details = responding.map((r) => `${r.spec.id}: ${valueOf(r.clusterLevel) ?? ''}`);
-  return unknown(`the members report different cluster versions (${details.join(', ')})`);
-}
-
-/**
- * Returns the target of the enabled downgrade, or a known undefined if there is none.
- *
- * From 3.6 on, the leader's status contains the target. An older leader reveals a downgrade only by rejecting
- * a read-only VALIDATE request, so the target is taken from newer members. If there are none, the target must
- * be the active cluster version, and etcd finishes the downgrade within seconds.
- */
-async function readDowngrade(
-  etcd: EtcdContext,
-  leader: {
-    readonly node: NodeId;
-    readonly status: MemberStatus;
-    /** The status of every responding node. */
-    readonly statuses: readonly MemberStatus[];
-    readonly active: Observed<string>;
-  },
-): Promise<Observed<string | undefined>> {
-  if (leader.status.downgrade) return known(leader.status.downgrade.target);
-  if (leader.active.kind === 'unknown') return leader.active;
-  const previous = seriesBefore(leader.active.value);
-  if (previous === undefined)
-    return unknown(`cluster version ${leader.active.value} has no previous minor version`);
-  try {
-    const body = { action: 'VALIDATE', version: `${previous}.0` };
-    await post(etcd, leader.node, downgradePath, body, z.looseObject({}));
-    return known(undefined);
-  } catch (error) {
-    etcd.ctx.signal.throwIfAborted();
-    if (!(error instanceof EtcdError) || error.message !== downgradeInProgress) {
-      return unknown(`could not query the downgrade status on ${leader.node}: ${messageOf(error)}`);
-    }
-  }
-  const targets = new Set(leader.statuses.flatMap((s) => s.downgrade?.target ?? []));
-  const [target] = targets;
-  if (targets.size > 1)
-    return unknown(`the members report different downgrade targets (${[...targets].join(', ')})`);
-  return known(target ?? leader.active.value);
 }

@@ -86,7 +86,7 @@ export async function invokeAdapter<V extends Verb>(
       `To debug the adapter, run "${[program, ...call.args].join(' ')}" with this request on standard input: ${JSON.stringify(request)}`,
     );
   // Redact before truncating, because a partial secret would not be recognized.
-  if (result.kind === 'failed') throw unknownOutcome(truncate(secrets.redact(result.reason), false));
+  if (result.kind === 'failed') throw unknownOutcome(shortenFailure(secrets.redact(result.reason)));
   if (tookMs > withinMs / 2) {
     const limit = timeoutMs === undefined ? 'settings.answerWithin' : 'the timeout';
     onSlow?.(`adapter call "${verb}" for ${node} took ${tookMs} ms (${limit} is ${withinMs} ms)`);
@@ -94,7 +94,7 @@ export async function invokeAdapter<V extends Verb>(
   const response = tryParseJson(result.output);
   if (response === undefined) {
     throw unknownOutcome(
-      `expected one JSON object, but the adapter printed ${truncate(secrets.redact(result.output))}`,
+      `expected one JSON object, but the adapter printed ${quoteOutput(secrets.redact(result.output))}`,
     );
   }
   const refusal = Refusal.safeParse(response);
@@ -106,7 +106,7 @@ export async function invokeAdapter<V extends Verb>(
     );
   }
   const uncertain = UnknownOutcome.safeParse(response);
-  if (uncertain.success) throw unknownOutcome(truncate(secrets.redact(uncertain.data.unknown), false));
+  if (uncertain.success) throw unknownOutcome(shortenFailure(secrets.redact(uncertain.data.unknown)));
   const parsed = responses[verb].safeParse(response);
   if (parsed.success) return parsed.data as AdapterResponse<V>;
   const issues = parsed.error.issues.map((i) => `${i.path.join('.') || 'response'}: ${i.message}`);
@@ -180,13 +180,14 @@ async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal)
   }
 }
 
-/**
- * Shortens text for a message. It keeps the start of an output, but mostly the end of a failure reason, where
- * the final error appears.
- */
-function truncate(text: string, isOutput = true): string {
+/** Keeps mostly the end of the text, where the final error appears. */
+function shortenFailure(text: string): string {
   const trimmed = text.trim();
-  if (!isOutput) return trimmed.length > 700 ? `${trimmed.slice(0, 150)} … ${trimmed.slice(-500)}` : trimmed;
+  return trimmed.length > 700 ? `${trimmed.slice(0, 150)} … ${trimmed.slice(-500)}` : trimmed;
+}
+
+function quoteOutput(text: string): string {
+  const trimmed = text.trim();
   if (trimmed === '') return 'nothing';
   return JSON.stringify(trimmed.length > 150 ? `${trimmed.slice(0, 150)}…` : trimmed);
 }

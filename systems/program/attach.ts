@@ -55,8 +55,7 @@ export const createKeepUpstream =
     const [view] = (await observe(cluster, ctx, nodeSpec(cluster, node).group)).groups;
     const follows = view?.nodes.find((n) => n.id === node)?.upstream;
     const to = follows && valueOf(follows);
-    // Continue only if the upstream is the only primary of the group.
-    if (to === undefined || view?.primaries.join() !== to) return;
+    if (to === undefined || view?.primaries.length !== 1 || view.primaries[0] !== to) return;
     const upstream = { to, at: nodeSpec(cluster, to).address };
     await requestChange({ ...deps, cluster, ctx }, node, 'attach', upstream, attachMs);
   };

@@ -18,7 +18,7 @@ import type { AdapterResponse } from './protocol.js';
  * A node that has since been restored from a snapshot has no digest for the chosen entry, so a retry chooses
  * a new entry.
  */
-const attempts = 3;
+const maxAttempts = 3;
 /** How long a replica may take to reach the chosen entry. */
 const catchUpMs = 5000;
 /** Computing a digest may read all of the data. */
@@ -35,15 +35,16 @@ export const createCompare =
   (deps: AdapterDependencies, observe: Observe): BackupFacet['compare'] =>
   async (cluster, ctx) => {
     const adapter = { ...deps, cluster, ctx };
-    let last: Comparison | undefined;
-    for (let attempt = 0; attempt < attempts && last?.verdict !== 'hold'; attempt++) {
+    for (let attempt = 1; ; attempt++) {
       const { groups } = await observe(cluster, ctx);
       const results = await Promise.all(groups.map((group) => compareGroup(adapter, group)));
-      last = results.find((c) => c.verdict === 'hold') ?? results.find((c) => c.verdict === 'unknown');
-      if (!last)
+      const mismatch = results.find((c) => c.verdict === 'hold');
+      if (mismatch) return mismatch;
+      const incomplete = results.find((c) => c.verdict === 'unknown');
+      if (!incomplete)
         return equal(results.map((c) => c.observed).join('; '), results.map((c) => c.digest).join(' '));
+      if (attempt === maxAttempts) return incomplete;
     }
-    return last ?? inconclusive('no node was queried');
   };
 
 async function compareGroup(

@@ -49,29 +49,29 @@ export function createGrowth(deps: Dependencies): GrowthFacet {
   const groupOf = (cluster: ClusterSpec, node: NodeId): ClusterSpec =>
     withOnly(cluster, nodesIn(cluster, nodeSpec(cluster, node).group));
   return {
-    async inspect(cluster, wanted, ctx) {
+    async inspect(cluster, request, ctx) {
       const groups = groupsIn(cluster);
       // Inspect groups without new nodes too, because the run may also restart their nodes.
-      const prospects = await Promise.all(
+      const preflights = await Promise.all(
         groups.map(async (group) => {
           const ids = nodesIn(cluster, group);
           const inGroup = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((id) => ids.includes(id));
           // The existing members, the new nodes, the nodes to recreate, and the nodes that have started to
           // join.
-          const { members, add, rebuild, begun } = wanted;
+          const { members, add, rebuild, begun } = request;
           const scoped = {
             members: inGroup(members),
             add: inGroup(add),
             rebuild: inGroup(rebuild),
             begun: inGroup(begun),
           };
-          const prospect = await growth.inspect(withOnly(cluster, ids), { ...wanted, ...scoped }, ctx);
+          const preflight = await growth.inspect(withOnly(cluster, ids), { ...request, ...scoped }, ctx);
           const withGroup = (o: Obstacle): Obstacle =>
             groups.length > 1 ? { ...o, message: `${group}: ${o.message}` } : o;
-          return { ...prospect, obstacles: prospect.obstacles.map(withGroup) };
+          return { ...preflight, obstacles: preflight.obstacles.map(withGroup) };
         }),
       );
-      return prospects.reduce((all, next) => ({
+      return preflights.reduce((all, next) => ({
         ...all,
         obstacles: [...all.obstacles, ...next.obstacles],
         notes: [...new Set([...all.notes, ...next.notes])],
@@ -93,18 +93,18 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
   });
   return {
     ...growth,
-    async inspect(cluster, wanted, ctx) {
+    async inspect(cluster, request, ctx) {
       const { system, verbs } = await deps.describe(cluster, ctx);
-      const prospect = await growth.inspect(cluster, wanted, ctx);
+      const preflight = await growth.inspect(cluster, request, ctx);
       const missing = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
-      if (missing.length === 0) return prospect;
+      if (missing.length === 0) return preflight;
       const obstacle = {
         code: 'GROWTH_UNSUPPORTED',
         message: `cannot add nodes because the ${system} adapter does not implement ${missing.join(', ')}`,
         remedy:
           'Implement "add", "promote" and "remove" in the adapter (see docs/reference/adapter.md), then restart the workers.',
       };
-      return { ...prospect, obstacles: [obstacle] };
+      return { ...preflight, obstacles: [obstacle] };
     },
     async start(cluster, joining, ctx) {
       const adapter = { ...deps, cluster, ctx };

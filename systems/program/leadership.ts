@@ -2,7 +2,7 @@ import { counted } from '../../core/format.js';
 import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId, Observed } from '../../core/index.js';
 import { known, messageOf, RollgateError, unknown, valueOf } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { orUnknown } from '../failures.js';
+import { isSuperseded, orUnknown } from '../failures.js';
 import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
 import { requestChange } from './request-change.js';
 import type { Describe } from './describe.js';
@@ -45,9 +45,7 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
           await requestChange(adapter, node, 'drain', {}, remainingMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
-          // EFFECT_OVERTAKEN means that a newer fencing token superseded this activity. Other errors are
-          // retried.
-          if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
+          if (isSuperseded(error)) throw error;
           lastError = `; ${messageOf(error)}`;
           return false;
         }

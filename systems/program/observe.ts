@@ -95,8 +95,8 @@ async function observeGroup(
     }
   };
   const responses = await Promise.all(cluster.nodes.filter((n) => n.group === id).map(observeNode));
-  const first = discardForeign(responses);
-  const primary = primariesOf(first, description)[0]?.state;
+  const firstReports = discardForeign(responses);
+  const primary = primariesOf(firstReports, description)[0]?.state;
   const committed = primary?.committed ?? primary?.applied;
   // A replica may appear behind only because it responded before the primary, so query such replicas again.
   const seemsBehind = ({ state }: NodeReport): boolean =>
@@ -105,7 +105,7 @@ async function observeGroup(
     committed !== undefined &&
     state.applied < committed;
   const reports = discardForeign(
-    await Promise.all(first.map(async (s) => (seemsBehind(s) ? observeNode(s.spec) : s))),
+    await Promise.all(firstReports.map(async (s) => (seemsBehind(s) ? observeNode(s.spec) : s))),
   );
   const context = { cluster, description, committed };
   const obstacles = await Promise.all(reports.map((s) => nodeObstacles(adapter, s)));
@@ -156,10 +156,16 @@ interface Context {
   readonly committed: number | undefined;
 }
 
+function durabilityOf({ acknowledges }: Description): GroupView['durability'] {
+  if (acknowledges !== undefined) return known(acknowledges === 'quorum' ? 'quorum' : 'asynchronous');
+  return unknown(
+    'the adapter does not report "acknowledges" (which nodes must have a write before it is acknowledged)',
+  );
+}
+
 function groupView(id: string, reports: readonly NodeReport[], context: Context): GroupView {
   const primaries = primariesOf(reports, context.description);
   const [primary] = primaries;
-  const { acknowledges } = context.description;
   const epoch = primary?.state?.serving === true ? primary.state.epoch : undefined;
   const level = levelOf(reports);
   return {
@@ -167,12 +173,7 @@ function groupView(id: string, reports: readonly NodeReport[], context: Context)
     primaries: primaries.map((s) => s.spec.id),
     epoch:
       epoch === undefined ? unknown('no healthy primary reported an epoch (leadership term)') : known(epoch),
-    durability:
-      acknowledges === undefined
-        ? unknown(
-            'the adapter does not report "acknowledges" (which nodes must have a write before it is acknowledged)',
-          )
-        : known(acknowledges === 'quorum' ? 'quorum' : 'asynchronous'),
+    durability: durabilityOf(context.description),
     ...(level && { featureLevel: level }),
     nodes: reports.map((s) => nodeView(s, reports, context)),
   };
@@ -265,7 +266,7 @@ function syncState(
 
 /**
  * Determines whether enough voters remain serving and in sync for a quorum if the node stops. For a service
- * without voters, the adapter's `stop` field decides, and `window` names a risk that the operator can
+ * without voters, the adapter's `stop` field decides, and may name a risk that the operator can
  * acknowledge with `--accept`.
  */
 function stopSafety(id: string, reports: readonly NodeReport[], context: Context): StopSafety {
@@ -281,8 +282,12 @@ function stopSafety(id: string, reports: readonly NodeReport[], context: Context
       };
     const { safe, why, acceptAs: name } = declared;
     // `hold` blocks the stop. `borrow` lists settings to override temporarily, which adapters do not support.
-    const window = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
-    return { verdict: safe ? 'pass' : 'hold', evidence: why, ...(window && { window }) };
+    const acceptableRisk = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
+    return {
+      verdict: safe ? 'pass' : 'hold',
+      evidence: why,
+      ...(acceptableRisk && { window: acceptableRisk }),
+    };
   }
   const quorum = Math.floor(voters.length / 2) + 1;
   const healthy = voters.filter((voter) => {

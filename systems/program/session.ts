@@ -65,22 +65,22 @@ export async function checkSessionMode(
   const { cluster, ctx } = adapter;
   if (node === undefined || !(await describe(cluster, ctx)).verbs.includes(sessionVerb)) return [];
   const args = { prefix: `${testKeyPrefix(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
-  const readError = async (session?: Session): Promise<string | undefined> => {
+  const whyReadFails = async (session?: Session): Promise<string | undefined> => {
     const read = callAdapter(adapter, node, 'read', args, { by: session?.send }).finally(() =>
       session?.end(),
     );
     const result = await orUnknown(read, ctx);
     return result.kind === 'unknown' ? result.reason : undefined;
   };
-  const inSession = () => readError(createSession(adapter, cluster));
-  // Require two failures in session mode, because the first may be due to a brief stall of the host.
-  const reason =
-    (await inSession()) !== undefined && (await readError()) === undefined ? await inSession() : undefined;
+  if ((await whyReadFails(createSession(adapter, cluster))) === undefined) return [];
+  const failsWithoutSession = (await whyReadFails()) !== undefined;
+  if (failsWithoutSession) return [];
+  // Require a second failure in session mode, because the first may be due to a brief stall of the host.
+  const reason = await whyReadFails(createSession(adapter, cluster));
+  if (reason === undefined) return [];
   const remedy =
     'In session mode, make the adapter print and flush exactly one line per request. Send all other output to standard error.';
-  return reason === undefined
-    ? []
-    : [{ code: 'REHEARSAL_FAILED', message: `the adapter failed in session mode: ${reason}`, remedy }];
+  return [{ code: 'REHEARSAL_FAILED', message: `the adapter failed in session mode: ${reason}`, remedy }];
 }
 
 interface SessionProcess {

@@ -1,6 +1,7 @@
 import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError, valueOf } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
+import { isSuperseded } from '../failures.js';
 import type { AdapterDependencies } from './adapter.js';
 import { requestChange } from './request-change.js';
 import type { Observe } from './observe.js';
@@ -23,25 +24,21 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
   kind: 'transfer',
   async transfer(cluster, from, { group, candidates, epoch, timeoutMs, pollMs }, ctx) {
     const deadline = performance.now() + timeoutMs;
-    // The latest state, for the timeout message.
-    let progress = 'no primary was found';
+    let pendingReason = 'no primary was found';
     let lastError: string | undefined;
-    // Whether the latest call failed. If the primary changed anyway, the error becomes a warning, because the
-    // adapter may have skipped its last steps.
-    let hasFailed = false;
+    // If the primary changes despite a failed call, warn that the adapter may have skipped its last steps.
+    let lastCallFailed = false;
     const requestTransfer = async (to: NodeId): Promise<void> => {
       const timeoutMs = Math.max(100, deadline - performance.now());
       try {
         await requestChange({ ...deps, cluster, ctx }, from, 'transfer', { to }, timeoutMs);
-        hasFailed = false;
-        progress = `the adapter reported a successful transfer to ${to}, but ${from} is still the primary`;
+        lastCallFailed = false;
+        pendingReason = `the adapter reported a successful transfer to ${to}, but ${from} is still the primary`;
       } catch (error) {
         ctx.signal.throwIfAborted();
-        // Stop if a newer attempt has superseded this activity's fencing token. The next poll retries other
-        // errors.
-        if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
-        hasFailed = true;
-        progress = `${from} is still the primary`;
+        if (isSuperseded(error)) throw error;
+        lastCallFailed = true;
+        pendingReason = `${from} is still the primary`;
         if (lastError === undefined || timeoutMs >= minUsefulTimeoutMs) lastError = messageOf(error);
       }
     };
@@ -55,7 +52,7 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
       if (node === undefined || others.length > 0 || currentEpoch === undefined) {
         const candidate = interruptedCandidate(view, from, candidates);
         if (candidate !== undefined) await requestTransfer(candidate);
-        progress = whyNoPrimary(view);
+        pendingReason = whyNoPrimary(view);
         return undefined;
       }
       if (node !== from) {
@@ -71,12 +68,12 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
           node,
           epoch: currentEpoch,
           at: new Date().toISOString(),
-          ...(hasFailed && { warning: lastError }),
+          ...(lastCallFailed && { warning: lastError }),
         };
       }
       const to = chooseCandidate(view, candidates);
       if (to === undefined)
-        progress = `no promotion candidate (${candidates.join(', ')}) has caught up with ${from}${unreachableReasons(view)}`;
+        pendingReason = `no promotion candidate (${candidates.join(', ')}) has caught up with ${from}${unreachableReasons(view)}`;
       else await requestTransfer(to);
       return undefined;
     };
@@ -84,7 +81,7 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
     if (promotion) return promotion;
     throw new RollgateError(
       'PROMOTION_UNVERIFIED',
-      `the switchover from ${from} did not complete within ${timeoutMs} ms: ${progress}${lastError === undefined ? '' : `; ${lastError}`}`,
+      `the switchover from ${from} did not complete within ${timeoutMs} ms: ${pendingReason}${lastError === undefined ? '' : `; ${lastError}`}`,
       `Check the server logs and the adapter's "transfer" operation, then retry.`,
     );
   },
@@ -126,9 +123,8 @@ function interruptedCandidate(
 function whyNoPrimary(group: GroupView): string {
   const { primaries, epoch } = group;
   if (primaries.length > 1) return `${primaries.join(' and ')} each report the primary role`;
-  const reason =
-    primaries.length === 0 ? 'no node is the primary' : epoch.kind === 'unknown' ? epoch.reason : '';
-  return `${reason}${unreachableReasons(group)}`;
+  if (primaries.length === 0) return `no node is the primary${unreachableReasons(group)}`;
+  return `${epoch.kind === 'unknown' ? epoch.reason : ''}${unreachableReasons(group)}`;
 }
 
 const unreachableReasons = ({ nodes }: GroupView): string =>

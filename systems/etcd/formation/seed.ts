@@ -95,11 +95,11 @@ export const verifySeed =
         (member) => readSeedState(member, expected),
       );
       await workspace.seedCopy.copies.removeScratch(ctx);
-      const same = sameHash(actual.hash, expected);
-      const alone = actual.members === `${seed} (${url})`;
-      const verdict = same === undefined ? 'unknown' : same && alone ? 'pass' : 'hold';
+      const hasSameHash = sameHash(actual.hash, expected);
+      const isOnlyMember = actual.members === `${seed} (${url})`;
       const observed = `${formatHash(actual.hash)}; members: ${actual.members}; key count from a linearizable read: ${actual.keys}`;
-      return { verdict, observed, required };
+      if (hasSameHash === undefined) return { verdict: 'unknown', observed, required };
+      return { verdict: hasSameHash && isOnlyMember ? 'pass' : 'hold', observed, required };
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (error instanceof RollgateError && error.retryable) throw error;

@@ -7,16 +7,16 @@ const script = loadScript(import.meta.url, './first-start.sh');
 
 /** Describes each subcommand of the script for error messages. */
 const scriptActions = {
-  begin: 'start etcd for the initial sync',
+  start: 'start etcd for the initial sync',
   status: 'check the progress of the initial sync',
   commit: 'move the synced data into the data directory',
   list: 'list incomplete initial syncs',
-  drop: 'clean up an incomplete initial sync',
+  discard: 'clean up an incomplete initial sync',
 } as const;
 type Action = keyof typeof scriptActions;
 
 /** A syncing member writes continuously, so this long without a write means that the sync has stalled. */
-export const idleSeconds = 120;
+export const stallSeconds = 120;
 
 /**
  * Controls the initial sync of a member that a systemd unit normally starts. `id` is always the etcd member
@@ -31,7 +31,7 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
   const dataDir = DataDirectory.parse(host.node.host) ?? '';
   type RunOptions = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
   const run = async (action: Action, id: string, options: RunOptions = {}): Promise<string[]> => {
-    const args = ['-c', script, 'sh', action, dataDir, id, ...(options.args ?? [])];
+    const args = ['-c', script, 'sh', action, dataDir, id, String(stallSeconds), ...(options.args ?? [])];
     const tool = { ...options, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code === 0) return stdout.split('\n').filter((line) => line !== '');
@@ -49,7 +49,7 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
   };
   return {
     /** Starts etcd in the background, where it continues even if the worker exits. */
-    begin(id: string, unit: UnitConfig, initialCluster: string): Promise<void> {
+    start(id: string, unit: UnitConfig, initialCluster: string): Promise<void> {
       const staging = `${dataDir}/rollgate-joining-${id}`;
       const { args, env, file } = withSettings(unit, {
         'data-dir': `${staging}/data`,
@@ -61,26 +61,23 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
       // If the unit uses a configuration file, the script saves the modified copy from standard input at this
       // path.
       const flags = file ? [`--config-file=${staging}/config`] : args;
-      return claimAndRun('begin', id, {
+      return claimAndRun('start', id, {
         args: [unit.program, ...flags],
         env,
         input: file ? JSON.stringify(file) : '',
       });
     },
-    /**
-     * Reports whether the sync is progressing (`works`), stalled (`idle`), or exited or never started
-     * (`ended`).
-     */
+    /** A sync that was never started is reported as `stopped`. */
     async status(id: string) {
-      const [state, ...logLines] = await run('status', id, { args: [String(idleSeconds)] });
-      return { state: state as 'works' | 'idle' | 'ended', logTail: logLines.join('\n') };
+      const [state, ...logLines] = await run('status', id);
+      return { state: state as 'syncing' | 'stalled' | 'stopped', logTail: logLines.join('\n') };
     },
     /** Stops etcd and moves its data into the unit's data directory with one atomic rename. */
     commit: (id: string) => claimAndRun('commit', id),
     /** Stops and deletes all incomplete syncs. */
-    async dropAll(): Promise<void> {
+    async discardAll(): Promise<void> {
       // `list` takes no member ID.
-      for (const id of await run('list', '')) await claimAndRun('drop', id);
+      for (const id of await run('list', '')) await claimAndRun('discard', id);
     },
   };
 }

@@ -22,27 +22,27 @@ import { runOnHost } from '../process.js';
 import { unitObstacles } from './unit-obstacles.js';
 
 interface Inspection extends EtcdOperation {
-  readonly wanted: GrowthRequest;
-  readonly list: LeaderView;
+  readonly request: GrowthRequest;
+  readonly view: LeaderView;
 }
 
 /**
  * Runs the etcd preflight checks for `rollgate grow`: the configuration, connectivity and free disk space of
  * each joining node. Privileges and member restarts are not checked here, because every plan checks them.
  *
- * A joining node is either new (`wanted.add`) or a member whose data is recreated (`wanted.rebuild`).
+ * A joining node is either new (`request.add`) or a member whose data is recreated (`request.rebuild`).
  * `obstacles` block the plan, and `effects` are the plan's descriptions of adding a node (`fill`) and
  * promoting it (`admit`). `usesServiceConfig` means that a service manager such as systemd starts the node.
  */
 export async function inspectGrowth(
   etcd: EtcdOperation,
-  wanted: GrowthRequest,
+  request: GrowthRequest,
 ): Promise<Pick<GrowthPreflight, 'obstacles' | 'effects'>> {
   // `members` are the current members, and `begun` are the nodes that have already started to join.
-  const existing = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
-  const list = await readLeaderView({ ...etcd, cluster: existing });
-  const check = { ...etcd, wanted, list };
-  const joiners = [...wanted.rebuild, ...wanted.add];
+  const existing = withOnly(etcd.cluster, [...request.members, ...request.rebuild, ...request.begun]);
+  const view = await readLeaderView({ ...etcd, cluster: existing });
+  const check = { ...etcd, request, view };
+  const joiners = [...request.rebuild, ...request.add];
   const obstacles = await Promise.all(joiners.map((node) => joinerObstacles(check, node)));
   const fill = ['adds the node to the cluster as a learner (non-voting member)'];
   if (etcd.cluster.nodes.some((node) => etcd.host(node).lifecycle.usesServiceConfig)) {
@@ -63,11 +63,11 @@ const peerOf = ({ cluster }: Inspection, node: NodeId): string =>
  * Reports members whose loopback peer URL other hosts cannot reach. This is etcd's default and goes unnoticed
  * on a standalone node.
  */
-function loopbackObstacles({ cluster, wanted, list }: Inspection): Obstacle[] {
+function loopbackObstacles({ cluster, request, view }: Inspection): Obstacle[] {
   const { peers, peerTls } = settingsOf(cluster);
   if (Object.values(peers).every(isLoopback)) return [];
-  return wanted.members.flatMap((node) => {
-    const member = memberOf(list, node);
+  return request.members.flatMap((node) => {
+    const member = memberOf(view, node);
     const peer = peers[node] ?? '';
     if (member === undefined || !isLoopback(peer)) return [];
     const { address } = nodeSpec(cluster, node);
@@ -86,18 +86,17 @@ function loopbackObstacles({ cluster, wanted, list }: Inspection): Obstacle[] {
 }
 
 async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
-  const { cluster, list, ctx } = check;
+  const { cluster, view, ctx } = check;
   const spec = nodeSpec(cluster, node);
   const host = check.host(spec);
-  // The member names that the joining node must not use.
-  const names = [
-    ...list.members.filter((m) => m.node !== node).map((m) => m.name),
+  const takenNames = [
+    ...view.members.filter((m) => m.node !== node).map((m) => m.name),
     ...cluster.nodes.map((n) => n.id).filter((id) => id !== node),
   ];
   try {
     requireWalInDataDir(settingsOf(cluster));
     return [
-      ...(host.lifecycle.usesServiceConfig ? await unitObstacles(host, cluster, names, ctx) : []),
+      ...(host.lifecycle.usesServiceConfig ? await unitObstacles(host, cluster, takenNames, ctx) : []),
       ...(await networkObstacles(check, node)),
       ...(await diskObstacles(check, node)),
     ];
@@ -115,14 +114,14 @@ async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacl
 }
 
 /**
- * Opens a TCP connection from the host of `from` with bash's `/dev/tcp`. Returns the error text, or an empty
- * string on success.
+ * Opens a TCP connection from the host of `from` with bash's `/dev/tcp`. Returns the error text, or
+ * undefined on success.
  */
-async function connectError(
+async function whyCannotConnect(
   { host, cluster, ctx }: Inspection,
   from: NodeId,
   address: string,
-): Promise<string> {
+): Promise<string | undefined> {
   const spec = nodeSpec(cluster, from);
   // For example, `[::1]:2380` becomes `/dev/tcp/::1/2380`.
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
@@ -131,9 +130,8 @@ async function connectError(
   const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 };
   const { code, stderr } = await host(spec).exec.run(tool, ctx);
-  return code === 0
-    ? ''
-    : stderr.replace(/\n.*/s, '').replace(/^\/dev\/tcp\S*: (line \d+: )?/, '') || 'timed out after 5 s';
+  if (code === 0) return undefined;
+  return stderr.replace(/\n.*/s, '').replace(/^\/dev\/tcp\S*: (line \d+: )?/, '') || 'timed out after 5 s';
 }
 
 /**
@@ -142,7 +140,7 @@ async function connectError(
  * different error.
  */
 async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
-  const { cluster, wanted, list, host } = check;
+  const { cluster, request, view, host } = check;
   const spec = nodeSpec(cluster, node);
   const joinerPeer = peerOf(check, node);
   const obstacles: Obstacle[] = [];
@@ -154,9 +152,9 @@ async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstac
   });
   // A successful connection means that the address is taken. A node that is being rebuilt or has started to
   // join may be listening itself.
-  if (wanted.add.includes(node) && !wanted.begun.includes(node)) {
+  if (request.add.includes(node) && !request.begun.includes(node)) {
     for (const address of [joinerPeer, spec.address]) {
-      if ((await connectError(check, list.leader, address)) !== '') continue;
+      if ((await whyCannotConnect(check, view.leader, address)) !== undefined) continue;
       const message = `address ${address} of new node ${node} is already in use`;
       obstacles.push({
         code: 'JOINER_SETTINGS',
@@ -168,11 +166,12 @@ async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstac
   }
   // Local nodes share one host, so there is no network to check.
   if (!host(spec).lifecycle.usesServiceConfig) return obstacles;
-  for (const member of wanted.members.filter((id) => !isLoopback(peerOf(check, id)))) {
-    const outbound = await connectError(check, node, peerOf(check, member));
-    if (outbound !== '') obstacles.push(unreachable(node, member, outbound));
-    const inbound = await connectError(check, member, joinerPeer);
-    if (inbound !== '' && !inbound.includes('refused')) obstacles.push(unreachable(member, node, inbound));
+  for (const member of request.members.filter((id) => !isLoopback(peerOf(check, id)))) {
+    const outbound = await whyCannotConnect(check, node, peerOf(check, member));
+    if (outbound !== undefined) obstacles.push(unreachable(node, member, outbound));
+    const inbound = await whyCannotConnect(check, member, joinerPeer);
+    if (inbound !== undefined && !inbound.includes('refused'))
+      obstacles.push(unreachable(member, node, inbound));
   }
   return obstacles;
 }
@@ -183,15 +182,15 @@ const walBytes = 128_000_000;
 
 /** Checks the free disk space. A rebuild frees none, because the previous data is kept on the same volume. */
 async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
-  const { host, cluster, wanted, list, ctx } = check;
-  if (wanted.begun.includes(node)) return [];
+  const { host, cluster, request, view, ctx } = check;
+  if (request.begun.includes(node)) return [];
   const spec = nodeSpec(cluster, node);
   const facts = await host(spec).data.inspect(ctx);
   // The value is undefined, which skips the check, for a node with neither a data directory nor a service.
   const free =
     facts?.freeBytes ??
     (host(spec).lifecycle.usesServiceConfig && (await readParentFreeBytes(host(spec), ctx)));
-  const { dbSize } = await post(check, list.leader, '/v3/maintenance/status', {}, DatabaseSize);
+  const { dbSize } = await post(check, view.leader, '/v3/maintenance/status', {}, DatabaseSize);
   if (free === undefined || free >= dbSize + walBytes) return [];
   const message = `${node} has ${free} bytes of free disk space, but the database and WAL require ${dbSize + walBytes} bytes`;
   return [{ code: 'DISK_TOO_SMALL', node, message, remedy: `Free up disk space on the host of ${node}.` }];

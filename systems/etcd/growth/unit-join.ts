@@ -9,7 +9,7 @@ import { addLearner } from '../membership/membership.js';
 import { removeFromList } from '../membership/remove-member.js';
 import { initialCluster, readJoinRecord, notAMember, writeJoinRecord } from '../membership/start-member.js';
 import { readStatus } from '../status.js';
-import { initialSyncOn, idleSeconds } from './first-start.js';
+import { initialSyncOn, stallSeconds } from './first-start.js';
 import { memberNameOf, readUnitConfig } from './unit-settings.js';
 
 /*
@@ -19,8 +19,8 @@ import { memberNameOf, readUnitConfig } from './unit-settings.js';
  *
  *   listed as   join record     sync              `joinCluster`
  *   (absent)    any             any               blocks the unit, adds a learner and starts a sync
- *   learner     none or other   `idle`, `ended`   removes the learner, then does the same
- *   learner     none or other   `works`           waits, writes the record and moves the data into place
+ *   learner     none or other   stalled, stopped  removes the learner, then does the same
+ *   learner     none or other   syncing           waits, writes the record and moves the data into place
  *   learner     this ID         any               finishes the move
  *   voter       any             any               does nothing
  *
@@ -43,11 +43,6 @@ interface UnitNode extends EtcdOperation {
   readonly node: NodeId;
 }
 
-/**
- * Returns the node's host and the controls of its initial sync. `sync.begin` starts etcd in a staging
- * directory, `commit` stops it and moves the data into place (idempotently), and `dropAll` stops and deletes
- * every incomplete sync. `status` reports `works` (writing data), `idle` (stalled) or `ended` (not running).
- */
 function openNode({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
   return { ctx, host: host(spec), sync: initialSyncOn(host(spec), ctx) };
@@ -75,7 +70,7 @@ export async function leaveCluster(unit: UnitNode): Promise<void> {
     if ((await readMember(unit))?.role === 'voter') await host.files.remove(startBlocker, ctx);
     throw error;
   }
-  await sync.dropAll();
+  await sync.discardAll();
 }
 
 /**
@@ -89,15 +84,15 @@ export async function joinCluster(unit: UnitNode): Promise<void> {
   const member = await readMember(unit);
   if (member?.role === 'voter') return;
   // A matching join record means that an earlier attempt completed the sync. Otherwise, a sync that is still
-  // making progress (`works`) continues, and any other sync starts over.
+  // making progress continues, and any other sync starts over.
   if (member && (await readJoinRecord(host, ctx)) === member.id) return sync.commit(member.id);
-  const isSyncing = member !== undefined && (await sync.status(member.id)).state === 'works';
+  const isSyncing = member !== undefined && (await sync.status(member.id)).state === 'syncing';
   const id = isSyncing ? member.id : await startSync(unit);
   try {
     await waitUntilSynced(unit, id);
   } catch (error) {
     // Discard the failed sync, so that the next attempt rereads the unit's settings.
-    if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.dropAll();
+    if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.discardAll();
     throw error;
   }
   // Write the record (a file in the data directory) first, so that a retry finishes the move and does not
@@ -123,7 +118,7 @@ async function startSync(unit: UnitNode): Promise<string> {
   // The unit may have run and created data before it was blocked.
   await host.data.moveAside(`replaced-${hex(member.id)}`, launch(cluster, node), ctx, startBlocker);
   const url = peerUrl(settingsOf(cluster), node);
-  await sync.begin(member.id, config, initialCluster(view.members, member, memberNameOf(config), url));
+  await sync.start(member.id, config, initialCluster(view.members, member, memberNameOf(config), url));
   return member.id;
 }
 
@@ -147,7 +142,7 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
         `initial sync of ${node} failed: ${reason}. Last output:\n${logTail}`,
         "Check the node's etcd configuration, its certificates and its connectivity to the other members, then retry.",
       );
-    if (state === 'ended') throw failed('etcd exited');
+    if (state === 'stopped') throw failed('etcd exited');
     try {
       const { memberId, applied } = await readStatus(unit, node);
       if (memberId === id && applied > 0 && (await readMember(unit))?.started === true) return true;
@@ -155,7 +150,7 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
       ctx.signal.throwIfAborted();
       lastError = messageOf(error);
     }
-    if (state === 'idle') throw failed(`no data was received for ${idleSeconds} s (${lastError})`);
+    if (state === 'stalled') throw failed(`no data was received for ${stallSeconds} s (${lastError})`);
     if ((await readMember(unit))?.started === true) joinedAt ??= Date.now();
     if (joinedAt !== undefined && Date.now() - joinedAt > responseTimeoutMs)
       throw failed(`the member joined the cluster but is not responding (${lastError})`);

@@ -82,10 +82,10 @@ function unwrapShell(command: readonly string[]): readonly string[] {
 function normalizeFlags(args: readonly string[]): string[] {
   const flags: string[] = [];
   for (const word of args) {
-    const last = word.startsWith('-') ? undefined : flags.pop();
-    flags.push(
-      last === undefined ? word.replace(/^--?/, '--') : `${last}${last.includes('=') ? ' ' : '='}${word}`,
-    );
+    const previousFlag = word.startsWith('-') ? undefined : flags.pop();
+    if (previousFlag === undefined) flags.push(word.replace(/^--?/, '--'));
+    else if (previousFlag.includes('=')) flags.push(`${previousFlag} ${word}`);
+    else flags.push(`${previousFlag}=${word}`);
   }
   return flags;
 }

@@ -7,8 +7,11 @@
 binary=$1 packages=$2; shift 2
 tmp_dir=$(mktemp -d) || exit
 trap 'rm -rf "$tmp_dir"' EXIT
+extracted_binary=$tmp_dir/usr/bin/$binary
+# Fails if the given package file does not contain the binary.
+extract_binary() { dpkg-deb --fsys-tarfile "$1" | tar -x -C "$tmp_dir" "./usr/bin/$binary" 2>/dev/null; }
 # Find apt's cache directory. apt-config prints it as d='PATH'.
-archives=$(apt-config shell d Dir::Cache::archives/d | sed "s/^d='\(.*\)'$/\1/")
+apt_cache=$(apt-config shell d Dir::Cache::archives/d | sed "s/^d='\(.*\)'$/\1/")
 for package in $packages; do
   # Split NAME=VERSION at the first equals sign.
   name=${package%%=*} version=$(printf %s "${package#*=}" | sed 's/:/%3a/g')
@@ -16,11 +19,11 @@ for package in $packages; do
   # takes the path of a package in a local repository. It omits downloaded packages, so the apt cache is
   # searched too. File names in the cache encode a colon as %3a.
   local_debs=$(apt-get install -y --reinstall --allow-downgrades --allow-change-held-packages -o Debug::NoLocking=true --print-uris "$package" | sed -n "s/^'[a-z]*:\(\/[^']*\/${name}_[^']*\)'.*/\1/p")
-  for deb in "$archives/${name}_${version}"_*.deb $local_debs; do
-    # If the file exists, extract only the binary. Skip a package that does not contain it.
-    [ ! -f "$deb" ] || dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$tmp_dir" "./usr/bin/$binary" 2>/dev/null || continue
-    # If the binary was extracted, run it and exit with its status.
-    [ ! -x "$tmp_dir/usr/bin/$binary" ] || { "$tmp_dir/usr/bin/$binary" "$@"; exit; }
+  for deb in "$apt_cache/${name}_${version}"_*.deb $local_debs; do
+    if [ -f "$deb" ] && extract_binary "$deb" && [ -x "$extracted_binary" ]; then
+      "$extracted_binary" "$@"
+      exit $?
+    fi
   done
 done
 exit 44

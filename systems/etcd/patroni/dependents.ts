@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Dependents, type NodeId, type Observed, type Obstacle, unknown } from '../../../core/index.js';
-import { messageOf, RollgateError } from '../../../core/index.js';
+import { known, messageOf, RollgateError } from '../../../core/index.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
 import { orUnknown } from '../../failures.js';
 import { settingsOf } from '../client.js';
@@ -51,8 +51,8 @@ function includesChange(version: string, releases: readonly string[]): boolean {
 function dcsNotes(clusters: readonly PatroniCluster[]): string[] {
   if (clusters.length === 0) return [];
   const summaries = clusters.map(({ path, leader, paused, versions }) => {
-    const state = paused ? 'in maintenance mode' : leader === undefined ? 'no leader' : `leader ${leader}`;
-    return `${path} (${state}, Patroni ${versions.join(', ')})`;
+    const leadership = leader === undefined ? 'no leader' : `leader ${leader}`;
+    return `${path} (${paused ? 'in maintenance mode' : leadership}, Patroni ${versions.join(', ')})`;
   });
   return [`Patroni uses this etcd cluster as the DCS for ${summaries.join(', ')}`];
 }
@@ -99,19 +99,19 @@ const V2 = z.looseObject({
   node: z.looseObject({ nodes: z.array(z.looseObject({ key: z.string() })).default([]) }),
 });
 
-/** The top-level v2 keys, or the reason why they could not be listed. Undefined if no member serves the v2 API. */
-type V2Keys = readonly string[] | string | undefined;
+/** The top-level v2 keys. Undefined if no member serves the v2 API. */
+type V2Keys = Observed<readonly string[]> | undefined;
 
 async function readV2Keys({ client, cluster, ctx }: EtcdContext): Promise<V2Keys> {
   const query = async (node: NodeId): Promise<V2Keys> => {
     try {
       const body: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal: ctx.signal }));
-      return V2.parse(body).node.nodes.map((n) => n.key);
+      return known(V2.parse(body).node.nodes.map((n) => n.key));
     } catch (error) {
       ctx.signal.throwIfAborted();
       const isAbsent = error instanceof EtcdError && error.message.startsWith('HTTP 404');
       // Another check reports unreachable members.
-      return isAbsent || error instanceof RollgateError ? undefined : messageOf(error);
+      return isAbsent || error instanceof RollgateError ? undefined : unknown(messageOf(error));
     }
   };
   return (await Promise.all(cluster.nodes.map((n) => query(n.id)))).find((keys) => keys !== undefined);
@@ -123,9 +123,9 @@ const withoutV2 = '3.6';
 function checkV2Api(keys: V2Keys, targets: readonly string[]): Dependents {
   if (keys === undefined) return { notes: [], obstacles: [] };
   const keySummary =
-    typeof keys === 'string'
-      ? `could not list its keys: ${keys}`
-      : `top-level keys: ${keys.join(', ') || 'none'}`;
+    keys.kind === 'unknown'
+      ? `could not list its keys: ${keys.reason}`
+      : `top-level keys: ${keys.value.join(', ') || 'none'}`;
   const finding = `the etcd v2 API is enabled (${keySummary}). Patroni uses this API if the Patroni configuration has an "etcd" section instead of "etcd3"`;
   const target = targets.find((t) => compareSeries(t, withoutV2) >= 0);
   if (target === undefined) return { notes: [finding], obstacles: [] };

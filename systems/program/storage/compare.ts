@@ -1,6 +1,13 @@
-import { type NodeId, type Position, RollgateError } from '../../../core/index.js';
+import {
+  known,
+  type NodeId,
+  type Observed,
+  type Position,
+  RollgateError,
+  unknown,
+} from '../../../core/index.js';
 import type { StorageComparison } from '../../../core/ports/storage.js';
-import { waitUntil } from '../../../util/poll.js';
+import { poll } from '../../../util/poll.js';
 import { type AdapterContext, callAdapter, settingsOf } from '../adapter.js';
 import { formatStorages, isServing, readStorages } from './storages.js';
 
@@ -60,32 +67,21 @@ export async function compareStorages(
         `the digest of ${other} is for entry ${second.at}, but the digest of ${serving} is for entry ${first.at}`,
       );
     const position = entryPosition(first.at);
-    return first.digest === second.digest
-      ? {
-          verdict: 'pass',
-          position,
-          digest: first.digest,
-          observed: `${serving} and ${other} both have digest ${first.digest}`,
-        }
-      : {
-          verdict: 'hold',
-          position,
-          observed: `${serving} has digest ${first.digest}, but ${other} has digest ${second.digest}`,
-        };
+    if (first.digest !== second.digest) {
+      const observed = `${serving} has digest ${first.digest}, but ${other} has digest ${second.digest}`;
+      return { verdict: 'hold', position, observed };
+    }
+    const observed = `${serving} and ${other} both have digest ${first.digest}`;
+    return { verdict: 'pass', position, digest: first.digest, observed };
   };
 
-  let last = inconclusive('no digest was requested');
-  const tryCompare = async (): Promise<boolean> => {
-    try {
-      last = await compare();
-      return true;
-    } catch (error) {
+  const tryCompare = (): Promise<Observed<StorageComparison>> =>
+    compare().then(known, (error: unknown) => {
       ctx.signal.throwIfAborted();
       if (!(error instanceof RollgateError)) throw error;
-      last = inconclusive(error.message);
-      return false;
-    }
-  };
-  await waitUntil(tryCompare, { timeoutMs: retryForMs, pollMs: 500 }, ctx);
-  return last;
+      return unknown(error.message);
+    });
+  const retries = { timeoutMs: retryForMs, pollMs: 500 };
+  const result = await poll(tryCompare, ({ kind }) => kind === 'known', retries, ctx);
+  return result.kind === 'known' ? result.value : inconclusive(result.reason);
 }

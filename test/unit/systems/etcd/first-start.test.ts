@@ -26,7 +26,7 @@ let host: HostLookup;
 const first = (token = 5) => initialSyncOn(host(installedNode(stub, 'data', 'etcd')), ctx(token));
 const at = (path: string): string => join(stub.directory, 'data', path);
 const begun = async (): Promise<void> => {
-  await first().begin('7', unit, 'e1=a,e2=b');
+  await first().start('7', unit, 'e1=a,e2=b');
   await expect.poll(() => existsSync(at('rollgate-joining-7/data/member')), { timeout: 30_000 }).toBe(true);
 };
 
@@ -37,7 +37,7 @@ beforeEach(() => {
   stub.stand('etcd', 'env | grep ^ETCD_; mkdir -p "${2#*=}/member"; exec sleep 120');
 });
 afterEach(async () => {
-  await first().dropAll();
+  await first().discardAll();
   stub.remove();
 });
 
@@ -46,19 +46,19 @@ test("R-FORM-5: starts with the unit's settings and current members, and commits
   expect(stub.calls('etcd')[0]).toMatch(
     /^--name=e2 --data-dir=\S+ --initial-cluster=e1=a,e2=b --initial-cluster-state=existing /,
   );
-  expect(await first().status('7')).toEqual({ state: 'works', logTail: 'ETCD_SNAPSHOT_COUNT=5' });
+  expect(await first().status('7')).toEqual({ state: 'syncing', logTail: 'ETCD_SNAPSHOT_COUNT=5' });
   await first().commit('7');
   await first().commit('7');
   expect(readdirSync(at('')).sort()).toEqual(['member', 'proxy']);
-  await expect(first().begin('8', unit, '')).rejects.toThrow('not prepared');
+  await expect(first().start('8', unit, '')).rejects.toThrow('not prepared');
 });
 
 test('R-FORM-5: detects and discards a stalled start, but not with a stale fencing token', async () => {
   await begun();
   for (const name of ['config', 'lock', 'pid']) utimesSync(at(`rollgate-joining-7/${name}`), 1, 1);
-  await expect(first(1).dropAll()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
-  expect(await first().status('7')).toMatchObject({ state: 'idle' });
-  await first().dropAll();
+  await expect(first(1).discardAll()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
+  expect(await first().status('7')).toMatchObject({ state: 'stalled' });
+  await first().discardAll();
   expect(readdirSync(at(''))).toEqual(['proxy']);
   await expect(first().commit('7')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });

@@ -4,7 +4,7 @@ import { type MemberReport, lagOf } from '../../../../systems/etcd/member-report
 import type { ListedMember } from '../../../../systems/etcd/member-list.js';
 import { stopSafety } from '../../../../systems/etcd/observe.js';
 import type { MemberStatus } from '../../../../systems/etcd/status.js';
-import { nodeLevel } from '../../../../systems/etcd/version-switch.js';
+import { nodeLevel } from '../../../../systems/etcd/feature-level.js';
 
 const status = (id: string, change: Partial<MemberStatus> = {}): MemberStatus => ({
   memberId: id,
