@@ -59,6 +59,8 @@ export interface HarnessOptions {
  */
 export interface Harness extends HarnessOptions {
   readonly ctx: EffectContext;
+  /** The polling limits for a node to stop or recover. */
+  readonly recovery: { readonly timeoutMs: number; readonly pollMs: number };
   /** Returns the optional capabilities that the adapter supports for this cluster. */
   capabilities(): Promise<OfferedCapabilities>;
   /** Queries every node once. `ms` is the duration of the observation. */
@@ -163,12 +165,7 @@ export function createHarness(
       return { wasSecondPrimary: false };
     const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
     // Read the role first, because attaching turns a second primary into a replica.
-    const beforeAttach = await poll(
-      observeNode,
-      (view) => view?.reachable.kind === 'known',
-      recovery,
-      callCtx,
-    );
+    const beforeAttach = await poll(observeNode, (n) => n?.reachable.kind === 'known', recovery, callCtx);
     const attached = await system.attach(cluster, spec.group, [node], callCtx);
     const wasSecondPrimary =
       attached.some((t) => t.node === node) &&
@@ -189,6 +186,7 @@ export function createHarness(
   return {
     ...options,
     ctx,
+    recovery,
     observe,
     until,
     addUndo,

@@ -163,13 +163,9 @@ async function write({ harness, target }: Change): Promise<Position> {
   );
 }
 
-function stop(
-  { harness: { cluster, system, host, timeouts }, target }: Change,
-  ctx: EffectContext,
-): Promise<void> {
-  const spec = nodeSpec(cluster, target.node);
-  const limits = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
-  return host(spec).lifecycle.stop(system.launch(cluster, target.node), limits, ctx);
+function stop({ harness, target: { node } }: Change, ctx: EffectContext): Promise<void> {
+  const { cluster, system, host, recovery } = harness;
+  return host(nodeSpec(cluster, node)).lifecycle.stop(system.launch(cluster, node), recovery, ctx);
 }
 
 /**
@@ -177,11 +173,11 @@ function stop(
  * @throws {@link PreconditionError} on timeout.
  */
 async function start({ harness, target }: Change, ctx: EffectContext): Promise<void> {
-  const { cluster, system, timeouts } = harness;
+  const { cluster, system, recovery } = harness;
   await harness.restoreNode(target.node, ctx);
   const responds = async (): Promise<boolean> =>
     findNode(await system.observe(cluster, ctx), target.node)?.role.kind === 'known';
-  if (!(await waitUntil(responds, { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs }, ctx)))
+  if (!(await waitUntil(responds, recovery, ctx)))
     throw new PreconditionError(
       `${target.node} was started but does not respond`,
       "Check the node's server log.",

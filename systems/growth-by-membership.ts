@@ -212,11 +212,8 @@ async function inspect(
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError)) throw error;
-    const { message, remedy } = error;
-    return {
-      ...preflight,
-      obstacles: [...preflight.obstacles, { code: 'MEMBERS_UNKNOWN', message, remedy }],
-    };
+    const obstacle = { code: 'MEMBERS_UNKNOWN', message: error.message, remedy: error.remedy };
+    return { ...preflight, obstacles: [...preflight.obstacles, obstacle] };
   }
   const specific = await deps.inspect?.(cluster, request, state, ctx);
   return {

@@ -63,13 +63,8 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
             'The run checks the cluster again and continues with the current primary.',
           );
         }
-        return {
-          group,
-          node,
-          epoch: currentEpoch,
-          at: new Date().toISOString(),
-          ...(lastCallFailed && { warning: lastError }),
-        };
+        const promotion = { group, node, epoch: currentEpoch, at: new Date().toISOString() };
+        return lastCallFailed ? { ...promotion, warning: lastError } : promotion;
       }
       const to = chooseCandidate(view, candidates);
       if (to === undefined)
