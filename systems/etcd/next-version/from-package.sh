@@ -21,8 +21,7 @@ for package in $packages; do
   local_debs=$(apt-get install -y --reinstall --allow-downgrades --allow-change-held-packages -o Debug::NoLocking=true --print-uris "$package" | sed -n "s/^'[a-z]*:\(\/[^']*\/${name}_[^']*\)'.*/\1/p")
   for deb in "$apt_cache/${name}_${version}"_*.deb $local_debs; do
     if [ -f "$deb" ] && extract_binary "$deb" && [ -x "$extracted_binary" ]; then
-      "$extracted_binary" "$@"
-      exit $?
+      "$extracted_binary" "$@"; exit $?
     fi
   done
 done
