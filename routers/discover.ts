@@ -25,10 +25,10 @@ export async function detectRouters(
   machine: HostConnection,
   node: NodeId,
   ctx: EffectContext,
-  scriptsOn = createScripts(),
+  scriptsForHost = createScripts(),
 ): Promise<readonly DetectedRouter[]> {
   const label = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
-  const output = await routerHost(label, scriptsOn(machine).asLogin()).query(findScript, [], ctx);
+  const output = await routerHost(label, scriptsForHost(machine).asLogin()).query(findScript, [], ctx);
   // For each instance, the script prints `router NAME FILES` and then its configuration, prefixed with `| `.
   const [, ...sections] = `\n${output}`.split('\nrouter ');
   return sections.map((text) => {

@@ -17,6 +17,8 @@ interface RouterHost {
   /** Returns false if the watchdog's action is currently running. */
   armWatchdog(watchdog: Watchdog, ctx: EffectContext): Promise<boolean>;
   cancelWatchdog(name: string, ctx: EffectContext): Promise<boolean>;
+  /** Reports a failure as a blocker instead of throwing. */
+  checkWatchdogSupport(ctx: EffectContext): Promise<readonly Obstacle[]>;
 }
 
 /** @param router Names the proxy in error messages. */
@@ -33,6 +35,7 @@ export function routerHost(router: string, runScript: RunScript): RouterHost {
     query: async (...script) => requireOutput(router, await run(...script)),
     armWatchdog: (watchdog, ctx) => orUnreachable(armWatchdog(runScript, watchdog, ctx), ctx.signal),
     cancelWatchdog: (name, ctx) => orUnreachable(cancelWatchdog(runScript, name, ctx), ctx.signal),
+    checkWatchdogSupport: (ctx) => checkWatchdogSupport(router, runScript, ctx),
   };
 }
 
@@ -82,7 +85,7 @@ export const routerWatchdogName = (cluster: string, settings: unknown): string =
   `clients-${cluster}-${createHash('sha256').update(JSON.stringify(settings)).digest('hex').slice(0, 8)}`;
 
 /** Arms and cancels a watchdog that does nothing, and returns a blocker if the proxy's host cannot run it. */
-export async function checkWatchdogSupport(
+async function checkWatchdogSupport(
   router: string,
   run: RunScript,
   ctx: EffectContext,

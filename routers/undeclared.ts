@@ -1,5 +1,5 @@
 import type { ClusterSpec, EffectContext, NodeSpec, Obstacle } from '../core/index.js';
-import type { createScripts } from '../shell/scripts.js';
+import type { ScriptsForHost } from '../shell/scripts.js';
 import type { HostConnection } from '../shell/settings.js';
 import { isLocalHost, detectRouters } from './discover.js';
 
@@ -10,7 +10,7 @@ import { isLocalHost, detectRouters } from './discover.js';
  * inspected.
  */
 export async function checkUndeclaredRouters(
-  scriptsOn: ReturnType<typeof createScripts>,
+  scriptsForHost: ScriptsForHost,
   connectionOf: (node: NodeSpec) => HostConnection | undefined,
   { system, nodes }: ClusterSpec,
   ctx: EffectContext,
@@ -20,7 +20,7 @@ export async function checkUndeclaredRouters(
   const checks = nodes.map(async (node): Promise<readonly Obstacle[]> => {
     const connection = connectionOf(node);
     if (!connection) return [];
-    const detected = await detectRouters(connection, node.id, ctx, scriptsOn);
+    const detected = await detectRouters(connection, node.id, ctx, scriptsForHost);
     const pointsToNode = detected.some(
       ({ router, hosts }) =>
         router.kind === 'pgbouncer' &&

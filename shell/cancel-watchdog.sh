@@ -1,11 +1,7 @@
-# Cancels the watchdog named `$1` by removing its deadline file. Called by watchdog.ts. The timer process
-# removes the remaining files; if it is no longer alive, this script does. lock-watchdog.sh sets `$file` and
-# `$dir`, and exits with 45 if the action is currently running.
-#
-# A watchdog is a detached timer that undoes a temporary change, such as a client pause, if the worker fails.
+# Cancels the watchdog named `$1` by removing its deadline file. Exits with 45 if its action is running. A
+# watchdog is a detached timer that undoes a temporary change, such as a client pause, if the worker fails.
 . ./lock-watchdog.sh
-rm -f "$file"
-# A live timer keeps `.alive` locked, so clean up only if the lock is free. `rmdir` fails while other
-# watchdogs use the directory, which the final `true` ignores.
-! flock -n "$file.alive" true || { rm -f "$file.alive" "$file.lock"; rmdir "$dir" 2>/dev/null; }
-true
+set_watchdog_dir; deadline_file=$watchdog_dir/$1; lock_watchdog "$deadline_file"
+rm -f "$deadline_file"
+# A live timer removes the remaining files itself. `rmdir` fails while other watchdogs use the directory.
+if ! timer_is_alive "$deadline_file"; then rm -f "$deadline_file.alive" "$deadline_file.lock"; rmdir "$watchdog_dir" 2>/dev/null || true; fi

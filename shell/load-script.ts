@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 
 /**
  * Reads a shell script so that its text can be sent to a host, as in `loadScript(import.meta.url,
- * './hold.sh')`. rollgate installs no files on hosts, so each line of the form `. ./other.sh` is replaced
+ * './pause.sh')`. rollgate installs no files on hosts, so each line of the form `. ./other.sh` is replaced
  * with the text of that file. Comment lines and blank lines are removed.
  */
 export function loadScript(moduleUrl: string, path: string): string {

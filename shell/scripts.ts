@@ -31,6 +31,8 @@ export interface Scripts {
   asLogin(owner?: string): RunScript;
 }
 
+export type ScriptsForHost = (connection: HostConnection) => Scripts;
+
 /**
  * The tracing channel that reports every script, for example to benchmarks. See
  * https://nodejs.org/api/diagnostics_channel.html#class-tracingchannel.
@@ -87,7 +89,7 @@ const waitForSlot = ({ waiting }: Pool, signal: AbortSignal): Promise<void> =>
 /**
  * Returns a lookup that keeps one pool for each host. A full pool evicts its oldest idle shell if necessary.
  */
-export function createScripts(): (connection: HostConnection) => Scripts {
+export function createScripts(): ScriptsForHost {
   const pools = new Map<string, Pool>();
 
   const removeIdle = (pool: Pool, idle: IdleShell): void => {

@@ -6,16 +6,9 @@ import {
   type Router,
   type RoutingState,
 } from '../../core/index.js';
-import {
-  routerWatchdogName,
-  pauseFailed,
-  refused,
-  routerHost,
-  checkWatchdogSupport,
-} from '../router-host.js';
+import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
 import { loadScript } from '../../shell/load-script.js';
-import type { RunScript, Scripts } from '../../shell/scripts.js';
-import type { HostConnection } from '../../shell/settings.js';
+import type { RunScript, ScriptsForHost } from '../../shell/scripts.js';
 import type { CommandRoutingSettings } from './settings.js';
 
 /*
@@ -36,6 +29,7 @@ const retryScript = 'until "$@"; do sleep 0.5; done';
 const findMissing =
   'for p; do { command -v "$p" && { [ "${p#/}" = "$p" ] || [ -x "$p" ]; }; } >/dev/null || echo "$p"; done';
 
+const holdLabel = 'the routing.hold command';
 const holdScript = loadScript(import.meta.url, './hold.sh');
 
 const commandHost = (command: readonly string[], run: RunScript) =>
@@ -44,13 +38,13 @@ const commandHost = (command: readonly string[], run: RunScript) =>
 /** Creates a router that runs the operator's commands, with a node's ID and address as the last arguments. */
 export function createCommandRouter(
   settings: CommandRoutingSettings,
-  scriptsOn: (connection: HostConnection) => Scripts,
+  scriptsForHost: ScriptsForHost,
 ): Router {
-  const run = scriptsOn(settings.machine).asLogin();
-  const call = (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) =>
+  const run = scriptsForHost(settings.machine).asLogin();
+  const runForNode = (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) =>
     commandHost(command, run).query('"$@"', [...command, id, address], ctx, settings.timeout);
-  const state = async (node: NodeSpec, ctx: EffectContext): Promise<RoutingState> => {
-    const output = await call(settings.state, node, ctx);
+  const queryState = async (node: NodeSpec, ctx: EffectContext): Promise<RoutingState> => {
+    const output = await runForNode(settings.state, node, ctx);
     if (states.includes(output)) return output as RoutingState;
     throw refused(
       settings.state.join(' '),
@@ -59,28 +53,27 @@ export function createCommandRouter(
   };
   return {
     async drain(_cluster, node, ctx) {
-      await call(settings.drain, node, ctx);
+      await runForNode(settings.drain, node, ctx);
     },
     async restore(_cluster, node, ctx) {
-      await call(settings.restore, node, ctx);
+      await runForNode(settings.restore, node, ctx);
     },
-    state: (_cluster, node, ctx) => state(node, ctx),
+    state: (_cluster, node, ctx) => queryState(node, ctx),
     async obstacles(cluster, ctx) {
-      const { drain, restore, hold, release, check } = settings;
-      const executables = [drain, restore, settings.state, hold, release, check].flatMap(
-        (c) => c?.slice(0, 1) ?? [],
-      );
+      const { drain, restore, state, hold, release, check } = settings;
+      const executables = [drain, restore, state, hold, release, check].flatMap((c) => c?.slice(0, 1) ?? []);
       const name = 'the host that runs the routing commands';
-      const missing = await routerHost(name, run).query(findMissing, [...new Set(executables)], ctx);
+      const host = routerHost(name, run);
+      const missing = await host.query(findMissing, [...new Set(executables)], ctx);
       if (missing !== '')
         throw refused(name, `command not found or not executable: ${missing.replaceAll('\n', ', ')}`);
       for (const node of cluster.nodes) {
-        await state(node, ctx);
-        if (check) await call(check, node, ctx);
+        await queryState(node, ctx);
+        if (check) await runForNode(check, node, ctx);
       }
-      return hold ? checkWatchdogSupport(name, run, ctx) : [];
+      return hold ? host.checkWatchdogSupport(ctx) : [];
     },
-    ...pauseMethods(settings, run, call),
+    ...pauseMethods(settings, run, runForNode),
   };
 }
 
@@ -91,13 +84,13 @@ export function createCommandRouter(
 function pauseMethods(
   settings: CommandRoutingSettings,
   run: RunScript,
-  call: (command: readonly string[], node: NodeSpec, ctx: EffectContext) => Promise<string>,
+  runForNode: (command: readonly string[], node: NodeSpec, ctx: EffectContext) => Promise<string>,
 ): Pick<Router, 'hold' | 'prolong' | 'release'> {
   const { hold, release, limit } = settings;
   if (!release) return {};
   const host = commandHost(release, run);
   const resume: Router['release'] = async ({ name: cluster }, primary, ctx) => {
-    await call(release, primary, ctx);
+    await runForNode(release, primary, ctx);
     if (hold) await host.cancelWatchdog(routerWatchdogName(cluster, settings), ctx);
   };
   if (!hold) return { release: resume };
@@ -115,7 +108,7 @@ function pauseMethods(
     async hold(cluster, primary, ctx) {
       if (!(await arm(cluster, ctx))) {
         throw pauseFailed(
-          'the routing.hold command',
+          holdLabel,
           'the watchdog is currently resuming clients after an earlier pause',
           'rollgate retries automatically.',
         );
@@ -127,11 +120,7 @@ function pauseMethods(
         ctx.signal.throwIfAborted();
         // The failed command may have paused some clients.
         await resume(cluster, primary, ctx);
-        throw pauseFailed(
-          'the routing.hold command',
-          messageOf(error),
-          'Fix the routing.hold command, then retry.',
-        );
+        throw pauseFailed(holdLabel, messageOf(error), 'Fix the routing.hold command, then retry.');
       }
     },
   };

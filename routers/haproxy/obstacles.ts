@@ -65,8 +65,9 @@ export function haproxyObstacles(
         `Add a server for each node to backend ${backend}. If the backend finds the primary through DNS, remove the backend from routing.writes instead.`,
       );
     }
-    // `since` is the number of seconds since the server last went up or down.
-    const serving = members.filter((s) => s.up && s.admin === 'ready' && s.since > convergenceSeconds);
+    const serving = members.filter(
+      (s) => s.up && s.admin === 'ready' && s.secondsInState > convergenceSeconds,
+    );
     const unchecked = members.filter((s) => !s.checked);
     if (unchecked.length > 0 || serving.length > 1) {
       const formatNames = (list: readonly NodeServer[]): string =>

@@ -1,15 +1,8 @@
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import {
-  routerWatchdogName,
-  refused,
-  routerHost,
-  unreachable,
-  checkWatchdogSupport,
-} from '../router-host.js';
+import { routerWatchdogName, refused, routerHost, unreachable } from '../router-host.js';
 import { loadScript } from '../../shell/load-script.js';
-import type { Scripts } from '../../shell/scripts.js';
-import type { HostConnection } from '../../shell/settings.js';
+import type { ScriptsForHost } from '../../shell/scripts.js';
 import { combineStates } from '../combine-states.js';
 import { haproxyObstacles, checkProcessSockets } from './obstacles.js';
 import { type NodeServer, matchServers } from './match-servers.js';
@@ -44,21 +37,18 @@ const noop = (): Promise<void> => Promise.resolve();
  *   `release`   the primary's, in `settings.writes`          ready and up, with checks briefly disabled
  *   `release`   all others in `settings.writes`              down
  */
-export function createHaproxy(
-  settings: HaproxySettings,
-  scriptsOn: (connection: HostConnection) => Scripts,
-): Router {
-  const scripts = scriptsOn(settings.machine);
+export function createHaproxy(settings: HaproxySettings, scriptsForHost: ScriptsForHost): Router {
+  const scripts = scriptsForHost(settings.machine);
   const run = settings.user === undefined ? scripts.asLogin() : scripts.as(settings.user);
   const { machine } = settings;
   const name = `HAProxy at ${settings.socket}${machine.kind === 'ssh' ? ` on ${machine.destination}` : ''}`;
   const host = routerHost(name, run);
 
-  // With `guardName`, the commands are sent only while the watchdog of that name is armed. A watchdog is a
+  // With `watchdogName`, the commands are sent only while the watchdog of that name is armed. A watchdog is a
   // timer on the HAProxy host that undoes a temporary change even if every worker fails.
-  const send = (commands: readonly string[], ctx: EffectContext, guardName?: string): Promise<string> => {
-    const script = guardName === undefined ? sendScript : guardedSendScript;
-    const args = [settings.socket, commands.join(';'), guardName ?? ''];
+  const send = (commands: readonly string[], ctx: EffectContext, watchdogName?: string): Promise<string> => {
+    const script = watchdogName === undefined ? sendScript : guardedSendScript;
+    const args = [settings.socket, commands.join(';'), watchdogName ?? ''];
     return host.query(script, args, ctx);
   };
   const readServers = async ({ nodes }: ClusterSpec, ctx: EffectContext): Promise<readonly NodeServer[]> => {
@@ -73,23 +63,18 @@ export function createHaproxy(
     }
   };
   /** Sends commands that change state. HAProxy responds to these only if they fail. */
-  const change = async (
-    commands: readonly string[],
-    ctx: EffectContext,
-    guardName?: string,
-  ): Promise<void> => {
+  const change = async (commands: readonly string[], ctx: EffectContext, watchdogName?: string) => {
     if (commands.length === 0) return;
-    const response = await send([...new Set(commands)], ctx, guardName);
+    const response = await send([...new Set(commands)], ctx, watchdogName);
     if (response !== '') throw refused(name, response);
   };
-  const set = ({ backend, name: server }: Server, setting: string): string =>
+  const setServer = ({ backend, name: server }: Server, setting: string): string =>
     `set server ${backend}/${server} ${setting}`;
   const makeReady = (servers: readonly Server[]): string[] =>
-    servers.filter((s) => s.admin !== 'ready').map((s) => set(s, 'state ready'));
+    servers.filter((s) => s.admin !== 'ready').map((s) => setServer(s, 'state ready'));
 
   // Reads the server states and arms the watchdog, and returns a function that redirects writes in one
-  // request. A server's `health` is the `backend/name` whose check determines its state, which can be a
-  // tracked server.
+  // request.
   const prepareRelease: NonNullable<Router['prepareRelease']> = async (cluster, primary, ctx) => {
     if (settings.writes.length === 0) return noop;
     const servers = await readServers(cluster, ctx);
@@ -105,7 +90,7 @@ export function createHaproxy(
     }
     if (notReady.length === 0 && others.length === 0) return noop;
     // A stale check result could revert the override, so checks stay disabled until the watchdog fires.
-    const enableChecks = new Set(writeServers.map((s) => `enable health ${s.health}`));
+    const enableChecks = new Set(writeServers.map((s) => `enable health ${s.healthSource}`));
     const watchdog = {
       name: routerWatchdogName(cluster.name, settings),
       afterMs: healthOverrideMs,
@@ -113,27 +98,22 @@ export function createHaproxy(
       args: [settings.socket, [...enableChecks].join(';')],
     };
     await host.armWatchdog(watchdog, ctx);
-    return () =>
-      change(
-        [
-          ...targets.map((s) => `disable health ${s.health}`),
-          ...targets.flatMap((s) => [`set server ${s.health} state ready`, set(s, 'state ready')]),
-          ...targets.map((s) => `set server ${s.health} health up`),
-          ...others.map((s) => `set server ${s.health} health down`),
-          ...staleReplicaServers(settings, servers, primary.id).map(
-            (s) => `set server ${s.health} health stopping`,
-          ),
-        ],
-        ctx,
-        watchdog.name,
-      );
+    const staleReplicas = staleReplicaServers(settings, servers, primary.id);
+    const commands = [
+      ...targets.map((s) => `disable health ${s.healthSource}`),
+      ...targets.flatMap((s) => [`set server ${s.healthSource} state ready`, setServer(s, 'state ready')]),
+      ...targets.map((s) => `set server ${s.healthSource} health up`),
+      ...others.map((s) => `set server ${s.healthSource} health down`),
+      ...staleReplicas.map((s) => `set server ${s.healthSource} health stopping`),
+    ];
+    return () => change(commands, ctx, watchdog.name);
   };
 
   return {
     async drain(cluster, node, ctx) {
       const { forNode } = drainableServers(settings, await readServers(cluster, ctx));
       const ready = forNode(node.id).filter((s) => s.admin === 'ready');
-      const commands = ready.map((s) => set(s, 'state drain'));
+      const commands = ready.map((s) => setServer(s, 'state drain'));
       await change(commands, ctx);
     },
 
@@ -171,19 +151,18 @@ export function createHaproxy(
       // `unchanged` is an invalid state. HAProxy checks permissions first, so this tests them without any
       // effect.
       const trials = [
-        ...[...drainable, ...writing].map((s) => set(s, 'state unchanged')),
-        ...writing.map((s) => `set server ${s.health} health unchanged`),
+        ...[...drainable, ...writing].map((s) => setServer(s, 'state unchanged')),
+        ...writing.map((s) => `set server ${s.healthSource} health unchanged`),
       ];
       const response = trials.length === 0 ? '' : await send([...new Set(trials)], ctx);
       const denied = response
         .split('\n')
         .filter((line) => line !== '' && !/^'set server .*' expects /.test(line));
-      const obstacles = [
+      return [
         ...haproxyObstacles(name, settings, cluster, servers, [...new Set(denied)]),
         ...checkProcessSockets(name, settings, cluster, await send(['show info'], ctx)),
+        ...(writing.length > 0 ? await host.checkWatchdogSupport(ctx) : []),
       ];
-      if (writing.length === 0) return obstacles;
-      return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
     prepareRelease,
@@ -196,7 +175,7 @@ export function createHaproxy(
  * are excluded, because a drained node must still receive writes if it becomes the primary.
  */
 function drainableServers({ writes, backends }: HaproxySettings, servers: readonly NodeServer[]) {
-  const writing = new Set(servers.filter((s) => writes.includes(s.backend)).map((s) => s.health));
+  const writing = new Set(servers.filter((s) => writes.includes(s.backend)).map((s) => s.healthSource));
   const all = servers.filter(
     ({ backend, name }) =>
       !writes.includes(backend) &&
@@ -208,7 +187,7 @@ function drainableServers({ writes, backends }: HaproxySettings, servers: readon
     all: all.filter((s) => s.node !== undefined),
     forNode: (node: NodeId): readonly NodeServer[] => all.filter((s) => s.node === node),
     // These slots lost their DNS address while drained, so they can no longer be matched to a node.
-    orphaned: all.filter((s) => s.left),
+    orphaned: all.filter((s) => s.orphaned),
   };
 }
 
@@ -224,10 +203,10 @@ function staleReplicaServers(
 ): readonly NodeServer[] {
   const { forNode, writing } = drainableServers(settings, servers);
   return forNode(primary).filter(
-    ({ backend, health, up, checked }) =>
+    ({ backend, healthSource, up, checked }) =>
       up &&
       checked &&
-      !writing.has(health) &&
+      !writing.has(healthSource) &&
       servers.some((s) => s.backend === backend && s.node !== primary && s.up),
   );
 }

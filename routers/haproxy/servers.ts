@@ -8,17 +8,17 @@ export interface Server {
   /** The administrative state. Maintenance mode counts as `drained`. */
   readonly admin: 'ready' | 'drained';
   /** True for an orphaned slot, which is drained and has lost its address. DNS can assign any node to it. */
-  readonly left: boolean;
+  readonly orphaned: boolean;
   /** True if the operational state, which health checks determine, allows connections. */
   readonly up: boolean;
   /** The number of seconds since the operational state last changed. */
-  readonly since: number;
+  readonly secondsInState: number;
   /** True if the server is still up although its last check failed. */
   readonly falling: boolean;
   /** True if this server, or the server that it tracks, has a health check or an agent check. */
   readonly checked: boolean;
   /** The `backend/name` of the server that determines the health: the tracked server, or else this one. */
-  readonly health: string;
+  readonly healthSource: string;
 }
 
 /**
@@ -53,9 +53,9 @@ export function parseServers(response: string): readonly Server[] {
   const stats = new Map(
     parseTable(lines, '# pxname,', ',')?.map((field) => [`${field('pxname')}/${field('svname')}`, field]),
   );
-  const healthOf = (server: string): string => {
+  const healthSourceOf = (server: string): string => {
     const next = stats.get(server)?.('tracked');
-    return next === undefined || next === '' ? server : healthOf(next);
+    return next === undefined || next === '' ? server : healthSourceOf(next);
   };
   const idOf = (field: Row): string => `${field('be_name')}/${field('srv_name')}`;
   const has = (field: Row, name: string, bits: number): boolean => (Number(field(name)) & bits) !== 0;
@@ -65,7 +65,7 @@ export function parseServers(response: string): readonly Server[] {
       .map(idOf),
   );
   return states.map((field) => {
-    const health = healthOf(idOf(field));
+    const healthSource = healthSourceOf(idOf(field));
     const up = serving.has(field('srv_op_state'));
     return {
       backend: field('be_name'),
@@ -73,12 +73,12 @@ export function parseServers(response: string): readonly Server[] {
       address: field('srv_addr'),
       port: field('srv_port'),
       admin: has(field, 'srv_admin_state', blockingBits) ? 'drained' : 'ready',
-      left: has(field, 'srv_admin_state', forcedDrain) && has(field, 'srv_admin_state', withoutAddress),
+      orphaned: has(field, 'srv_admin_state', forcedDrain) && has(field, 'srv_admin_state', withoutAddress),
       up,
-      since: Number(field('srv_time_since_last_change')),
-      falling: up && lastCheckFailed(stats.get(health)),
-      checked: checked.has(health),
-      health,
+      secondsInState: Number(field('srv_time_since_last_change')),
+      falling: up && lastCheckFailed(stats.get(healthSource)),
+      checked: checked.has(healthSource),
+      healthSource,
     };
   });
 }

@@ -1,69 +1,69 @@
-# Collects the facts for the preflight checks in obstacles.ts. console.sh describes the shared variables.
-# Arguments, after the common ones: the entries of `routing.reads`, and the name of the watchdog. Output
-# lines:
-# - `console SOCKET ERROR` if admin commands fail. Nothing else is printed then.
-# - `holding` if a run has armed the watchdog for a pause.
-# - `stuck ENTRY REASON` if an entry cannot be redirected (see entries.sh).
-# - `entry|other NAME ADDRESS PAUSED POOL_MODE` for entries that `routing` does or does not cover.
-# - `pool DATABASE USER MODE`, `user NAME session` and `config KEY VALUE`.
-# - `alias ADDRESS NODE_ADDRESS` if an entry reaches a node under another name.
-# - `login NODE_ADDRESS ERROR` if this host cannot log in to a node.
-#
-# An entry is a database in PgBouncer's [databases] section, or one generated from the fallback `*`. `refresh`
-# sets `$snapshot` (the entries and pools of all processes), `$names` (the entries that a switchover pauses)
-# and `$declared` (those in the configuration, plus `/whole` if the main file was readable). `$any` is a dummy
-# name that reveals where `*` points, and `has LIST WORD` tests membership.
+# Prints facts about PgBouncer for the preflight checks in obstacles.ts. The first word of each line is its
+# kind. An entry is a database in the [databases] section, or one generated from the fallback entry `*`.
+# Arguments 1 to 8 are the settings in common.sh.
+read_entries=$9 watchdog_name=${10}
+. ./state.sh
 . ./redirect.sh
+. ./writable.sh
 . ../../shell/watchdog-files.sh
-for socket in $sockets; do
-  # Test admin access without any effect. Only administrators receive "no such database".
-  output=$(console "$socket" -c 'RESUME "no entry of rollgate"' -c 'SHOW VERSION' 2>&1 >/dev/null)
-  case $output in *'no such database'*) ;; *) echo "console $socket $output" | tr '\n' ' '; echo; exit 0 ;; esac
+
+# Print only `console SOCKET ERROR` if admin commands fail. Only administrators receive "no such database".
+for socket in $SOCKET_DIRS; do
+  error=$(admin_console "$socket" -c 'RESUME "no entry of rollgate"' -c 'SHOW VERSION' 2>&1 >/dev/null)
+  case $error in *'no such database'*) ;; *) echo "console $socket $error" | join_lines; echo; exit 0 ;; esac
 done
-! is_armed "$2" || echo holding
-refresh; check_redirect
-# Also list the entries that a run would not pause. These include `*` unless it serves a write entry.
-covered="$names $1" names="$names $1 $any"; query_all
-echo "$snapshot" | sort | while read -r kind db at rest; do
+if is_armed "$watchdog_name"; then echo watchdog-armed; fi
+refresh_state; find_redirect_blockers
+
+# Print `entry|other NAME ADDRESS PAUSED POOL_MODE` for entries that the routing settings do or do not cover.
+is_absent_from_config() { main_config_was_read && ! is_declared "$1"; }
+query_all_processes "$managed_entries $read_entries $FALLBACK_PROBE"
+echo "$console_rows" | sort | while read -r kind entry details; do
   [ "$kind" = entry ] || continue
-  # PgBouncer keeps listing generated entries for a while after `*` is removed from the configuration.
-  [ "$db" != $any ] || ! has "$declared" /whole || has "$declared" '*' || continue
-  if has "$covered" "$db" || { [ "$db" = $any ] && [ -n "$uses_fallback" ]; }; then kind=entry; else kind=other; fi
-  if [ "$db" = $any ]; then db='*'; elif [ "$kind" = other ] && has "$declared" /whole && ! has "$declared" "$db"; then
-    # The line for `*` covers generated entries, except those whose names contain unsafe characters.
-    case $db in *'?'*) ;; *) continue ;; esac
-  fi
-  echo "$kind $db $at $rest"
+  if [ "$entry" = "$FALLBACK_PROBE" ]; then
+    # This dummy database stands for `*`. PgBouncer keeps listing it for a while after `*` is removed.
+    if is_absent_from_config '*'; then continue; fi
+    if fallback_serves_writes; then echo "entry * $details"; else echo "other * $details"; fi
+  elif list_contains "$managed_entries $read_entries" "$entry"; then echo "entry $entry $details"
+  elif is_absent_from_config "$entry"; then
+    # The line for `*` covers generated entries, except those with unsafe characters, which appear as `?`.
+    case $entry in *'?'*) echo "other $entry $details" ;; esac
+  else echo "other $entry $details"; fi
 done
-echo "$snapshot" | awk '$1 == "pool" { print "pool", $2, $3, $4 }' | sort -u
-# A user with an individual pool mode may currently have no pool.
-for socket in $sockets; do console "$socket" -c 'SHOW USERS'; done | awk -F '|' '
-  $1 == "name" { fields = NF; for (i = 1; i <= NF; i++) at[$i] = i; next }
-  NF == fields && $at["pool_mode"] == "session" && $1 !~ /[^A-Za-z0-9_.+@$-]/ { print "user", $1, "session" }
+
+# Print `pool DATABASE USER MODE`, `user NAME session` and `config KEY VALUE`. A user with an individual pool
+# mode may currently have no pool.
+echo "$console_rows" | awk '$1 == "pool" { print "pool", $2, $3, $4 }' | sort -u
+for socket in $reachable_sockets; do admin_console "$socket" -c 'SHOW USERS'; done | awk -F '|' '
+  $1 == "name" { fields = NF; for (i = 1; i <= NF; i++) column[$i] = i; next }
+  NF == fields && $column["pool_mode"] == "session" && $1 !~ /[^A-Za-z0-9_.+@$-]/ { print "user", $1, "session" }
 ' | sort -u
-for socket in $sockets; do console "$socket" -c 'SHOW VERSION' -c 'SHOW CONFIG'; done |
+for socket in $reachable_sockets; do admin_console "$socket" -c 'SHOW VERSION' -c 'SHOW CONFIG'; done |
   awk -F '|' '$1 == "pool_mode" || $1 == "query_wait_timeout" { print "config", $1, $2 }' | sort -u
-# Detect aliases. An entry that uses one would be mistaken for a load balancer and never be redirected.
-addresses() {
+
+# Print `alias ADDRESS NODE_ADDRESS` if an entry reaches a node under another name. Such an entry would be
+# mistaken for a load balancer and never be redirected.
+resolve_ips() {
   # A Unix socket or a loopback address stands for all addresses of this host.
-  case $1 in '' | /*) set -- localhost ;; esac
-  for ip in $(getent ahosts "$1" | awk '{ print $1 }' | sort -u); do
+  host=$(host_of "$1"); case $host in '' | /*) host=localhost ;; esac
+  for ip in $(getent ahosts "$host" | awk '{ print $1 }' | sort -u); do
     case $ip in 127.* | ::1) hostname -I ;; *) echo "$ip" ;; esac
   done
 }
-for at in $(echo "$snapshot" | awk '$1 == "entry" { print $3 }' | sort -u); do
-  case " $nodes " in *" $at "*) continue ;; esac
-  entry_ips=" $(addresses "$(host_of "$at")" | tr '\n' ' ') "
-  for node in $nodes; do
-    [ "${at##*:}" = "${node##*:}" ] || continue
-    for ip in $(addresses "$(host_of "$node")"); do case $entry_ips in *" $ip "*) echo "alias $at $node"; break ;; esac; done
+for address in $(echo "$console_rows" | awk '$1 == "entry" { print $3 }' | sort -u); do
+  if list_contains "$NODE_ADDRESSES" "$address"; then continue; fi
+  entry_ips=$(resolve_ips "$address" | join_lines)
+  for node in $NODE_ADDRESSES; do
+    [ "${address##*:}" = "${node##*:}" ] || continue
+    for ip in $(resolve_ips "$node"); do if list_contains "$entry_ips" "$ip"; then echo "alias $address $node"; break; fi; done
   done
 done
-for node in $nodes; do
-  # This option bypasses the database fence of a major upgrade.
-  # The fence is a setting that rejects logins. If the TCP login fails, a PgBouncer that serves a single node
-  # may use that node's Unix socket instead.
-  output=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$node") port=${node##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
-    { local_socket=$(socket_instead_of "$node") && (export PGOPTIONS='-c local_preload_libraries='; rejects_writes "$local_socket" >/dev/null); } ||
-    { echo "login $node $output" | tr '\n' ' '; echo; }
+
+# Print `login NODE_ADDRESS ERROR` if this host cannot log in to a node. The option overrides the setting with
+# which a major upgrade rejects logins to the inactive cluster.
+export PGOPTIONS='-c local_preload_libraries='
+for node in $NODE_ADDRESSES; do
+  if error=$(query_server "$node" 'SELECT 1' 2>&1 >/dev/null); then continue; fi
+  if local_socket=$(socket_login_for "$node" "$entry_states") && [ -n "$(server_mode "$local_socket")" ]; then continue; fi
+  echo "login $node $error" | join_lines; echo
 done

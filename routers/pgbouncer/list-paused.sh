@@ -1,7 +1,5 @@
-# Prints the paused write entries on one line, whether or not rollgate paused them. Called by `waiting` in
-# router.ts. console.sh consumes the arguments and defines the functions and `$any`, which stands for `*`.
-#
-# Write entries are the PgBouncer [databases] entries that follow the primary. `refresh` queries the admin
-# console of each process, and `paused` prints the names, once for each process.
-. ./console.sh
-refresh; paused | sed "s/^$any\$/*/" | sort -u | tr '\n' ' '
+# Prints the paused [databases] entries that rollgate manages, whether or not rollgate paused them. The dummy
+# database that stands for the fallback entry is printed as `*`. The arguments are the settings in common.sh.
+. ./state.sh
+# shellcheck disable=SC2119 # This script sends no additional admin commands.
+refresh_state; paused_entries | sed "s/^$FALLBACK_PROBE\$/*/" | sort -u | join_lines

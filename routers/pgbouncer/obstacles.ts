@@ -12,9 +12,9 @@ import type { PgbouncerSettings } from './settings.js';
 
 interface InspectionOptions {
   /** Clients will be redirected to another cluster. */
-  readonly migrates?: boolean | undefined;
+  readonly isMajorUpgrade?: boolean | undefined;
   /** The address of the node in `routing.beside`. */
-  readonly here?: string | undefined;
+  readonly colocatedAddress?: string | undefined;
 }
 
 /** The parsed output of `inspect.sh`, and what the checks compare it with. */
@@ -97,8 +97,7 @@ function checkEntries(inspection: Inspection): void {
     }
     checkWriteTarget(inspection, entry, address);
     checkPoolMode(inspection, entry, mode);
-    // `holding` means that a run has armed the watchdog for a pause.
-    if (paused !== '0' && rows('holding').length > 0) {
+    if (paused !== '0' && rows('watchdog-armed').length > 0) {
       const remedy =
         'Wait for the run to resume the clients. If its worker has crashed, the watchdog on the PgBouncer host resumes them as soon as a node accepts writes.';
       add('ROUTER_PAUSED', `database entry ${entry} is paused by a rollgate run`, remedy);
@@ -114,12 +113,12 @@ function checkEntries(inspection: Inspection): void {
 
 /** Checks that an entry of `routing.writes`, which points to `address`, can follow the primary. */
 function checkWriteTarget(inspection: Inspection, entry: string, address: string): void {
-  const { settings, nodes, aliases, here: localNode, migrates, add } = inspection;
+  const { settings, nodes, aliases, colocatedAddress, isMajorUpgrade, add } = inspection;
   const node = aliases.get(address);
   const rotatedNodes = roundRobinNodes(address, nodes);
   if (settings.beside !== undefined) {
     const target = node ?? (nodes.includes(address) ? address : undefined);
-    if (localNode !== undefined && target !== undefined && target !== localNode) {
+    if (colocatedAddress !== undefined && target !== undefined && target !== colocatedAddress) {
       add(
         'ROUTER_ENTRY',
         `database entry ${entry} points to the node at ${target}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
@@ -144,9 +143,9 @@ function checkWriteTarget(inspection: Inspection, entry: string, address: string
       `database entry ${entry} points to ${address}, an alias for the node at ${node}, and would not be redirected to the new primary`,
       `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${perNodeHint}`,
       // A DNS name can follow a switchover, but not a cutover to another cluster.
-      migrates ? undefined : 'router-follows-by-name',
+      isMajorUpgrade ? undefined : 'router-follows-by-name',
     );
-  } else if (migrates && !nodes.includes(address)) {
+  } else if (isMajorUpgrade && !nodes.includes(address)) {
     add(
       'ROUTER_BETWEEN',
       `database entry ${entry} points to ${address}, which is not a node address, so it would not be redirected at cutover`,
@@ -177,15 +176,15 @@ function checkPoolMode({ settings, config, rows, add }: Inspection, entry: strin
 }
 
 function checkInstance(inspection: Inspection): void {
-  const { settings, nodes, config, aliases, here: localNode, migrates, rows, add } = inspection;
-  if (settings.beside !== undefined && localNode === undefined) {
+  const { settings, nodes, config, aliases, colocatedAddress, isMajorUpgrade, rows, add } = inspection;
+  if (settings.beside !== undefined && colocatedAddress === undefined) {
     add(
       'ROUTER_LACKS_NAME',
       `routing.beside refers to unknown node ${settings.beside}`,
       'Set routing.beside to the ID of a node in the cluster file.',
     );
   }
-  if (settings.beside !== undefined && migrates) {
+  if (settings.beside !== undefined && isMajorUpgrade) {
     add(
       'ROUTER_BETWEEN',
       `this PgBouncer serves only node ${settings.beside} and cannot redirect clients to another cluster`,
@@ -221,13 +220,11 @@ function checkConfigFiles({ settings, add }: Inspection, output: string): void {
   // These lines are separated by tabs, because file names can contain spaces.
   for (const line of output.split('\n')) {
     const [kind, entry = '', reason = ''] = line.split('\t');
-    // A `stuck` entry cannot be redirected. Its name is `-` for a permission problem and `/` for a syntax
-    // error.
-    if (kind !== 'stuck') continue;
-    if (entry === '-') {
+    if (kind !== 'blocker') continue;
+    if (entry === '/permissions') {
       const remedy = `In routing.files, list the files that contain PgBouncer's [databases] entries, and make them writable by ${settings.user}.`;
       add('ROUTER_RIGHTS', `${reason} for user ${settings.user}`, remedy);
-    } else if (entry === '/') {
+    } else if (entry === '/syntax') {
       add('ROUTER_ENTRY', reason, 'Correct the invalid line in the PgBouncer configuration.');
     } else {
       add(

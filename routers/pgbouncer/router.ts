@@ -5,20 +5,13 @@ import {
   RollgateError,
   type Router,
 } from '../../core/index.js';
-import {
-  routerWatchdogName,
-  pauseFailed,
-  refused,
-  routerHost,
-  checkWatchdogSupport,
-} from '../router-host.js';
-import type { Scripts } from '../../shell/scripts.js';
-import type { HostConnection } from '../../shell/settings.js';
+import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
+import type { ScriptsForHost } from '../../shell/scripts.js';
 import { pgbouncerObstacles } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
-/** The exit codes of `hold.sh`. */
+/** The exit codes of `pause.sh`. */
 const timedOutCode = 75;
 const cannotRedirectCode = 76;
 /** The number of attempts, 0.1 seconds apart, that `release.sh` makes to reach the primary. */
@@ -32,32 +25,30 @@ const releaseAttempts = 100;
  * If the instance serves a single node (`routing.beside`), its entries are never redirected. Its clients are
  * instead paused between transactions and then disconnected.
  */
-export function createPgbouncer(
-  settings: PgbouncerSettings,
-  scriptsOn: (connection: HostConnection) => Scripts,
-): Router {
-  const run = scriptsOn(settings.machine).as(settings.user);
+export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: ScriptsForHost): Router {
+  const { beside: colocatedNodeId } = settings;
+  const { within: pauseTimeoutMs, limit: maxPauseMs } = settings.hold;
   const location = settings.machine.kind === 'ssh' ? ` on ${settings.machine.destination}` : '';
   const name = `PgBouncer at ${settings.sockets.join(', ')}${location}`;
-  const host = routerHost(name, run);
+  const host = routerHost(name, scriptsForHost(settings.machine).as(settings.user));
   const addressOf = ({ id, address }: NodeSpec): string => settings.nodes[id] ?? address;
   /** Returns the address of the node in `routing.beside`, if any. */
-  const localAddress = (cluster: ClusterSpec): string | undefined =>
-    cluster.nodes.filter((node) => node.id === settings.beside).map(addressOf)[0];
+  const colocatedAddress = (cluster: ClusterSpec): string | undefined =>
+    cluster.nodes.filter((node) => node.id === colocatedNodeId).map(addressOf)[0];
   const commonArgs = (cluster: ClusterSpec): string[] =>
-    scriptArguments(settings, cluster.nodes.map(addressOf), localAddress(cluster));
-  const timerName = (cluster: ClusterSpec): string => routerWatchdogName(cluster.name, settings);
-  const { within, limit } = settings.hold;
+    scriptArguments(settings, cluster.nodes.map(addressOf), colocatedAddress(cluster));
+  const watchdogName = (cluster: ClusterSpec): string => routerWatchdogName(cluster.name, settings);
 
   const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
     host.query(script, [...commonArgs(cluster), ...args], ctx);
   /** Starts the watchdog timer, or resets its deadline. Returns false if it is already resuming clients. */
-  const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
+  const armWatchdog = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
     const action = { script: scripts.watchdog, args: commonArgs(cluster) };
-    return host.armWatchdog({ name: timerName(cluster), afterMs: limit, ...action }, ctx);
+    return host.armWatchdog({ name: watchdogName(cluster), afterMs: maxPauseMs, ...action }, ctx);
   };
   /** A watchdog that has already fired resumes the clients too, so callers ignore the result. */
-  const disarm = (cluster: ClusterSpec, ctx: EffectContext) => host.cancelWatchdog(timerName(cluster), ctx);
+  const cancelWatchdog = (cluster: ClusterSpec, ctx: EffectContext) =>
+    host.cancelWatchdog(watchdogName(cluster), ctx);
 
   /** Replaces each server connection of the read entries when its transaction finishes. */
   const reconnect = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
@@ -65,17 +56,17 @@ export function createPgbouncer(
     await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
-  const hold = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
-    if (!(await arm(cluster, ctx))) {
+  const pauseClients = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
+    if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
       throw pauseFailed(name, reason, 'rollgate retries the pause automatically.');
     }
-    const args = [String(within / 1000), timerName(cluster)];
-    const { code, stderr } = await host.run(scripts.hold, [...commonArgs(cluster), ...args], ctx);
+    const args = [String(pauseTimeoutMs / 1000), watchdogName(cluster)];
+    const { code, stderr } = await host.run(scripts.pause, [...commonArgs(cluster), ...args], ctx);
     // The script undoes a failed pause itself, so only the watchdog remains to be canceled.
     if (code === 0) return;
-    await disarm(cluster, ctx);
+    await cancelWatchdog(cluster, ctx);
     if (code === cannotRedirectCode) {
       throw refused(
         name,
@@ -84,7 +75,7 @@ export function createPgbouncer(
     }
     const reason =
       code === timedOutCode
-        ? `a client transaction did not finish within ${within} ms`
+        ? `a client transaction did not finish within ${pauseTimeoutMs} ms`
         : `PAUSE failed: ${stderr || `exit code ${code}`}`;
     throw pauseFailed(
       name,
@@ -95,55 +86,54 @@ export function createPgbouncer(
 
   return {
     async drain(cluster, node, ctx) {
-      if (settings.beside === undefined) return reconnect(cluster, ctx);
-      if (settings.beside !== node.id) return;
+      if (colocatedNodeId === undefined) return reconnect(cluster, ctx);
+      if (colocatedNodeId !== node.id) return;
       try {
-        await hold(cluster, ctx);
+        await pauseClients(cluster, ctx);
       } catch (error) {
         // A transaction that outlasts the pause timeout ends when the node stops, as with any other proxy.
         if (error instanceof RollgateError && error.code === 'CLIENTS_NOT_HELD') return;
         throw error;
       }
       // Disconnect the paused clients, so that they reconnect to another node.
-      await query(scripts.leave, cluster, [], ctx);
-      await disarm(cluster, ctx);
+      await query(scripts.disconnect, cluster, [], ctx);
+      await cancelWatchdog(cluster, ctx);
     },
     // A drain leaves no state in PgBouncer, so there is nothing to restore or report.
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('not-managed'),
 
-    // In this preflight check, `migrates` means that clients will move to another cluster in a major upgrade.
-    async obstacles(cluster, ctx, migrates) {
-      const args = [settings.reads.join(' '), timerName(cluster)];
+    async obstacles(cluster, ctx, isMajorUpgrade) {
+      const args = [settings.reads.join(' '), watchdogName(cluster)];
       const output = await query(scripts.inspect, cluster, args, ctx);
       const nodes = cluster.nodes.map(addressOf);
-      const options = { migrates, here: localAddress(cluster) };
+      const options = { isMajorUpgrade, colocatedAddress: colocatedAddress(cluster) };
       const obstacles = pgbouncerObstacles(name, settings, nodes, output, options);
-      return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
+      return [...obstacles, ...(await host.checkWatchdogSupport(ctx))];
     },
 
     async hold(cluster, primary, ctx) {
-      if (settings.beside === undefined || settings.beside === primary.id) await hold(cluster, ctx);
+      if (colocatedNodeId === undefined || colocatedNodeId === primary.id) await pauseClients(cluster, ctx);
     },
 
     async waiting(cluster, ctx) {
-      const paused = await query(scripts.held, cluster, [], ctx);
+      const paused = await query(scripts.listPaused, cluster, [], ctx);
       if (paused === '') return [];
       const description = `clients of ${paused.replaceAll(' ', ', ')} are paused by ${name}`;
       return [{ key: `${name} ${paused}`, what: description }];
     },
 
     async prolong(cluster, ctx) {
-      await arm(cluster, ctx);
+      await armWatchdog(cluster, ctx);
     },
 
     async release(cluster, primary, ctx) {
-      const args = [addressOf(primary), String(releaseAttempts), timerName(cluster)];
+      const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster)];
       // The output is empty if no clients were paused.
       const resumed = await query(scripts.release, cluster, args, ctx);
       // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.
-      if (resumed === '' && settings.beside === undefined) return;
-      await disarm(cluster, ctx);
+      if (resumed === '' && colocatedNodeId === undefined) return;
+      await cancelWatchdog(cluster, ctx);
       // The load balancer is about to terminate the read sessions that the new primary served as a replica.
       await reconnect(cluster, ctx);
     },

@@ -7,13 +7,13 @@ import type { PgbouncerSettings } from './settings.js';
  */
 
 export const scripts = {
-  hold: loadScript(import.meta.url, './hold.sh'),
+  pause: loadScript(import.meta.url, './pause.sh'),
   release: loadScript(import.meta.url, './release.sh'),
   watchdog: loadScript(import.meta.url, './watchdog.sh'),
-  held: loadScript(import.meta.url, './list-paused.sh'),
+  listPaused: loadScript(import.meta.url, './list-paused.sh'),
   reconnect: loadScript(import.meta.url, './reconnect.sh'),
   inspect: loadScript(import.meta.url, './inspect.sh'),
-  leave: loadScript(import.meta.url, './disconnect.sh'),
+  disconnect: loadScript(import.meta.url, './disconnect.sh'),
 };
 
 /**
@@ -28,7 +28,7 @@ const rejectsWritesSql = `SET LOCAL search_path = pg_catalog; SELECT pg_is_in_re
   WHERE r.rolname = '${probeRole}' AND NOT r.rolcanlogin AND s.subname IN ('${streamName('forward')}', '${streamName('back')}'))`;
 
 /**
- * Returns the arguments that every script receives first, and that `console.sh` consumes. Lists are separated
+ * Returns the arguments that every script receives first, and that `common.sh` names. Lists are separated
  * by spaces.
  * @param nodes The node addresses as they appear in PgBouncer's configuration.
  * @param localNode The address of the only node that this instance serves (`routing.beside`), if any.
@@ -39,12 +39,11 @@ export const scriptArguments = (
   localNode = '',
 ): string[] => [
   sockets.join(' '),
-  String(port),
-  admin,
+  `port=${port} user=${admin} dbname=pgbouncer connect_timeout=2`,
   files.join(' '),
   writes.join(' '),
-  `user=${login.user} dbname=${login.database} application_name=rollgate`,
   nodes.join(' '),
+  `user=${login.user} dbname=${login.database} application_name=rollgate connect_timeout=2`,
   rejectsWritesSql,
   localNode,
 ];

@@ -1,24 +1,31 @@
-# The watchdog action, which runs on the PgBouncer host if no worker resumes the clients in time. It finds a
-# node that accepts writes, redirects the entries to it and resumes the clients. A switchover may be in
-# progress, so it repeats until it succeeds three times in a row. The arguments and functions come from
-# console.sh and redirect.sh.
-#
-# Clients are paused for a switchover, and would wait indefinitely after a worker crash. `$nodes` lists the
-# node addresses. `refresh` and `try_refresh` set `$table`, whose second column is where each [databases]
-# entry points.
+# Runs on the PgBouncer host if clients were paused for a switchover and no worker resumed them in time. It
+# finds a node that accepts writes, redirects PgBouncer to it and resumes the clients. The arguments are the
+# settings in common.sh.
+. ./resume.sh
 . ./redirect.sh
+. ./writable.sh
+
 find_primary() {
+  try_refresh_state
   # Try the current target first, because a cluster that a major upgrade has permanently left no longer
   # reports itself as fenced.
-  try_refresh; at=$(echo "$table" | awk -v nodes=" $nodes " 'index(nodes, " " $2 " ") { print $2 }' | sort -u)
-  for node in $at $nodes; do if accepts_writes "$node"; then echo "$node"; return; fi; done
+  for node in $(entries_on_nodes addresses) $NODE_ADDRESSES; do if accepts_writes "$node" "$entry_states"; then echo "$node"; return; fi; done
 }
+
+# The body is a subshell, so that a step that exits ends only this attempt.
+try_resume() (
+  primary=$(find_primary); [ -n "$primary" ] || exit 1
+  refresh_state
+  [ -z "$(unwritable_targets "$primary" "$entry_states")" ] || exit 1
+  redirect_to_primary "$primary"
+  resume_clients_on_primary "$primary" || exit 1
+  restore_login_retry
+  # Unlike a process that has exited, an unresponsive one may still have paused clients.
+  [ -z "$unresponsive_sockets" ]
+)
+
+# The switchover may still be in progress, so require three successes in a row.
 successes=0
 while [ "$successes" -lt 3 ]; do
-  primary=$(find_primary)
-  # `refresh` exits on failure, so the attempt runs in a subshell.
-  # The attempt checks that every target, including a load balancer, accepts writes. It then edits and reloads
-  # the configuration, sends RESUME, and restores `server_login_retry`, which `resume_clients` set to 0. A
-  # PgBouncer process that is `$unresponsive` may still have paused clients, so that counts as a failure.
-  if [ -n "$primary" ] && (refresh; [ -z "$(unwritable_targets)" ] && redirect && resume_clients && restore_login_retry && [ -z "$unresponsive" ]); then successes=$((successes + 1)); sleep 1; else successes=0; sleep 0.3; fi
+  if try_resume; then successes=$((successes + 1)); sleep 1; else successes=0; sleep 0.3; fi
 done

@@ -28,7 +28,7 @@ test("R-ROUTE-1: parses HAProxy's server states", () => {
     { backend: 'read', name: 'n1', admin: 'ready', up: true, checked: true },
     { backend: 'read', name: 'n2', admin: 'drained', up: true, checked: true },
     { backend: 'read', name: 'n3', admin: 'drained', up: false, checked: true },
-    { backend: 'plain', name: 'n1', admin: 'ready', up: true, checked: false, health: 'plain/n1' },
+    { backend: 'plain', name: 'n1', admin: 'ready', up: true, checked: false, healthSource: 'plain/n1' },
   ]);
   // A server in slow start also receives connections.
   expect(parseServers(answer.replace('n1 127.0.0.1 2 ', 'n1 127.0.0.1 1 '))).toMatchObject([
@@ -61,7 +61,12 @@ test("R-ROUTE-1: a tracking server inherits the tracked server's health check", 
 read,n1,,2
 plain,n1,read/n1,2
 `;
-  expect(parseServers(tracks)).toMatchObject([{}, {}, {}, { name: 'n1', checked: true, health: 'read/n1' }]);
+  expect(parseServers(tracks)).toMatchObject([
+    {},
+    {},
+    {},
+    { name: 'n1', checked: true, healthSource: 'read/n1' },
+  ]);
 });
 
 test('R-ROUTE-1: matches servers to nodes by address if no name matches', async () => {

@@ -15,7 +15,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 type Files = Readonly<Record<string, string>>;
 
 /**
- * Writes `files` to a temporary directory and runs `read_files` on them. `main.ini` is the configuration of a
+ * Writes `files` to a temporary directory and runs `parse_config` on them. `main.ini` is the configuration of a
  * process running there, and `named.ini` stands for an entry of `files` in the cluster file.
  */
 function asPgbouncerReads(files: Files, ...question: readonly string[]): string {
@@ -29,19 +29,19 @@ function asPgbouncerReads(files: Files, ...question: readonly string[]): string 
     ...('named.ini' in files ? [`named\t/\t${directory}/named.ini`] : []),
   ];
   const args = question.map((word) => word.replaceAll('HERE', directory));
-  const script = `set -f; roots=$1; shift; . ${inCheckout('routers/pgbouncer/entries.sh')}; read_files "$@"`;
+  const script = `set -f; . ${inCheckout('routers/pgbouncer/entries.sh')}; parse_config "$@"`;
   const said = execFileSync('/bin/sh', ['-c', script, 'sh', roots.join('\n'), ...args], { encoding: 'utf8' });
   return said.replaceAll(directory, 'HERE');
 }
 
 /** Points `app` to db-2:5433 and returns the contents of the changed files, or the reasons for failure. */
 function repoint(files: Files, names = 'app'): Files {
-  const lines = asPgbouncerReads(files, 'changes', names, 'db-2:5433').trim().split('\n').filter(Boolean);
+  const lines = asPgbouncerReads(files, 'plan-edits', names, 'db-2:5433').trim().split('\n').filter(Boolean);
   return Object.fromEntries(
     lines.sort().map((line) => {
       const [kind, what = '', why = ''] = line.split('\t');
-      if (kind === 'stuck') return [what, why];
-      return [what.replace('HERE/', ''), asPgbouncerReads(files, 'text', names, 'db-2:5433', what)];
+      if (kind === 'blocker') return [what, why];
+      return [what.replace('HERE/', ''), asPgbouncerReads(files, 'print-edited', names, 'db-2:5433', what)];
     }),
   );
 }
@@ -151,7 +151,7 @@ describe('R-ROUTE-2: repointing a database entry preserves everything else', () 
       'a syntax error',
       { 'main.ini': inDatabases(`"my app" = host=x\n${app}`) },
       {
-        '/': 'PgBouncer would not load HERE/main.ini, which has a syntax error in line 2',
+        '/syntax': 'PgBouncer would not load HERE/main.ini, which has a syntax error in line 2',
         app: 'was not found: HERE/main.ini has a syntax error in line 2',
       },
     ],
@@ -162,7 +162,11 @@ describe('R-ROUTE-2: repointing a database entry preserves everything else', () 
 
 test('R-ROUTE-2: lists explicit entries to distinguish them from those that the fallback serves', () => {
   const files = { 'main.ini': inDatabases('app = host=a\n* = host=b\n[users]\nx = pool_size=1') };
-  expect(asPgbouncerReads(files, 'own').trim().split('\n').sort()).toEqual(['*', '/whole', 'app']);
+  expect(asPgbouncerReads(files, 'list-entries').trim().split('\n').sort()).toEqual([
+    '*',
+    '/main-config',
+    'app',
+  ]);
 });
 
 /** Parses one `[databases]` line into a name and settings, independently of the script under test. */

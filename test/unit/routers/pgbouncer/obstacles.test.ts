@@ -12,7 +12,7 @@ const nodes = ['db-1:5432', 'db-2:5432'];
 
 /** Returns the blocker codes for two healthy processes, with `lines` overriding their default output. */
 const codes = (...lines: readonly string[]) => blockers(lines).map((o) => o.code);
-const blockers = (lines: readonly string[], migrates = false) => {
+const blockers = (lines: readonly string[], isMajorUpgrade = false) => {
   const instead = new Set(lines.map((line) => line.split(' ').slice(0, 2).join(' ')));
   const usual = [
     'entry app db-1:5432 0 -',
@@ -22,7 +22,9 @@ const blockers = (lines: readonly string[], migrates = false) => {
     'config pool_mode transaction',
     'config query_wait_timeout 120',
   ].filter((line) => !instead.has(line.split(' ').slice(0, 2).join(' ')));
-  return pgbouncerObstacles('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), { migrates });
+  return pgbouncerObstacles('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), {
+    isMajorUpgrade,
+  });
 };
 
 test('R-ROUTE-2: reports no blocker for a correctly configured PgBouncer', () => {
@@ -52,12 +54,12 @@ test.each([
   ['a query_wait_timeout that is too short', ['config query_wait_timeout 5'], ['ROUTER_IMPATIENT']],
   [
     'an unwritable configuration file',
-    ['stuck\t-\t/etc/pgbouncer/pgbouncer.ini is not writable'],
+    ['blocker\t/permissions\t/etc/pgbouncer/pgbouncer.ini is not writable'],
     ['ROUTER_RIGHTS'],
   ],
   [
     'an entry that cannot be rewritten',
-    ['stuck\tapp\thas no host= in /etc/pgbouncer/pgbouncer.ini'],
+    ['blocker\tapp\thas no host= in /etc/pgbouncer/pgbouncer.ini'],
     ['ROUTER_ENTRY'],
   ],
   [
@@ -140,12 +142,12 @@ test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any add
       beside,
       nodes,
       [`entry app ${at} 0 -`, 'config pool_mode transaction', ...lines].join('\n'),
-      { here: 'db-1:5432', ...more },
+      { colocatedAddress: 'db-1:5432', ...more },
     ).map((o) => o.code);
   expect(found('/run/postgresql:5432', {}, 'alias /run/postgresql:5432 db-1:5432')).toEqual([]);
   expect(found('127.0.0.1:5432', {}, 'alias 127.0.0.1:5432 db-1:5432')).toEqual([]);
   expect(found('db-1:5432')).toEqual([]);
   expect(found('db-2:5432')).toEqual(['ROUTER_ENTRY']);
-  expect(found('db-1:5432', { here: undefined })).toEqual(['ROUTER_LACKS_NAME']);
-  expect(found('db-1:5432', { migrates: true })).toEqual(['ROUTER_BETWEEN']);
+  expect(found('db-1:5432', { colocatedAddress: undefined })).toEqual(['ROUTER_LACKS_NAME']);
+  expect(found('db-1:5432', { isMajorUpgrade: true })).toEqual(['ROUTER_BETWEEN']);
 });

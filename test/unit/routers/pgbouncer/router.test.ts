@@ -50,7 +50,7 @@ function serve(name: string, entries: string): void {
 function primaryIs(node: string | undefined): void {
   for (const id of ['db-1', 'db-2']) stub.write(`nodes/${id}`, id === node ? 'f\n' : 't\n');
 }
-const router = (more: object = {}) =>
+const router = (more: object = {}, scriptsForHost = createScripts()) =>
   createPgbouncer(
     PgbouncerSettings.parse({
       kind: 'pgbouncer',
@@ -61,7 +61,7 @@ const router = (more: object = {}) =>
       hold: { within: '10s', limit: '1m' },
       ...more,
     }),
-    createScripts(),
+    scriptsForHost,
   );
 const [old, next] = [nodeSpec(cluster, 'db-1'), nodeSpec(cluster, 'db-2')];
 const entriesOf = (name: string): string => stub.read(`${name}/conf.ini`);
@@ -109,6 +109,29 @@ test('R-ROUTE-2: a session-pooled client does not prevent the pause', async () =
   expect(await waiting?.(cluster, ctx)).toEqual([]);
 });
 
+test('R-ROUTE-2: waits for transactions alongside a session pool if the uptime exceeds 2^31 ms', async () => {
+  stub.write('uptime', '3000000.00 0.00\n');
+  stub.write('p1/session.other', '');
+  stub.write('p1/busy.app', '');
+  // The transaction finishes after the first poll that follows the PAUSE.
+  stub.stand(
+    'sleep',
+    '[ "$1" != 0.02 ] || mkdir "$desk/polled" || rm -f "$desk/p1/busy.app"; exec /bin/sleep 0.05',
+  );
+  const withUptime = (text: string) => text.replaceAll('/proc/uptime', join(stub.directory, 'uptime'));
+  const scripts = createScripts()(stub.machine);
+  const { hold, waiting, release } = router({}, () => ({
+    ...scripts,
+    as:
+      (user) =>
+      (script, args, ...rest) =>
+        scripts.as(user)(withUptime(script), args.map(withUptime), ...rest),
+  }));
+  await hold?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+  await release?.(cluster, old, ctx);
+});
+
 test('R-ROUTE-2: does not pause clients if an entry cannot be repointed', async () => {
   serve('p2', 'app = host=db-1 port=5432\nother = dbname=x');
   stub.write('p2/loaded', 'app|db-1|5432\nother|db-1|5432\n');
@@ -116,6 +139,18 @@ test('R-ROUTE-2: does not pause clients if an entry cannot be repointed', async 
     code: 'ROUTER_REFUSED',
     message: expect.stringMatching(/new primary: other has no host= in .*p2/) as unknown,
   });
+});
+
+test('R-ROUTE-2: names a one-letter entry that cannot be repointed', async () => {
+  serve('p2', 'a = dbname=x');
+  stub.write('p2/loaded', 'a|db-1|5432\n');
+  await expect(router({ writes: ['a'] }).hold?.(cluster, old, ctx)).rejects.toThrow(': a has no host=');
+});
+
+test('R-PLAN-5: reports a declared entry that the routing settings omit', async () => {
+  expect(await router({ writes: ['app'] }).obstacles?.(cluster, ctx)).toMatchObject([
+    { code: 'ROUTER_LEFT_OUT' },
+  ]);
 });
 
 test('R-ROUTE-2: a stalled worker leaves no clients paused after the watchdog has fired', async () => {
