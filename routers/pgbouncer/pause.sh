@@ -47,7 +47,8 @@ if has_active_pool session; then
   # has such a client (`per_loop_maint` in PgBouncer's `src/janitor.c`), so poll the transaction pools instead.
   # The sessions end when the primary stops, and their clients are paused when they reconnect.
   start_pausing "$managed_entries"
-  deadline_ms=$(awk -v now="$(uptime_ms)" -v seconds="$timeout_seconds" 'BEGIN { printf "%d", now + seconds * 1000 }')
+  # mawk limits `%d` to 2^31 - 1, which the uptime in milliseconds exceeds after 25 days.
+  deadline_ms=$(awk -v now="$(uptime_ms)" -v seconds="$timeout_seconds" 'BEGIN { printf "%.0f", now + seconds * 1000 }')
   while sleep 0.02; refresh_state; ! all_entries_paused || has_active_pool transaction; do
     if [ "$(uptime_ms)" -ge "$deadline_ms" ]; then pause_status=$TIMEOUT_COMMAND_EXPIRED; break; fi
   done
