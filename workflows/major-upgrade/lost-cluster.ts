@@ -86,7 +86,7 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
     survival.at,
   );
   recordClientRouting(run, survival);
-  if (!spec.observe.synchronousReverse) {
+  if (!spec.observe.synchronousReverse || state.asynchronousSince !== undefined) {
     addEvent(
       run,
       'migration',

@@ -328,6 +328,24 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     expect(model.effects.filter((e) => e === 'open source alone')).toHaveLength(1);
   });
 
+  it.each([
+    ['warns', 'has become asynchronous', true],
+    ['does not warn', 'is synchronous', false],
+  ])('%s of lost commits if the target is lost while reverse replication %s', async (_, __, stalls) => {
+    const model = new MigrationModel();
+    const run = await observing(harness, model, {
+      observe: { for: '0ms', acceptance: true, maxCommitWait: stalls ? '20ms' : '1m' },
+    });
+    model.copies.streams.back.stalled = stalls;
+    if (stalls) await run.until('asynchronous', (s) => migrationIn(s)?.asynchronousSince !== undefined);
+    model.loseDestination();
+    await run.update('rollback', { by: 'ann' });
+    await blocked(run);
+    await run.update('skip', { by: 'ann' });
+    const { timeline } = await run.result();
+    expect(timeline.some((e) => e.text.includes('not yet replicated'))).toBe(stalls);
+  });
+
   it('blocks if reverse replication stalls, until the operator gives up the failback option', async () => {
     const model = new MigrationModel();
     model.afterEffect = (effect) => {

@@ -144,16 +144,20 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: the DDL guard on PostgreSQL 
       "ALTER TABLE t ADD s text DEFAULT 'DETACH PARTITION p CONCURRENTLY' -- DETACH PARTITION p CONCURRENTLY",
       'ALTER TABLE t DETACH PARTITION t_concurrently',
     ]) {
-      await client.query(statement);
+      await expect(client.query(statement), statement).resolves.toHaveProperty('command');
     }
     await client.query('DISCARD ALL');
   });
 
-  it('lets a session with a temporary table disconnect', async () => {
+  it('lets the server drop a temporary table when its session disconnects', async () => {
     const other = new Client(sample.connection('pg-1'));
     await other.connect();
-    await other.query('CREATE TEMP TABLE t (id serial PRIMARY KEY)');
+    await other.query('CREATE TEMP TABLE abandoned (id serial PRIMARY KEY)');
+    const countTables = async (): Promise<number | null> =>
+      (await client.query("SELECT FROM pg_class WHERE relname = 'abandoned'")).rowCount;
+    expect(await countTables()).toBe(1);
     await other.end();
+    await expect.poll(countTables, { timeout: 10_000 }).toBe(0);
   });
 
   it('rejects a drop that would cascade from a temporary object to a permanent one', async () => {
