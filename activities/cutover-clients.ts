@@ -67,12 +67,12 @@ export async function fenceSide(
   if (!combined) return facet.fence(pair, direction, limits, ctx);
   const clients = createClientControl(deps.router(combined), combined, ctx);
   const deadline = performance.now() + limits.timeoutMs;
-  for (let pauseMs = retryDelayMs; ; pauseMs *= 2) {
+  for (let backoffMs = retryDelayMs; ; backoffMs *= 2) {
     // `facet.fence` calls `hold` with the current primary, which is where the clients resume after a
     // failure.
-    const open: { primary?: NodeId } = {};
+    const paused: { primary?: NodeId } = {};
     const hold = (primary: NodeId): Promise<void> => {
-      open.primary = primary;
+      paused.primary = primary;
       return clients.hold(primary);
     };
     try {
@@ -82,18 +82,18 @@ export async function fenceSide(
       // Resume the clients if the fence was reverted. Otherwise, the watchdog on the router's host finds the
       // writable cluster.
       if (
-        open.primary !== undefined &&
+        paused.primary !== undefined &&
         clients.arePaused &&
         (await acceptsClients(facet, pair, direction, ctx))
       )
-        await clients.sendTo(open.primary).catch(() => undefined);
+        await clients.sendTo(paused.primary).catch(() => undefined);
       // Only router failures are retried here. At the deadline, `final` prevents further retries by Temporal.
       if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
-      if (performance.now() + pauseMs >= deadline) throw toFailure(error, deps.secrets, { final: true });
+      if (performance.now() + backoffMs >= deadline) throw toFailure(error, deps.secrets, { final: true });
     } finally {
       clients.stopRenewing();
     }
-    await sleep(pauseMs, ctx.signal);
+    await sleep(backoffMs, ctx.signal);
   }
 }
 

@@ -18,7 +18,7 @@ import { cutOver, observeOpenSides } from './cutover/cut-over.js';
 import { auditFence } from './cutover/fence-audit.js';
 import { fence } from './cutover/fence.js';
 import { openSurvivor } from './cutover/open-survivor.js';
-import { withReverseStandby } from './cutover/side-state.js';
+import { withReverseStandby } from './cutover/synchronous-reverse.js';
 import { unfence } from './cutover/unfence.js';
 import { setDdlGuard } from './ddl-guard.js';
 import { createCompareDefinitions } from './definitions/definitions.js';

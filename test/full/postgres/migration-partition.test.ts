@@ -243,13 +243,13 @@ describe.concurrent('R-MIG-1: a network partition does not keep writers on the s
     fence(two.sessions, pair, 'forward', { ...limits, ...options }, two.ctx);
 
   it.for([
-    ['destination', 'locked'],
-    ['destination', 'closed'],
-    ['destination', 'gone'],
-    ['source', 'locked'],
-    ['source', 'closed'],
-    ['source', 'gone'],
-    ['source', 'applied'],
+    ['destination', 'tables-locked'],
+    ['destination', 'logins-disabled'],
+    ['destination', 'sessions-ended'],
+    ['source', 'tables-locked'],
+    ['source', 'logins-disabled'],
+    ['source', 'sessions-ended'],
+    ['source', 'caught-up'],
   ] as const satisfies (readonly [Side, FenceStep])[])(
     'reverts a fence if the %s becomes unreachable after "%s"',
     { concurrent: false },

@@ -41,18 +41,11 @@ import {
   recordedFenceMethod,
   unfenceDatabase,
 } from './database-fence.js';
+import { hasMarker } from './markers.js';
 import { muteSender } from './mute-sender.js';
 import { readSequences, type SequenceValue, writeSequences } from './sequences.js';
 import type { FenceFact, FenceIdentity, OpenedFact, SideState } from './side-state.js';
-import {
-  commitDurably,
-  fenceFact,
-  hasMarker,
-  loginsFact,
-  openedFact,
-  permitFact,
-  readSideState,
-} from './side-state.js';
+import { commitDurably, fenceFact, loginsFact, openedFact, permitFact, readSideState } from './side-state.js';
 import { waitForStandbyFlush } from './standbys.js';
 import { openWriters, countStrayWrites } from './stray-writes.js';
 

@@ -51,11 +51,11 @@ export interface FenceSessions {
   readonly sender: Server;
   readonly receiver: Server;
   /** The session on the sender that applies the fence. */
-  readonly control: ClientBase;
+  readonly onSender: ClientBase;
   /** The session on the sender that holds the table locks. */
   readonly locker: ClientBase;
   /** The session on the receiver. */
-  readonly peer: ClientBase;
+  readonly onReceiver: ClientBase;
   /** A unique ID that distinguishes this attempt from earlier and concurrent ones. */
   readonly attempt: string;
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
@@ -64,10 +64,10 @@ export interface FenceSessions {
   /** The table of marker rows, whose arrival proves that the receiver has caught up. */
   readonly markers: string;
   /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
-  readonly stay: readonly string[];
+  readonly exemptRoles: readonly string[];
   readonly method: FenceMethod;
   /** The name under which both clusters hold their snapshots for the final validation. */
-  readonly cutName: string;
+  readonly snapshotName: string;
   /** The fence that an interrupted attempt has left on the sender, if any. */
   readonly priorFence: FenceFact | undefined;
   /** The identity of the receiver, which is recorded with the fence. */
@@ -98,8 +98,8 @@ export async function openFenceSessions(
   const statementTimeoutMs = Math.max(1000, limits.maxWritePauseMs);
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const priorFence = await requireFenceable(sender, receiver, direction);
-  const cutName = `fence-${direction}`;
-  const [tables, stay, markers] = await sender.on(async (client) => [
+  const snapshotName = `fence-${direction}`;
+  const [tables, exemptRoles, markers] = await sender.on(async (client) => [
     await publishedTables(client, streamName(direction)),
     await standbyRoles(client, sender.cluster),
     await findMarkerTable(client, direction),
@@ -114,8 +114,8 @@ export async function openFenceSessions(
   }
   await Promise.all([
     receiver.on((client) => dropFacts(client, [permitFact(receiverOf(direction))])),
-    releaseSnapshot(sender, cutName),
-    releaseSnapshot(receiver, cutName),
+    releaseSnapshot(sender, snapshotName),
+    releaseSnapshot(receiver, snapshotName),
   ]);
   if (priorFence?.position) {
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
@@ -149,8 +149,8 @@ export async function openFenceSessions(
     open(sender),
     open(sender),
     open(receiver),
-    track(prepareHolder(sender, cutName, statementTimeoutMs)),
-    track(prepareHolder(receiver, cutName, statementTimeoutMs)),
+    track(prepareHolder(sender, snapshotName, statementTimeoutMs)),
+    track(prepareHolder(receiver, snapshotName, statementTimeoutMs)),
     // The watchdog session must outlive this worker, and a newer activity must not terminate it.
     track(
       sender.open({
@@ -161,11 +161,11 @@ export async function openFenceSessions(
     ),
   ] as const;
   try {
-    const [control, locker, peer, senderHolder, receiverHolder, watchdog] = await Promise.all(opening);
+    const [onSender, locker, onReceiver, senderHolder, receiverHolder, watchdog] = await Promise.all(opening);
     // A newer activity terminates only the sessions that exist when it starts. A fresh connection checks the
     // fencing token again, in case this process was superseded before it opened its sessions.
     await sender.on((client) => client.query('SELECT'), { fresh: true });
-    const pids = [control.pid, locker.pid, watchdog.pid];
+    const pids = [onSender.pid, locker.pid, watchdog.pid];
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
     startUnfenceWatchdog(watchdog.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
@@ -174,23 +174,23 @@ export async function openFenceSessions(
       receiverIdentity,
       tables,
       markers,
-      stay,
+      exemptRoles,
       method,
-      cutName,
+      snapshotName,
       priorFence,
       attempt,
       async close() {
         // The watchdog ignores a disconnect, so terminate it. If that fails, it exits when its lifetime ends.
-        await terminate(control.client, [watchdog.pid], 0).catch(() => undefined);
+        await terminate(onSender.client, [watchdog.pid], 0).catch(() => undefined);
         await close();
       },
       async abort() {
         const pendingClose = close();
         await sender.on((client) => terminate(client, pids, 1000)).finally(() => pendingClose);
       },
-      control: control.client,
+      onSender: onSender.client,
       locker: locker.client,
-      peer: peer.client,
+      onReceiver: onReceiver.client,
       holders: { sender: senderHolder, receiver: receiverHolder },
     };
   } catch (error) {

@@ -20,8 +20,8 @@ import { fenceDatabase } from './database-fence.js';
 import { openFenceSessions, type FenceSessions, requireHeld } from './fence-sessions.js';
 import { shortestWritePauseMs } from './fence-time.js';
 import { lostChangesRemedy, requireAllSent } from './mute-sender.js';
-import type { FenceFact, FenceIdentity } from './side-state.js';
-import { fenceFact, newMarker, permitFact, waitForMarker, writeMarker } from './side-state.js';
+import { newMarker, waitForMarker, writeMarker } from './markers.js';
+import { fenceFact, type FenceFact, type FenceIdentity, permitFact } from './side-state.js';
 import { waitForStandbyFlush } from './standbys.js';
 import { idIfLast, prepareAuditSlot } from './stray-writes.js';
 import { unfence } from './unfence.js';
@@ -33,23 +33,18 @@ import { unfence } from './unfence.js';
  *
  * The sender's `FenceFact` and the receiver's permit, both JSON rows, determine what a crash leaves behind:
  *
- *   last step              `FenceFact`             permit  if the worker dies
- *   locked                 none                    no      the table locks end with its sessions
- *   closed, gone, applied  no `position`           no      a watchdog lifts the fence at the time `until`
- *   permitted              `position` (final LSN)  yes     the fence stays; the receiver may be active
+ *   completed step      `FenceFact`             permit  if the worker dies
+ *   tables-locked       none                    no      the table locks end with its sessions
+ *   logins-disabled     no `position`           no      a watchdog lifts the fence at the time `until`
+ *   receiver-permitted  `position` (final LSN)  yes     the fence stays; the receiver may be active
  *
- * A retry finds the record as `priorFence` and resumes at `closed`. It keeps the disabled roles (`logins`)
- * and the time at which writes were first blocked (`from`), but determines a new `position`.
- *
- * `control` and `locker` are sessions on the sender, and `peer` is one on the receiver. `stay` lists the
- * standby roles that keep `LOGIN`.
+ * A retry finds the record as `priorFence` and disables logins again. It keeps the disabled roles and the
+ * time at which writes were first blocked, but determines a new `position`.
  */
 
-/**
- * The completed steps, in order: tables locked, logins disabled, sessions terminated, last write applied, and
- * receiver permitted to take over. Tests interrupt the fence at each step.
- */
-export type FenceStep = 'locked' | 'closed' | 'gone' | 'applied' | 'permitted';
+/** The completed steps, in order. Tests interrupt the fence at each one. */
+export type FenceStep =
+  'tables-locked' | 'logins-disabled' | 'sessions-ended' | 'caught-up' | 'receiver-permitted';
 
 export interface FenceOptions {
   /**
@@ -89,7 +84,7 @@ export async function fence(
   const deadline = Date.now() + options.timeoutMs;
   const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
   // `undefined` means that no step has affected clients yet. A resumed fence has already disabled logins.
-  let reached: FenceStep | undefined = prepared.priorFence && 'closed';
+  let reached: FenceStep | undefined = prepared.priorFence && 'logins-disabled';
   const onStep = async (step: FenceStep): Promise<void> => {
     reached = step;
     await options.onStep?.(step);
@@ -98,7 +93,7 @@ export async function fence(
     await requireSameReceiver(prepared, direction);
     // Fails if a write was committed while the sender's publication was disabled, and so was never
     // replicated.
-    await requireAllSent(prepared.control, prepared.sender.node, direction);
+    await requireAllSent(prepared.onSender, prepared.sender.node, direction);
     const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
     const lockDeadline =
       prepared.priorFence || !options.hold ? deadline : await pauseClients(prepared, options, deadline, ctx);
@@ -124,10 +119,13 @@ export async function fence(
  * later waits for the last write, so a subsequent failover also fails the fence.
  * @throws GATE_HELD
  */
-async function requireSameReceiver({ peer, receiver }: FenceSessions, direction: Direction): Promise<void> {
+async function requireSameReceiver(
+  { onReceiver, receiver }: FenceSessions,
+  direction: Direction,
+): Promise<void> {
   const { cluster, node } = receiver;
   const name = streamName(direction);
-  if (!(await hasFailedOver(peer, node, name))) return;
+  if (!(await hasFailedOver(onReceiver, node, name))) return;
   throw new RollgateError(
     'GATE_HELD',
     `${cluster.name} failed over to ${node} after subscription ${name} was created, so ${node} may be missing changes that the previous primary acknowledged`,
@@ -174,8 +172,8 @@ async function waitUntilReady(
 }
 
 /** @throws FENCE_LATE before any client waits */
-async function requireFastEnough({ control, peer }: FenceSessions, pauseMs: number): Promise<void> {
-  const neededMs = await shortestWritePauseMs(control, peer);
+async function requireFastEnough({ onSender, onReceiver }: FenceSessions, pauseMs: number): Promise<void> {
+  const neededMs = await shortestWritePauseMs(onSender, onReceiver);
   if (neededMs > pauseMs)
     throw lateError(
       `at the current server response times, writes would pause for ${neededMs} ms, but the limit is ${pauseMs} ms`,
@@ -187,7 +185,7 @@ async function requireFastEnough({ control, peer }: FenceSessions, pauseMs: numb
  * the pause.
  */
 async function waitForLowLag(
-  { control, peer, sender, receiver, markers }: FenceSessions,
+  { onSender, onReceiver, sender, receiver, markers }: FenceSessions,
   direction: Direction,
   pauseMs: number,
   deadline: number,
@@ -196,8 +194,8 @@ async function waitForLowLag(
   for (;;) {
     const name = newMarker(`near-${direction}`);
     const startedAt = Date.now();
-    await writeMarker(control, markers, name);
-    const arrived = await waitForMarker(peer, markers, name, Math.max(0, deadline - Date.now()), ctx);
+    await writeMarker(onSender, markers, name);
+    const arrived = await waitForMarker(onReceiver, markers, name, Math.max(0, deadline - Date.now()), ctx);
     if (arrived && Date.now() - startedAt <= pauseMs / 4) return;
     if (Date.now() < deadline) continue;
     throw lateError(
@@ -231,7 +229,7 @@ async function applyFence(
   deadline: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const { control, peer, holders, sender, receiver, markers, cutName } = prepared;
+  const { onSender, onReceiver, holders, sender, receiver, markers, snapshotName } = prepared;
   const startedAt = prepared.priorFence
     ? Date.now()
     : await blockWriters(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
@@ -244,41 +242,41 @@ async function applyFence(
   // Limit each step to the remaining pause, in case a server stops responding.
   const step = <T>({ node }: Server, action: () => Promise<T>): Promise<T> =>
     withinPause(node, requireTimeLeft(), action);
-  await onStep?.('locked');
+  await onStep?.('tables-locked');
   const fact = await step(sender, () =>
     disableLogins(prepared, direction, new Date(startedAt).toISOString(), requireTimeLeft()),
   );
-  await onStep?.('closed');
-  const remaining = await step(sender, () => endEarlierClients(control, 'server', requireTimeLeft(), ctx));
+  await onStep?.('logins-disabled');
+  const remaining = await step(sender, () => endEarlierClients(onSender, 'server', requireTimeLeft(), ctx));
   if (remaining.length > 0)
     throw lateError(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
-  await onStep?.('gone');
+  await onStep?.('sessions-ended');
 
-  const marker = newMarker(cutName);
+  const marker = newMarker(snapshotName);
   const [position, senderId] = await step(sender, () =>
-    Promise.all([writeMarker(control, markers, marker), holders.sender.take()]),
+    Promise.all([writeMarker(onSender, markers, marker), holders.sender.take()]),
   );
-  if (!(await step(receiver, () => waitForMarker(peer, markers, marker, requireTimeLeft(), ctx))))
+  if (!(await step(receiver, () => waitForMarker(onReceiver, markers, marker, requireTimeLeft(), ctx))))
     throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
   const receiverId = await step(receiver, () => holders.receiver.take());
-  await onStep?.('applied');
+  await onStep?.('caught-up');
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
   const completion = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
-  await step(sender, () => recordPosition(control, direction, fact, completion));
+  await step(sender, () => recordPosition(onSender, direction, fact, completion));
   await step(sender, () => requireStandbys(prepared, direction, requireTimeLeft(), ctx));
   const [senderHeld, receiverHeld] = await Promise.all([
-    step(sender, () => holders.sender.confirm(control, requireTimeLeft(), ctx)),
+    step(sender, () => holders.sender.confirm(onSender, requireTimeLeft(), ctx)),
     step(receiver, async () => {
       const identity: FenceIdentity = { position: position.text, from: fact.from };
-      await writeFact(peer, permitFact(receiverOf(direction)), identity);
-      return holders.receiver.confirm(peer, requireTimeLeft(), ctx);
+      await writeFact(onReceiver, permitFact(receiverOf(direction)), identity);
+      return holders.receiver.confirm(onReceiver, requireTimeLeft(), ctx);
     }),
   ]);
   requireHeld(senderHeld, sender.node);
   requireHeld(receiverHeld, receiver.node);
-  await onStep?.('permitted');
+  await onStep?.('receiver-permitted');
   requireTimeLeft();
   const at = new Date().toISOString();
   const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
@@ -291,7 +289,7 @@ async function applyFence(
     from: fact.from,
     at,
     cut: {
-      name: cutName,
+      name: snapshotName,
       position,
       snapshots:
         direction === 'forward'
@@ -309,18 +307,18 @@ async function applyFence(
  * @throws FENCE_VOID if another attempt has changed the fence, and may rely on it
  */
 async function disableLogins(
-  { control, priorFence, stay, attempt, receiverIdentity, method }: FenceSessions,
+  { onSender, priorFence, exemptRoles, attempt, receiverIdentity, method }: FenceSessions,
   direction: Direction,
   from: string,
   leftMs: number,
 ): Promise<FenceFact> {
-  return transaction(control, async () => {
-    const logins = await loginRoles(control, stay);
+  return transaction(onSender, async () => {
+    const logins = await loginRoles(onSender, exemptRoles);
     const deadlineQuery = 'SELECT extract(epoch FROM clock_timestamp())::float8 + $1 / 1000.0';
-    const until = (await scalar<number>(control, deadlineQuery, [leftMs + graceMs])) ?? 0;
+    const until = (await scalar<number>(onSender, deadlineQuery, [leftMs + graceMs])) ?? 0;
     const fact: FenceFact = {
       logins: [...new Set([...(priorFence?.logins ?? []), ...logins])].sort(),
-      stay,
+      stay: exemptRoles,
       from: priorFence?.from ?? from,
       receiver: receiverIdentity,
       attempt,
@@ -330,17 +328,17 @@ async function disableLogins(
     // Take over the prior record only if no other attempt has, and no concurrent cutover has disabled the
     // sender's publication (`muted`).
     const { rowCount } = priorFence
-      ? await control.query(
+      ? await onSender.query(
           `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3 AND value -> 'muted' IS NULL`,
           [name, JSON.stringify(fact), priorFence.attempt],
         )
-      : await control.query(
+      : await onSender.query(
           `INSERT INTO ${factTable} (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`,
           [name, JSON.stringify(fact)],
         );
     if (rowCount !== 1) throw fenceChangedError();
-    await setLogIn(control, logins, 'NOLOGIN');
-    await fenceDatabase(control, method);
+    await setLogIn(onSender, logins, 'NOLOGIN');
+    await fenceDatabase(onSender, method);
     return fact;
   });
 }
@@ -350,12 +348,12 @@ async function disableLogins(
  * @throws FENCE_LATE
  */
 async function requireStandbys(
-  { control, sender }: FenceSessions,
+  { onSender, sender }: FenceSessions,
   direction: Direction,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  const lagReason = await waitForStandbyFlush(control, sender, direction, timeoutMs, ctx);
+  const lagReason = await waitForStandbyFlush(onSender, sender, direction, timeoutMs, ctx);
   if (lagReason !== undefined) throw lateError(lagReason);
 }
 
@@ -364,14 +362,14 @@ async function requireStandbys(
  * stored in `last` reveals other writers. `last` is null if an older transaction is still open.
  */
 async function recordPosition(
-  control: ClientBase,
+  onSender: ClientBase,
   direction: Direction,
   fact: FenceFact,
   reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs'>,
 ): Promise<void> {
-  await transaction(control, async () => {
+  await transaction(onSender, async () => {
     // Match the attempt, so that a fence that was lifted or replaced is not updated.
-    const { rowCount } = await control.query(
+    const { rowCount } = await onSender.query(
       `UPDATE ${factTable}
           SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast})
         WHERE name = $1 AND value ->> 'attempt' = $2`,

@@ -1,18 +1,12 @@
-import { randomUUID } from 'node:crypto';
-import { type ClientBase, escapeIdentifier } from 'pg';
-import type { Direction, EffectContext, Position, Side } from '../../../../core/index.js';
-import { messageOf } from '../../../../core/index.js';
-import { counted } from '../../../../core/format.js';
-import { waitUntil } from '../../../../util/poll.js';
-import { bookkeeping, streamName } from '../../server/objects.js';
-import { queryLsn } from '../../server/primary.js';
-import { yieldsRows, queryRow } from '../../server/query.js';
-import { parseStandbyNames } from '../../server/standby-names.js';
+import type { ClientBase } from 'pg';
+import type { Direction, Position, Side } from '../../../../core/index.js';
+import { bookkeeping } from '../../server/objects.js';
+import { queryRow } from '../../server/query.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /*
  * Defines the facts (named JSON rows in the bookkeeping schema) that determine which cluster of a major
- * upgrade accepts writes, and the cutover's helpers for synchronous replication and marker rows.
+ * upgrade accepts writes.
  *
  * A cutover moves writes from the sender (`source`) to the receiver (`destination`, the target), which then
  * replicates `back`. A failback swaps the roles. Each line is one commit:
@@ -141,97 +135,10 @@ export async function compareWithReceiver(
   return identity.bookkeeping === receiver.bookkeeping ? 'the same' : 'ended';
 }
 
-/**
- * The value of `synchronous_standby_names` for synchronous reverse replication, or the reason why there is
- * none.
- */
-type SynchronousRule =
-  | { readonly kind: 'rule'; readonly value: string }
-  | { readonly kind: 'refused'; readonly reason: string; readonly remedy: string };
-
-/**
- * Extends `synchronous_standby_names` so that every commit also waits for the reverse subscription. The
- * setting has one list and one count, so this is possible only if it already requires all listed standbys.
- * For example, "the subscription and one of two standbys" cannot be expressed, because the two standbys alone
- * would satisfy a count of two.
- * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
- * @param current the value in effect on the primary
- * @param self the primary's own name, which is omitted because it never acknowledges a commit
- */
-export function withReverseStandby(current: string, self?: string): SynchronousRule {
-  const subscription = streamName('back');
-  let rule: ReturnType<typeof parseStandbyNames>;
-  try {
-    rule = parseStandbyNames(current);
-  } catch (error) {
-    return refused(current, `could not be parsed: ${messageOf(error)}`);
-  }
-  if (!rule) return { kind: 'rule', value: requiringAll([subscription]) };
-  if (rule.names.some((name) => name.toLowerCase() === subscription)) return { kind: 'rule', value: current };
-  if (rule.names.includes('*'))
-    return refused(current, 'matches any standby, including the reverse replication connection');
-  const others = rule.names.filter((name) => name.toLowerCase() !== self?.toLowerCase());
-  const distinct = [...new Set(others.map((name) => name.toLowerCase()))];
-  if (rule.count < distinct.length) {
-    return refused(
-      current,
-      `requires only ${rule.count} of ${distinct.length} standbys, so it cannot be extended to always require ${subscription}`,
-    );
-  }
-  if (rule.count > distinct.length) {
-    return refused(
-      current,
-      `requires ${counted(rule.count, 'standby')} but lists only ${distinct.length}, so commits would block indefinitely`,
-    );
-  }
-  return { kind: 'rule', value: requiringAll([subscription, ...distinct]) };
-}
-
-const requiringAll = (names: readonly string[]): string =>
-  `FIRST ${names.length} (${names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : escapeIdentifier(name))).join(', ')})`;
-
-const refused = (current: string, problem: string): SynchronousRule => ({
-  kind: 'refused',
-  reason: `synchronous_standby_names = '${current}' ${problem}`,
-  remedy:
-    "Until finalization, leave synchronous_standby_names empty on the target primary, or require all listed standbys, as in 'FIRST 2 (a, b)'. Alternatively, set observe.synchronousReverse to false and acknowledge the risk with --accept reverse-asynchronous.",
-});
-
 /** Makes the current transaction wait until its commit is flushed locally and on any synchronous standbys. */
 export async function commitDurably(client: ClientBase): Promise<void> {
   await client.query(
     `SELECT set_config('synchronous_commit', 'on', true)
       WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write')`,
   );
-}
-
-/** Returns a unique marker name, so that an earlier marker cannot be mistaken for the new one. */
-export const newMarker = (prefix: string): string => `${prefix}/${randomUUID()}`;
-
-/**
- * Inserts a marker row, which replicates after all earlier commits.
- * @returns an LSN after the marker
- */
-export async function writeMarker(client: ClientBase, table: string, name: string): Promise<Position> {
-  // Flushing this commit also flushes all earlier asynchronous commits.
-  await client.query(
-    `BEGIN; SET LOCAL synchronous_commit = local;
-     INSERT INTO ${table} (name) VALUES (${client.escapeLiteral(name)}); COMMIT`,
-  );
-  return queryLsn(client, 'SELECT pg_current_wal_lsn()::text');
-}
-
-/** Returns whether the receiver has applied a marker, and therefore every commit before it. */
-export const hasMarker = (client: ClientBase, table: string, name: string): Promise<boolean> =>
-  yieldsRows(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
-
-/** Waits for a marker to be applied. Returns false on timeout. */
-export function waitForMarker(
-  client: ClientBase,
-  table: string,
-  name: string,
-  timeoutMs: number,
-  ctx: EffectContext,
-): Promise<boolean> {
-  return waitUntil(() => hasMarker(client, table, name), { timeoutMs, pollMs: 1 }, ctx);
 }

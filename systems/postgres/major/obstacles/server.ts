@@ -24,7 +24,7 @@ import {
 import { settingsOf } from '../../server/sessions.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { isLegacyUpgrade, isUserSchema } from '../bookkeeping.js';
-import { withReverseStandby } from '../cutover/side-state.js';
+import { withReverseStandby } from '../cutover/synchronous-reverse.js';
 import type { WalLimit } from '../stream/wal-retention.js';
 import {
   type Inspected,

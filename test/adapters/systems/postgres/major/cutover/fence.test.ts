@@ -185,25 +185,28 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     });
   });
 
-  it.each(['locked', 'closed', 'gone', 'applied', 'permitted'] satisfies FenceStep[])(
-    'FENCE_LATE: rolls back after a timeout at step "%s"',
-    async (at) => {
-      const slow = async (step: FenceStep): Promise<void> => {
-        if (step === at) await new Promise((resolve) => setTimeout(resolve, 350));
-      };
-      await expect(
-        fence(
-          two.sessions,
-          two.pair,
-          'forward',
-          { maxWritePauseMs: 300, timeoutMs: 5000, onStep: slow },
-          two.ctx,
-        ),
-      ).rejects.toMatchObject({ code: 'FENCE_LATE' });
-    },
-  );
+  it.each([
+    'tables-locked',
+    'logins-disabled',
+    'sessions-ended',
+    'caught-up',
+    'receiver-permitted',
+  ] satisfies FenceStep[])('FENCE_LATE: rolls back after a timeout at step "%s"', async (at) => {
+    const slow = async (step: FenceStep): Promise<void> => {
+      if (step === at) await new Promise((resolve) => setTimeout(resolve, 350));
+    };
+    await expect(
+      fence(
+        two.sessions,
+        two.pair,
+        'forward',
+        { maxWritePauseMs: 300, timeoutMs: 5000, onStep: slow },
+        two.ctx,
+      ),
+    ).rejects.toMatchObject({ code: 'FENCE_LATE' });
+  });
 
-  it.each(['closed', 'applied'] satisfies FenceStep[])(
+  it.each(['logins-disabled', 'caught-up'] satisfies FenceStep[])(
     'FENCE_LATE: releases everything if the server has unfenced itself after step "%s"',
     async (at) => {
       const onStep = (step: FenceStep): Promise<void> =>
@@ -220,7 +223,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     let blocked: Promise<void> | undefined;
     let release: () => void = () => undefined;
     const onStep = async (step: FenceStep): Promise<void> => {
-      if (step !== 'gone') return;
+      if (step !== 'sessions-ended') return;
       await new Promise<void>((locked) => {
         blocked = stalled('rollgate_migration.marker_forward', () => {
           locked();
@@ -237,17 +240,20 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     await blocked;
   });
 
-  it.each(['locked', 'closed', 'gone', 'applied', 'permitted'] satisfies FenceStep[])(
-    'R-SAGA-1: can be retried and undone after a crash at step "%s"',
-    async (at) => {
-      await crashAtStep(two, at, (onStep) =>
-        fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
-      );
-      const proof = await fenceSource();
-      expect(proof.closedTo).toEqual(['Odd Name', 'app', 'owner', 'replicator', 'root']);
-      await unfence();
-    },
-  );
+  it.each([
+    'tables-locked',
+    'logins-disabled',
+    'sessions-ended',
+    'caught-up',
+    'receiver-permitted',
+  ] satisfies FenceStep[])('R-SAGA-1: can be retried and undone after a crash at step "%s"', async (at) => {
+    await crashAtStep(two, at, (onStep) =>
+      fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
+    );
+    const proof = await fenceSource();
+    expect(proof.closedTo).toEqual(['Odd Name', 'app', 'owner', 'replicator', 'root']);
+    await unfence();
+  });
 
   it('R-ROUTE-2: pauses pooled clients first, and does not fence if the pause fails', async () => {
     const seen: unknown[] = [];
@@ -360,7 +366,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
   });
 
   it('R-SAGA-1: undoes a fence that a crash left incomplete', async () => {
-    await crashAtStep(two, 'closed', (onStep) =>
+    await crashAtStep(two, 'logins-disabled', (onStep) =>
       fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
     );
     expect(await open('source')).toEqual({ kind: 'known', value: false });

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Direction, type Pair, type Side, type SideFence } from '../../../../../../core/index.js';
 import { loseNode, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
-import { fence } from '../../../../../../systems/postgres/major/cutover/fence.js';
+import { fence, type FenceStep } from '../../../../../../systems/postgres/major/cutover/fence.js';
 import { openSurvivor } from '../../../../../../systems/postgres/major/cutover/open-survivor.js';
 import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
 import { openLockSession } from '../../../../../../systems/postgres/major/validation/cut-locks.js';
@@ -218,8 +218,8 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
   it('R-SAGA-1: a muted source that is fenced again resumes replication when the fence expires', async () => {
     const proof = await fenceSender();
     await crashAtStep(two, 'verified', (onStep) => runCutover(proof, { onStep }));
-    const onStep = async (step: string): Promise<void> => {
-      if (step !== 'closed') return;
+    const onStep = async (step: FenceStep): Promise<void> => {
+      if (step !== 'logins-disabled') return;
       await until('it is open', async () => (await readLogins(two, 'source')).app === true);
       await expectSending('opened by itself');
     };
