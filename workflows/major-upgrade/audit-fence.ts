@@ -6,8 +6,7 @@ import { actLong, watch } from '../engine/activities.js';
 import { withMonitor, ignoreCancellation } from '../engine/monitor.js';
 import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { recordVerdicts } from '../engine/record.js';
-import { type MigrationRun, migrationParts } from './migration-run.js';
-import { isSenderFenced } from './move-writes.js';
+import { type MigrationRun, migrationParts, mayBeFenced, toTarget } from './migration-run.js';
 
 /*
  * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
@@ -31,11 +30,11 @@ function fencedSide(run: MigrationRun): Side | undefined {
   // `shielded` marks a critical section, such as moving the writes.
   if (run.shielded || run.state.direction === 'back') return undefined;
   // An unfinished cutover has fenced the source, and the target may already accept writes.
-  if (state.authority === 'source' && isSenderFenced(run, 'forward')) return undefined;
+  if (state.authority === 'source' && mayBeFenced(run, 'source')) return undefined;
   // Forward replication also runs in these two phases, but `replicationDirection` covers only those that
   // allow a validation.
   const direction = ['dual-writing', 'cutting-over'].includes(state.phase)
-    ? 'forward'
+    ? toTarget
     : replicationDirection(state);
   const side = direction && receiverOf(direction);
   return side === state.authority ? undefined : side;
@@ -66,11 +65,11 @@ async function keepAuditing(run: MigrationRun): Promise<never> {
 
 /** Waits for an audit whose findings differ from the key `known`, and records it. */
 async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
-  const { pair, target } = migrationParts(run);
+  const { pair, pairInput } = migrationParts(run);
   for (;;) {
     try {
       const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
-      recordAudit(run, await watch('watchFence', summary, { ...target, side, known }));
+      recordAudit(run, await watch('watchFence', summary, { ...pairInput, side, known }));
       return;
     } catch (error) {
       if (isCancellation(error)) throw error;
@@ -115,13 +114,13 @@ function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed
  * @throws StepFailure FENCE_BYPASSED
  */
 export async function requireFenceIntact(run: MigrationRun): Promise<void> {
-  const { pair, target } = migrationParts(run);
+  const { pair, pairInput } = migrationParts(run);
   const side = fencedSide(run);
   if (!isAudited(side)) return;
   recordAudit(
     run,
     await actLong('auditFence', `Check the fenced cluster ${pair[side].name} for client writes`, {
-      ...target,
+      ...pairInput,
       side,
     }),
   );

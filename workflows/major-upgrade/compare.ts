@@ -1,6 +1,6 @@
 import { streamGates } from '../../core/gates/step-gates.js';
 import {
-  type Cut,
+  type Cut as SnapshotPair,
   type Direction,
   passedFrom,
   receiverOf,
@@ -26,8 +26,8 @@ import { addEvent, recordVerdicts } from '../engine/record.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import {
-  cutId,
-  cutEntry,
+  snapshotPairId,
+  snapshotPairEntry,
   processConcurrently,
   type MigrationRun,
   migrationParts,
@@ -36,60 +36,52 @@ import {
 
 /*
  * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
- * a cut: a pair of snapshots, one per cluster, that reflect the same source transactions. Taking a cut during
- * replication pauses writes briefly.
- *
- * `target` is the common activity input, and `destination` the target cluster. `trackChange` registers an
- * undo action, so that a failed step releases its snapshots. `streams` is the number of concurrent activities
- * per cluster. In a result, `only` names the one cluster that has a table, and `left` counts the deferred
- * tables.
+ * a pair of snapshots, one per cluster, that reflect the same source transactions. Taking them during
+ * replication pauses writes briefly. A failed step releases them through the undo action of `trackChange`.
  */
 
 /** The maximum number of differing tables that are searched for individual mismatched rows. */
 const maxSearchedTables = 20;
 
-/**
- * The maximum number of cuts per validation. A table that is truncated or rewritten after a cut requires a
- * new one.
- */
-const maxCuts = 3;
+/** A table that is truncated or rewritten after the snapshots were taken requires another attempt. */
+const maxAttempts = 3;
 
 /**
- * Takes a cut, compares both clusters at it, and records the result under `name`.
+ * Takes matching snapshots, compares them, and records the result under `name`.
  * @param direction The direction of replication, or `undefined` if it has not started.
  */
-export async function compareAtNewCut(
+export async function compareNewSnapshots(
   run: MigrationRun,
   name: string,
   direction: Direction | undefined,
 ): Promise<void> {
-  const { spec, state, target } = migrationParts(run);
+  const { spec, state, pairInput } = migrationParts(run);
   const { maxWritePause } = spec.cutover;
   // While `deferrable` is set, `startChange` postpones the step outside a maintenance window, and passes the
   // latest start time as `limit`. The flag is cleared once the step has affected clients.
   const { deferrable } = run;
   for (let attempt = 1; ; attempt++) {
-    const cutName = attempt === 1 ? name : `${name}.${attempt}`;
-    const cut = await startChange(run, undefined, (limit) => {
-      trackChange(run, cutEntry(cutName), { kind: 'release-cut', name: cutName });
-      return actLong('makeCut', `Take matching snapshots of both clusters for validation ${cutName}`, {
-        ...target,
+    const pairName = attempt === 1 ? name : `${name}.${attempt}`;
+    const snapshots = await startChange(run, undefined, (limit) => {
+      trackChange(run, snapshotPairEntry(pairName), { kind: 'release-cut', name: pairName });
+      return actLong('makeCut', `Take matching snapshots of both clusters for validation ${pairName}`, {
+        ...pairInput,
         ...limit,
-        name: cutName,
+        name: pairName,
         ...(direction === undefined ? { export: state.export } : { direction }),
         maxWritePauseMs: maxWritePause,
         timeoutMs: spec.timeouts.gate,
       });
     });
-    const unread = await compareCut(run, cut, name, direction);
-    await releaseCut(run, cutName);
+    const unread = await compareSnapshots(run, snapshots, name, direction);
+    await releaseSnapshots(run, pairName);
     if (unread.length === 0) return;
-    // The next cut pauses writes again, possibly hours later, so it must recheck the maintenance window.
+    // The next attempt pauses writes again, possibly hours later, so it must recheck the maintenance window.
     run.deferrable = deferrable;
-    if (attempt === maxCuts) {
+    if (attempt === maxAttempts) {
       failStep(
         'CUT_REFUSED',
-        `could not complete validation in ${maxCuts} attempts, because tables were truncated or rewritten each time: ${listed(unread)}`,
+        `could not complete validation in ${maxAttempts} attempts, because tables were truncated or rewritten each time: ${listed(unread)}`,
         'Suspend jobs that run TRUNCATE, VACUUM FULL or CLUSTER for the duration of the validation, then retry.',
       );
     }
@@ -101,34 +93,34 @@ export async function compareAtNewCut(
   }
 }
 
-export async function releaseCut(run: MigrationRun, name: string): Promise<void> {
-  const { target } = migrationParts(run);
-  await actLong('releaseCut', `Release the snapshots for validation ${name}`, { ...target, name });
-  forgetChange(run, cutId(name));
+export async function releaseSnapshots(run: MigrationRun, name: string): Promise<void> {
+  const { pairInput } = migrationParts(run);
+  await actLong('releaseCut', `Release the snapshots for validation ${name}`, { ...pairInput, name });
+  forgetChange(run, snapshotPairId(name));
 }
 
 /**
- * Compares table checksums at an existing cut, locates mismatched rows, and records the result under `name`.
- * @param direction The direction of replication, or `undefined` to validate the initial copy. A new cut would
+ * Compares table checksums in existing snapshots, locates mismatched rows, and records the result under `name`.
+ * @param direction The direction of replication, or `undefined` to validate the initial copy. A retry would
  * not help in that case, so unreadable tables are deferred to the next validation.
- * @returns The unreadable tables that require a new cut. If there are any, no result is recorded.
+ * @returns The unreadable tables that require new snapshots. If there are any, no result is recorded.
  * @throws StepFailure COPIES_DIFFER
  */
-export async function compareCut(
+export async function compareSnapshots(
   run: MigrationRun,
-  cut: Cut,
+  snapshots: SnapshotPair,
   name: string,
   direction: Direction | undefined,
 ): Promise<readonly string[]> {
-  const { spec, state, target } = migrationParts(run);
+  const { spec, state, pairInput } = migrationParts(run);
   const startedAt = now();
-  const { streams } = spec.validation;
+  const { streams: concurrency } = spec.validation;
   const sizes = {
     source: await listTables(run, 'source', direction),
     destination: await listTables(run, 'destination', direction),
   };
   const sides = (['source', 'destination'] as const).map((side) => {
-    const ranges = splitIntoRanges(sizes[side], streams);
+    const ranges = splitIntoRanges(sizes[side], concurrency);
     return { side, ranges, work: estimateWork(ranges, sizes[side]) };
   });
   const progress: Progress & { cut: string } = {
@@ -144,12 +136,12 @@ export async function compareCut(
   };
   state.comparison = progress;
   const work = sides.map(({ side, ranges }) =>
-    groupIntoBatches(ranges, sizes[side], streams).map((batch) => ({ side, ranges: batch })),
+    groupIntoBatches(ranges, sizes[side], concurrency).map((batch) => ({ side, ranges: batch })),
   );
   const hashes: TableHash[] = [];
-  await processConcurrently(run, work, streams, async ({ side, ranges }) => {
+  await processConcurrently(run, work, concurrency, async ({ side, ranges }) => {
     const summary = `Compute checksums for ${counted(ranges.length, 'chunk')} on the ${sideName(side)}`;
-    const batchHashes = await actLong('hashRanges', summary, { ...target, cut, side, ranges });
+    const batchHashes = await actLong('hashRanges', summary, { ...pairInput, cut: snapshots, side, ranges });
     hashes.push(...batchHashes);
     progress.done += ranges.length;
     progress.worked += estimateWork(ranges, sizes[side]);
@@ -164,12 +156,12 @@ export async function compareCut(
   if (unread.length > 0 && direction !== undefined) return unread;
   const unequal = tables.filter((t) => !t.equal);
   const differing: TableDifference[] = [];
-  for (const { table, rows, only } of unequal.slice(0, maxSearchedTables)) {
+  for (const { table, rows, only: onlyOnSide } of unequal.slice(0, maxSearchedTables)) {
     const mismatches =
-      only === undefined
+      onlyOnSide === undefined
         ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {
-            ...target,
-            cut,
+            ...pairInput,
+            cut: snapshots,
             table,
             limit: spec.validation.mismatches,
             values: spec.validation.values,
@@ -178,16 +170,16 @@ export async function compareCut(
     differing.push({ table, rows, mismatches });
   }
   const validation: Validation = {
-    id: `${name}@${cut.position.text}`,
+    id: `${name}@${snapshots.position.text}`,
     cut: name,
-    position: cut.position,
+    position: snapshots.position,
     tables: tables.length,
     differing,
     ...(unread.length > 0 && { left: unread.length }),
     rows: tables.reduce((n, t) => n + t.rows.source, 0),
     // A table with differing checksums counts as a mismatch even if no row was located.
     mismatches: unequal.reduce((n, _, i) => n + Math.max(1, differing[i]?.mismatches.length ?? 0), 0),
-    writePauseMs: cut.writePauseMs,
+    writePauseMs: snapshots.writePauseMs,
     startedAt,
     endedAt: now(),
   };

@@ -1,4 +1,4 @@
-import { exportCut, exportSnapshotName } from '../../core/kinds/major-upgrade/phases.js';
+import { copyValidationName, exportSnapshotName } from '../../core/kinds/major-upgrade/phases.js';
 import {
   groupIntoBatches,
   estimateBytes,
@@ -14,7 +14,7 @@ import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
 import { requireFenceIntact } from './audit-fence.js';
-import { awaitStream, compareAtNewCut } from './compare.js';
+import { awaitStream, compareNewSnapshots } from './compare.js';
 import {
   enterPhase,
   snapshotEntry,
@@ -26,6 +26,7 @@ import {
   streamId,
   streamEntry,
   listTables,
+  toTarget,
 } from './migration-run.js';
 
 /*
@@ -34,9 +35,8 @@ import {
  * on `pg_upgrade`.
  *
  * Each step ends by entering the phase that selects the next: `exporting`, `bootstrapping` (the copy),
- * `validating-export`, and `dual-writing` (replication). A cut is a snapshot that the server holds open.
- * `trackChange` lists a temporary object in the run state until `forgetChange`. `target` is the common
- * activity input, not the target cluster.
+ * `validating-export`, and `dual-writing` (replication).
+ * `trackChange` lists a temporary object in the run state until `forgetChange`.
  */
 
 /**
@@ -44,12 +44,16 @@ import {
  * schema.
  */
 export async function exportSource(run: MigrationRun): Promise<void> {
-  const { state, target } = migrationParts(run);
-  trackChange(run, streamEntry('forward'));
+  const { state, pairInput } = migrationParts(run);
+  trackChange(run, streamEntry(toTarget));
   trackChange(run, snapshotEntry());
-  state.export = await actLong('exportSource', 'Create the replication slot and export a snapshot', target);
+  state.export = await actLong(
+    'exportSource',
+    'Create the replication slot and export a snapshot',
+    pairInput,
+  );
   addEvent(run, 'migration', `Exported a snapshot of the source at LSN ${state.export.position.text}`);
-  await actLong('createSchema', 'Copy roles and schema', target);
+  await actLong('createSchema', 'Copy roles and schema', pairInput);
   enterPhase(run, 'bootstrapping');
 }
 
@@ -58,8 +62,8 @@ export async function exportSource(run: MigrationRun): Promise<void> {
  * copied.
  */
 export async function copyInitialData(run: MigrationRun): Promise<void> {
-  const { spec, state, target } = migrationParts(run);
-  const cut = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
+  const { spec, state, pairInput } = migrationParts(run);
+  const exported = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
   const { streams } = spec.copy;
   try {
     const tables = await listTables(run, 'source', undefined);
@@ -80,7 +84,11 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
       processConcurrently(run, [groupIntoBatches(ranges, tables, streams)], streams, async (batch) => {
         const [first] = batch;
         const summary = `Copy ${counted(batch.length, 'chunk')}, starting with table ${first?.table ?? ''}`;
-        const { rows, bytes } = await actLong('copyRanges', summary, { ...target, cut, ranges: batch });
+        const { rows, bytes } = await actLong('copyRanges', summary, {
+          ...pairInput,
+          cut: exported,
+          ranges: batch,
+        });
         progress.done += batch.length;
         progress.worked += estimateWork(batch, tables);
         progress.rows += rows;
@@ -88,7 +96,7 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
         publish(run.state);
       }),
     );
-    await actLong('finishSchema', 'Build indexes and constraints', target);
+    await actLong('finishSchema', 'Build indexes and constraints', pairInput);
     progress.endedAt = now();
     addEvent(run, 'migration', `Copied ${counted(progress.rows, 'row')}`);
   } catch (error) {
@@ -103,7 +111,7 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
  */
 export async function compareExport(run: MigrationRun): Promise<void> {
   try {
-    await compareAtNewCut(run, exportCut, undefined);
+    await compareNewSnapshots(run, copyValidationName, undefined);
   } catch (error) {
     // A retry repeats the export step, which reuses the snapshot if it still exists.
     if (toRunFailure(error).code === 'CUT_LOST') enterPhase(run, 'exporting');
@@ -116,12 +124,12 @@ export async function compareExport(run: MigrationRun): Promise<void> {
  * Starts replicating the changes made since the export. Only discarding the whole upgrade undoes this step.
  */
 export async function replicateChanges(run: MigrationRun): Promise<void> {
-  const { target } = migrationParts(run);
-  await startForward(run);
-  await awaitStream(run, 'forward');
+  const { pairInput } = migrationParts(run);
+  await startForwardReplication(run);
+  await awaitStream(run, toTarget);
   // An open snapshot prevents vacuum from removing dead rows.
   await actLong('releaseCut', 'Release the snapshot used for the initial copy', {
-    ...target,
+    ...pairInput,
     name: exportSnapshotName,
   });
   forgetChange(run, snapshotId);
@@ -129,20 +137,20 @@ export async function replicateChanges(run: MigrationRun): Promise<void> {
 }
 
 /** Starts forward replication, or restarts the copy if the source no longer retains the required WAL. */
-export async function startForward(run: MigrationRun): Promise<void> {
-  const { target } = migrationParts(run);
+export async function startForwardReplication(run: MigrationRun): Promise<void> {
+  const { pairInput } = migrationParts(run);
   try {
     await actLong('startStream', 'Start forward replication', {
-      ...target,
-      direction: 'forward',
+      ...pairInput,
+      direction: toTarget,
       synchronous: false,
     });
   } catch (error) {
     if (toRunFailure(error).code === 'MIGRATION_RESTART') {
       // Check for client writes on the target first, because a new copy would discard them.
       await requireFenceIntact(run);
-      await stopStream(run, 'forward');
-      forgetChange(run, streamId('forward'));
+      await stopStream(run, toTarget);
+      forgetChange(run, streamId(toTarget));
     }
     restartCopyOrThrow(run, error);
   }

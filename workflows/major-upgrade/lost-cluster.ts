@@ -1,5 +1,5 @@
 import type { Side } from '../../core/kinds/major-upgrade/migration.js';
-import type { Course } from '../../core/kinds/major-upgrade/state.js';
+import { shouldDiscard } from '../../core/kinds/major-upgrade/state.js';
 import { act, actLong } from '../engine/activities.js';
 import { failStep } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
@@ -9,23 +9,12 @@ import { setFailure } from '../engine/status.js';
 import { enterPhase, type MigrationRun, migrationParts } from './migration-run.js';
 import { recordClientRouting } from './move-writes.js';
 import { forgetMigration } from './undo.js';
+import { leaveRollback } from './situation.js';
 
 /*
  * Handles the loss of a cluster during the rollback of a major upgrade. The rollback blocks until the cluster
  * returns or an operator declares it lost with `rollgate skip`. The run then finishes on the surviving
- * cluster. `destination` is the stored name of the target cluster.
- *
- * The rollback starts in phase `observing`, with the target accepting writes (`authority`):
- *
- *   event                     course                    outcome
- *   a cluster is unreachable  back, silent: cluster     the step fails and waits for an operator
- *   skip, target unreachable  alone, lost: destination  writes return to the source; phase `discarded`
- *   skip, source unreachable  alone, lost: source       writes stay on the target; phase `accepted`
- *   either of these fails     back, silent: cluster     the operator must retry or skip again
- *
- * `course.discard` is only preserved, in case the ordinary rollback resumes. Both final activities clean up
- * the survivor, so the run then forgets its validation snapshots (`fenceCut`), temporary changes (`borrowed`)
- * and undo actions (`compensations`).
+ * cluster. One activity cleans up the survivor, so the run then forgets its pending undo actions.
  */
 
 /**
@@ -33,12 +22,10 @@ import { forgetMigration } from './undo.js';
  * can declare it lost.
  */
 export async function requireBothClusters(run: MigrationRun): Promise<void> {
-  const { state, pair, target } = migrationParts(run);
-  const clusters = await act('observeSides', 'Check that both clusters are reachable', target);
+  const { state, pair, pairInput } = migrationParts(run);
+  const clusters = await act('observeSides', 'Check that both clusters are reachable', pairInput);
   const unreachable = (['destination', 'source'] as const).find((side) => clusters[side].kind === 'unknown');
-  const { course } = state;
-  const discard = course.kind === 'back' && course.discard;
-  state.course = { kind: 'back', discard, silent: unreachable };
+  state.course = { kind: 'back', discard: shouldDiscard(state), silent: unreachable };
   if (unreachable === undefined) return;
   const missing = pair[unreachable].name;
   const other = pair[unreachable === 'source' ? 'destination' : 'source'].name;
@@ -51,28 +38,25 @@ export async function requireBothClusters(run: MigrationRun): Promise<void> {
 }
 
 /** Makes the surviving cluster the active one and removes rollgate's objects from it. */
-export async function continueOnSurvivor(
-  run: MigrationRun,
-  { lost, discard }: Extract<Course, { kind: 'alone' }>,
-): Promise<void> {
+export async function continueWithout(run: MigrationRun, lost: Side): Promise<void> {
   const { state } = migrationParts(run);
   try {
     if (lost === 'destination') await reactivateSource(run);
     else await finalizeWithoutSource(run);
   } catch (error) {
     // The lost cluster may have returned. A retry must check both clusters and ask the operator again.
-    state.course = { kind: 'back', discard, silent: lost };
+    state.course = { kind: 'back', discard: shouldDiscard(state), silent: lost };
     throw error;
   }
 }
 
 async function reactivateSource(run: MigrationRun): Promise<void> {
-  const { spec, state, pair, target } = migrationParts(run);
+  const { spec, state, pair, pairInput } = migrationParts(run);
   const { source, destination } = pair;
   const survival = await actLong(
     'openSurvivor',
     `Enable writes on ${source.name} without the target cluster`,
-    target,
+    pairInput,
   );
   state.authority = 'source';
   state.fenceCut = undefined;
@@ -110,18 +94,18 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
  * target may be waiting for the source.
  */
 async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
-  const { state, pair, target } = migrationParts(run);
+  const { state, pair, pairInput } = migrationParts(run);
   await shielded(run, async () => {
     await restoreSettings(run);
     await actLong('acceptMigration', `Stop reverse replication to the lost cluster ${pair.source.name}`, {
-      ...target,
+      ...pairInput,
       without: 'source',
     });
   });
   state.fenceCut = undefined;
   forgetMigration(run);
   // The rollback is abandoned, so the run ends as a finalized (`accepted`) upgrade.
-  run.state.direction = 'forward';
+  leaveRollback(run);
   setFailure(run.state, undefined);
   addEvent(
     run,

@@ -13,17 +13,28 @@ import { failStep, now } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, type Run, createRun } from '../engine/run.js';
-import type { LedgerEntry } from '../engine/saga.js';
+import { isInLedger, type LedgerEntry } from '../engine/saga.js';
 
 /*
  * Shared helpers for the steps of a major upgrade (stored as `migration`): creating the run, changing phases,
  * and parallel work. The ledger entries describe the temporary objects that the upgrade must remove later.
  *
  * The ledger is the list of temporary changes in the run state, and an entry's `giveBack` tells the operator
- * how to revert it manually. A stream is logical replication to the target (`forward`) or from it (`back`).
+ * how to revert it manually.
  */
 
 export type MigrationRun = Run<MigrationRunState>;
+
+/** The stored names of the directions in which changes are replicated or writes are moved. */
+export const toTarget = 'forward';
+export const toSource = 'back';
+
+/** `approval` waits for an operator if the plan requires that for this step. */
+type StepBody = (run: MigrationRun, approval: () => Promise<void>) => Promise<void>;
+export type Step = readonly [id: string, title: string, body: StepBody];
+
+/** Numbers the ID of a step that repeats after a failback: `cutover`, then `cutover/2`. */
+export const numberedStep = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);
 
 /** Creates the run. `input.state` is set after continue-as-new, whose input the callback builds. */
 export function createMigrationRun(
@@ -55,16 +66,16 @@ interface MigrationParts {
   readonly spec: StorageMigrationSpec;
   readonly state: MigrationState;
   readonly pair: Pair;
-  /** The common input of activities, not to be confused with the target cluster, `pair.destination`. */
-  readonly target: PairTarget;
+  /** The input that all activities on both clusters share. */
+  readonly pairInput: PairTarget;
 }
 
 /** Returns the parts of the run that most steps need. */
 export function migrationParts({
   state: { spec, migration, run, identities },
 }: MigrationRun): MigrationParts {
-  const target = { ...pairTarget(spec, run.id), identities };
-  return { spec: spec.migration, state: migration, pair: target.pair, target };
+  const pairInput = { ...pairTarget(spec, run.id), identities };
+  return { spec: spec.migration, state: migration, pair: pairInput.pair, pairInput };
 }
 
 export const pairTarget = (
@@ -86,12 +97,12 @@ export async function listTables(
   side: Side,
   direction: Direction | undefined,
 ): Promise<TableSize[]> {
-  const { target, pair } = migrationParts(run);
+  const { pairInput, pair } = migrationParts(run);
   const tables: TableSize[] = [];
   for (let from: number | undefined = 0; from !== undefined;) {
     const summary = `List the tables in ${pair[side].name}`;
     const page: Awaited<ReturnType<Activities['listTables']>> = await actLong('listTables', summary, {
-      ...target,
+      ...pairInput,
       side,
       from,
       ...(direction !== undefined && { direction }),
@@ -120,7 +131,10 @@ export function enterPhase(run: MigrationRun, phase: MigrationPhase): void {
 }
 
 export const stopStream = (run: MigrationRun, direction: Direction): Promise<void> =>
-  actLong('stopStream', `Stop ${replicationName(direction)}`, { ...migrationParts(run).target, direction });
+  actLong('stopStream', `Stop ${replicationName(direction)}`, {
+    ...migrationParts(run).pairInput,
+    direction,
+  });
 
 const manualCleanup = 'fix the cause, then run rollgate major discard';
 
@@ -158,9 +172,13 @@ export const fenceEntry = (direction: Direction, cluster: string): LedgerEntry =
   giveBack: manualCleanup,
 });
 
-export const cutId = (name: string): string => `cut/${name}`;
-export const cutEntry = (name: string): LedgerEntry =>
-  objectEntry(cutId(name), `the snapshots for validation ${name} on both clusters`);
+/** Returns whether a cutover or failback has started to fence a cluster, and the fence has not been lifted. */
+export const mayBeFenced = (run: MigrationRun, side: Side): boolean =>
+  isInLedger(run, fenceId(side === 'source' ? toTarget : toSource));
+
+export const snapshotPairId = (name: string): string => `cut/${name}`;
+export const snapshotPairEntry = (name: string): LedgerEntry =>
+  objectEntry(snapshotPairId(name), `the snapshots for validation ${name} on both clusters`);
 
 /**
  * Processes all lists concurrently, with up to `concurrency` items in flight per list. No item starts after a

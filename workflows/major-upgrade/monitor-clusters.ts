@@ -10,13 +10,13 @@ import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { buildGateInput } from '../engine/gates.js';
 import { addEvent, recordError, recordVerdicts } from '../engine/record.js';
 import { restoreSettings } from '../engine/saga.js';
-import { type MigrationRun, migrationParts } from './migration-run.js';
+import { type MigrationRun, migrationParts, toSource } from './migration-run.js';
 
 /*
  * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
  * not cover, and keep synchronous reverse replication from blocking commits on the target after the cutover.
  *
- * Reverse replication (direction `back`) runs from the target (`destination`) to the source. It is made
+ * Reverse replication runs from the target (`destination`) to the source. It is made
  * synchronous by a temporary override, which is listed in `state.borrowed` until `restoreSettings` reverts
  * it. A gate is a named check, whose verdict (`pass`, `hold` for a failure, or `unknown`) appears in the
  * status. `withMonitor(monitor, wait)` cancels the monitor when `wait` finishes.
@@ -28,9 +28,9 @@ import { type MigrationRun, migrationParts } from './migration-run.js';
  * @throws StepFailure GATE_HELD for a blocker, or COPIES_DIFFER for a schema or role difference.
  */
 export async function requireFullyReplicable(run: MigrationRun, direction: Direction): Promise<void> {
-  const { target, pair, spec } = migrationParts(run);
+  const { pairInput, pair, spec } = migrationParts(run);
   const blockers = await actLong('findObstacles', 'Repeat the preflight checks', {
-    ...target,
+    ...pairInput,
     direction,
     migration: spec,
   });
@@ -45,7 +45,7 @@ export async function requireFullyReplicable(run: MigrationRun, direction: Direc
   const verdict = await actLong(
     'compareDefinitions',
     'Compare the schemas and roles of both clusters',
-    target,
+    pairInput,
   );
   recordVerdicts(run, [verdict]);
   if (verdict.verdict === 'pass') return;
@@ -79,7 +79,7 @@ const waitsForSource = (run: MigrationRun): boolean => run.state.borrowed.some((
  * would unblock the commits.
  */
 async function watchCommits(run: MigrationRun): Promise<void> {
-  const { spec, pair, target } = migrationParts(run);
+  const { spec, pair, pairInput } = migrationParts(run);
   const startedAt = Date.parse(now());
   let reason: string | undefined;
   try {
@@ -87,8 +87,8 @@ async function watchCommits(run: MigrationRun): Promise<void> {
       try {
         // After a stall was detected, a retry repeats only the change to asynchronous replication.
         reason ??= await watch('awaitStall', `Monitor ${pair.destination.name} for blocked commits`, {
-          ...target,
-          direction: 'back',
+          ...pairInput,
+          direction: toSource,
           forMs: spec.observe.maxCommitWait,
         });
         await switchToAsynchronous(run, reason);
@@ -119,17 +119,17 @@ async function switchToAsynchronous(run: MigrationRun, reason: string): Promise<
 const blockerPollMs = 5 * 60_000;
 
 function watchBlockers(run: MigrationRun): Promise<void> {
-  const { target, spec } = migrationParts(run);
+  const { pairInput, spec } = migrationParts(run);
   return pollVerdicts(run, blockerPollMs, ['no-obstacles', 'definitions-equal'], async () => {
     const summary = 'Check for changes that a rollback would not replicate';
     const blockers = await actReadOnly('findObstacles', summary, {
-      ...target,
-      direction: 'back',
+      ...pairInput,
+      direction: toSource,
       migration: spec,
     });
     return [
       blockerVerdict(blockers),
-      await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', target),
+      await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', pairInput),
     ];
   });
 }
@@ -190,7 +190,7 @@ const minPollMs = 10_000;
 /** Shows the state of the target's replicas and of reverse replication in the status, until canceled. */
 function watchServers(run: MigrationRun): Promise<void> {
   const { spec, pair } = migrationParts(run);
-  const gates = [...replicaGates(spec), ...streamGates('back', spec)];
+  const gates = [...replicaGates(spec), ...streamGates(toSource, spec)];
   const names = gates.map((g) => g.gate);
   return pollVerdicts(run, minPollMs, names, async () => {
     const input = buildGateInput(run, { gates, timeoutMs: 0, on: { cluster: pair.destination, pair } });

@@ -28,10 +28,11 @@ import {
   dropUndo,
 } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { awaitStream, releaseCut } from './compare.js';
+import { awaitStream, releaseSnapshots } from './compare.js';
 import {
   bookkeepingEntry,
-  cutEntry,
+  snapshotPairEntry,
+  enterPhase,
   fenceId,
   fenceEntry,
   migrationId,
@@ -40,10 +41,13 @@ import {
   stopStream,
   streamId,
   streamEntry,
+  mayBeFenced,
+  toSource,
+  toTarget,
 } from './migration-run.js';
 
 /*
- * The cutover of a major upgrade (direction `forward`) and its rollback (`back`). The sender is the cluster
+ * The cutover of a major upgrade (`toTarget`) and its failback (`toSource`). The sender is the cluster
  * that accepts writes beforehand, and the receiver is the one that takes over. They must never both accept
  * writes.
  *
@@ -67,18 +71,18 @@ import {
  * awaiting anything else. See R-MIG 1 and 2 in test/RULES.md.
  */
 export async function moveWrites(run: MigrationRun, direction: Direction): Promise<void> {
-  const { spec, state, target } = migrationParts(run);
+  const { spec, state, pairInput } = migrationParts(run);
   const validation = validationFor(run, direction);
-  const back = opposite(direction);
-  const synchronous = direction === 'forward' && spec.observe.synchronousReverse;
+  const reverse = opposite(direction);
+  const synchronous = direction === toTarget && spec.observe.synchronousReverse;
   // Check replication, because a sender that failed over has lost its slot. Skip the check if the sender is
   // already fenced and clients are waiting.
-  if (!isSenderFenced(run, direction)) await awaitStream(run, direction);
-  await startReverseReplication(run, back, synchronous);
+  if (!mayBeFenced(run, senderOf(direction))) await awaitStream(run, direction);
+  await startReverseReplication(run, reverse, synchronous);
   await requireReplicas(run, direction);
   if (synchronous) {
     const summary = 'Determine the setting for synchronous reverse replication';
-    const request = await act('synchronousRequest', summary, { ...target, direction: back });
+    const request = await act('synchronousRequest', summary, { ...pairInput, direction: reverse });
     await overrideSettings(run, [request]);
     delete state.asynchronousSince;
   }
@@ -123,8 +127,8 @@ function validationFor(run: MigrationRun, direction: Direction): PassedValidatio
   const { state } = migrationParts(run);
   // `cutoverValidation` finds the validation for the next cutover, so a rollback passes the history before
   // the last one.
-  const forward = state.switches.findLastIndex((s) => s.direction === 'forward' && s.result === 'done');
-  const before = direction === 'forward' ? state.switches : state.switches.slice(0, Math.max(0, forward));
+  const cutover = state.switches.findLastIndex((s) => s.direction === toTarget && s.result === 'done');
+  const before = direction === toTarget ? state.switches : state.switches.slice(0, Math.max(0, cutover));
   const validation = cutoverValidation({ ...state, switches: before });
   const passed = validation && passedFrom(validation);
   if (!passed)
@@ -142,9 +146,13 @@ async function startReverseReplication(
   direction: Direction,
   synchronous: boolean,
 ): Promise<void> {
-  const { target } = migrationParts(run);
+  const { pairInput } = migrationParts(run);
   trackChange(run, streamEntry(direction), { kind: 'stop-stream', direction });
-  await actLong('startStream', `Start ${replicationName(direction)}`, { ...target, direction, synchronous });
+  await actLong('startStream', `Start ${replicationName(direction)}`, {
+    ...pairInput,
+    direction,
+    synchronous,
+  });
   addEvent(run, 'migration', `Started ${replicationName(direction)}`);
   await awaitStream(run, direction);
 }
@@ -157,13 +165,18 @@ async function fenceAndEnable(
   record: SideSwitch,
   limit: NotAfter,
 ): Promise<void> {
-  const { state, pair, target } = migrationParts(run);
+  const { state, pair, pairInput } = migrationParts(run);
   const fence = await fenceSender(run, direction, limit);
   record.position = fence.position;
   const receiver = pair[receiverOf(direction)].name;
   const summary = `Enable writes on ${receiver}`;
   try {
-    const opening = await actPersistently('openSide', summary, { ...target, direction, fence, validation });
+    const opening = await actPersistently('openSide', summary, {
+      ...pairInput,
+      direction,
+      fence,
+      validation,
+    });
     record.openedAt = opening.at;
     record.writeGapMs = opening.writeGapMs;
     const text = `${receiver} is accepting writes (paused for ${Math.round(opening.writeGapMs)} ms)`;
@@ -180,29 +193,28 @@ async function fenceAndEnable(
   record.result = 'done';
   state.fence = undefined;
   run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId(direction));
-  // `authority` is the cluster that accepts writes. The cut is a pair of snapshots taken at the fence, which
-  // a later step compares.
   state.authority = receiverOf(direction);
+  // A later step compares the snapshots that were taken at the fence.
   state.fenceCut = fence.cut;
   const { name } = fence.cut;
-  trackChange(run, cutEntry(name), { kind: 'release-cut', name });
+  trackChange(run, snapshotPairEntry(name), { kind: 'release-cut', name });
   // The sender stays fenced until writes return to it. Any earlier fence on the receiver is now gone.
   dropUndo(run, fenceId(direction));
   forgetChange(run, fenceId(opposite(direction)));
   // The upgrade must not be discarded automatically while the target accepts writes.
-  if (direction === 'forward') dropUndo(run, migrationId);
+  if (direction === toTarget) dropUndo(run, migrationId);
   else trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
 }
 
 async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
-  const { spec, state, pair, target } = migrationParts(run);
+  const { spec, state, pair, pairInput } = migrationParts(run);
   const sender = pair[senderOf(direction)].name;
   trackChange(run, fenceEntry(direction, sender), { kind: 'unfence-side', direction });
   addEvent(run, 'migration', `Preparing to fence ${sender}`);
   try {
     // Many retries are acceptable here, because clients are not blocked while a cluster is unreachable.
     state.fence = await actPersistently('fenceSide', `Fence ${sender}`, {
-      ...target,
+      ...pairInput,
       ...limit,
       direction,
       maxWritePauseMs: spec.cutover.maxWritePause,
@@ -224,8 +236,8 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
  * Resolves an unfinished cutover before a rollback. If the target already accepts writes, completes the
  * cutover so that it can be rolled back normally. Otherwise, unfences the source.
  */
-export async function resolveCutover(run: MigrationRun): Promise<'done' | 'undone'> {
-  const { pair, target } = migrationParts(run);
+export async function resolveCutover(run: MigrationRun): Promise<void> {
+  const { pair } = migrationParts(run);
   const { destination } = await observeSides(run);
   if (destination.kind === 'unknown') {
     failStep(
@@ -235,22 +247,23 @@ export async function resolveCutover(run: MigrationRun): Promise<'done' | 'undon
     );
   }
   if (destination.value) {
-    await switchClusters(run, 'forward', validationFor(run, 'forward'));
-    return 'done';
+    await switchClusters(run, toTarget, validationFor(run, toTarget));
+    return enterPhase(run, 'observing');
   }
-  const summary = `Unfence ${pair.source.name}`;
-  recordClientRouting(
-    run,
-    await actPersistently('unfenceSide', summary, { ...target, direction: 'forward' }),
-  );
-  forgetChange(run, fenceId('forward'));
-  run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId('forward'));
-  await endStream(run, 'back');
-  return 'undone';
+  await unfenceSender(run, toTarget);
+  forgetChange(run, fenceId(toTarget));
+  run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId(toTarget));
+  await endStream(run, toSource);
+}
+
+export async function unfenceSender(run: MigrationRun, direction: Direction): Promise<void> {
+  const { pair, pairInput } = migrationParts(run);
+  const summary = `Unfence ${pair[senderOf(direction)].name}`;
+  recordClientRouting(run, await actPersistently('unfenceSide', summary, { ...pairInput, direction }));
 }
 
 const observeSides = (run: MigrationRun): ReturnType<Activities['observeSides']> =>
-  actPersistently('observeSides', 'Check which cluster is accepting writes', migrationParts(run).target);
+  actPersistently('observeSides', 'Check which cluster is accepting writes', migrationParts(run).pairInput);
 
 export function recordClientRouting(
   run: MigrationRun,
@@ -265,23 +278,16 @@ export function recordClientRouting(
 export async function endStream(run: MigrationRun, direction: Direction): Promise<void> {
   if (!isInLedger(run, streamId(direction))) return;
   // Disable synchronous commits immediately before stopping the replication that they wait for.
-  if (direction === 'back') await restoreSettings(run);
+  if (direction === toSource) await restoreSettings(run);
   await stopStream(run, direction);
   forgetChange(run, streamId(direction));
 }
 
-/**
- * Returns whether the sender may still be fenced. After a move that could not be undone, clients wait until a
- * retry completes it.
- */
-export const isSenderFenced = (run: MigrationRun, direction: Direction): boolean =>
-  isInLedger(run, fenceId(direction));
-
 /** Releases the snapshots taken at the fence, which hold back vacuum on both clusters. */
-export async function releaseFenceCut(run: MigrationRun): Promise<void> {
+export async function releaseFenceSnapshots(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   if (!state.fenceCut) return;
-  await releaseCut(run, state.fenceCut.name);
+  await releaseSnapshots(run, state.fenceCut.name);
   state.fenceCut = undefined;
 }
 

@@ -1,7 +1,12 @@
 import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
 import type { Side, Validation } from '../../core/kinds/major-upgrade/migration.js';
 import { validationOf } from '../../core/kinds/major-upgrade/phases.js';
-import { isRetiring, lostSide, unreachableSide } from '../../core/kinds/major-upgrade/state.js';
+import {
+  isRetiring,
+  lostSide,
+  shouldDiscard,
+  unreachableSide,
+} from '../../core/kinds/major-upgrade/state.js';
 import type { MigrationInput, ValidationInput } from '../../core/run/input.js';
 import type { MigrationRunState } from '../../core/run/state.js';
 import { currentFailure } from '../../core/run/status.js';
@@ -11,55 +16,65 @@ import { toRunFailure, now } from '../engine/failure.js';
 import { addEvent, startRollback } from '../engine/record.js';
 import type { Procedure } from '../engine/run.js';
 import { compensate } from '../engine/saga.js';
-import { compareAtNewCut } from './compare.js';
-import { createMigrationRun, type MigrationRun, pairTarget, migrationParts } from './migration-run.js';
-import { isSenderFenced } from './move-writes.js';
+import { compareNewSnapshots } from './compare.js';
+import {
+  createMigrationRun,
+  type MigrationRun,
+  pairTarget,
+  migrationParts,
+  mayBeFenced,
+} from './migration-run.js';
 import { undoInMigration } from './undo.js';
 import { withCommitMonitor } from './monitor-clusters.js';
+import { resumeUpgrade, type Situation, situationOf } from './situation.js';
 
 /*
  * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
- * and `discard`. `direction` selects the engine's forward or rollback steps, `course` is the goal, and
- * `authority` is the cluster that accepts writes (`destination` is the target):
- *
- *   situation                       direction  course    phase                        authority
- *   before the cutover              forward    forward   up to cutting-over           source
- *   after the cutover               forward    forward   observing                    destination
- *   finalizing                      forward    retiring  observing, accepted          destination
- *   returning writes to the source  back       back      observing                    destination
- *   a cluster was declared lost     back       alone     observing                    destination
- *   stopping reverse replication    back       back      cut-back                     source
- *   validating the rollback         forward    back      cut-back                     source
- *   discarding the upgrade          back       back      any but observing, accepted  source
- *
- * The rollback is validated by a forward step, because another cutover can follow unless `course.discard` is
- * set. `isSenderFenced(run, 'forward')` means that the source may reject clients. That is normal after the
- * cutover, but with `authority` still `source`, the cutover is unfinished. `'back'` asks about the target.
+ * and `discard`. The cutover moves writes from the source cluster to the target, and a failback returns them.
  */
 
-/**
- * Returns whether monitoring has started (`observedSince`) but not finished (`observedUntil`). It finishes
- * only when the source has caught up, which is impossible after a failover of the target.
- */
-function isAwaitingSource(run: MigrationRun): boolean {
-  const { state } = migrationParts(run);
-  return (
-    run.state.direction === 'forward' &&
-    state.phase === 'observing' &&
-    state.observedSince !== undefined &&
-    state.observedUntil === undefined
-  );
+/** The situations in which a failure must neither start a rollback nor end the run. */
+const situationsNeedingOperator: readonly Situation[] = [
+  // Ending the run would remove reverse replication while the target may accept writes.
+  'resolving-cutover',
+  'starting-failback',
+  'completing-failback',
+  'target-lost',
+  // Another rollback would delete the target's data, some of which the source may lack.
+  'validating-failback',
+];
+
+const isPastPointOfNoReturn = (run: MigrationRun): boolean => isRetiring(run.state.migration);
+const hasJustFailedBack = (run: MigrationRun): boolean => run.state.migration.phase === 'cut-back';
+const isTargetActive = (run: MigrationRun): boolean => run.state.migration.authority === 'destination';
+
+/** Returns the effect of `rollgate skip` on the failed step, or `undefined` if it cannot be skipped. */
+function skipAction(run: MigrationRun): (() => void) | undefined {
+  const situation = situationOf(run);
+  const hasFailedCheck = currentFailure(run.state)?.code === 'GATE_HELD';
+  if (situation === 'monitoring-target') return () => stopWaitingForSource(run);
+  if (situation === 'starting-failback' && hasFailedCheck) return () => abandonFailback(run);
+  const unreachable = unreachableSide(run.state.migration);
+  return unreachable === undefined ? undefined : () => declareLost(run, unreachable);
 }
 
-/**
- * Returns whether a check blocked the rollback before the target was fenced, for example because the source
- * cannot catch up.
- */
-const isRollbackBlocked = (run: MigrationRun): boolean =>
-  run.state.direction === 'back' &&
-  migrationParts(run).state.authority === 'destination' &&
-  currentFailure(run.state)?.code === 'GATE_HELD' &&
-  !isSenderFenced(run, 'back');
+/** Monitoring normally ends when the source has caught up, which is impossible after a target failover. */
+function stopWaitingForSource(run: MigrationRun): void {
+  const { state, pair } = migrationParts(run);
+  state.observedUntil = now();
+  const text = `Continuing although ${pair.source.name} has not caught up; a rollback is not possible until it catches up`;
+  addEvent(run, 'migration', text);
+}
+
+function abandonFailback(run: MigrationRun): void {
+  const { name } = run.state.spec.destination;
+  resumeUpgrade(run);
+  addEvent(run, 'migration', `Abandoned the rollback, so ${name} remains the active cluster`);
+}
+
+function declareLost({ state: { migration } }: MigrationRun, lost: Side): void {
+  migration.course = { kind: 'alone', lost, discard: shouldDiscard(migration) };
+}
 
 /** Whether the failure concerns rows that exist only on the fenced cluster, which an automatic rollback could discard. */
 function mayHaveOnlyCopy(run: MigrationRun): boolean {
@@ -84,12 +99,10 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     const { state } = migrationParts(run);
     // An operator's first rollback reverts the cutover, and a second discards the upgrade. An automatic
     // rollback does both.
-    state.course = { kind: 'back', discard: cause === 'failure' || state.authority === 'source' };
+    state.course = { kind: 'back', discard: cause === 'failure' || !isTargetActive(run) };
     startRollback(
       run,
-      state.authority === 'destination'
-        ? 'Rolling back to the source cluster'
-        : 'Discarding the major upgrade',
+      isTargetActive(run) ? 'Rolling back to the source cluster' : 'Discarding the major upgrade',
     );
   },
 
@@ -100,23 +113,14 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     return [{ what, command }];
   },
 
-  // A failure must not end the run if that would remove reverse replication or interrupt finalization. The
-  // same applies until a rollback is validated, because the target may have data that the source lacks.
-  needsOperator(run) {
-    const { state } = migrationParts(run);
-    const isRollback = run.state.direction === 'back';
-    return (
-      isRetiring(state) ||
-      mayHaveOnlyCopy(run) ||
-      (isRollback && (state.authority === 'destination' || isSenderFenced(run, 'forward'))) ||
-      // The rollback's validation failed, and another rollback would delete the target's data.
-      (!isRollback && state.phase === 'cut-back')
-    );
-  },
+  needsOperator: (run) =>
+    isPastPointOfNoReturn(run) ||
+    mayHaveOnlyCopy(run) ||
+    situationsNeedingOperator.includes(situationOf(run)),
 
   // A half-done change must be completed without delay. The validation after a rollback counts as part of the
   // rollback.
-  isHalfDone: (run) => isSenderFenced(run, 'forward') || run.state.migration.phase === 'cut-back',
+  isHalfDone: (run) => mayBeFenced(run, 'source') || hasJustFailedBack(run),
 
   // While the run waits for an operator, make reverse replication asynchronous if it blocks commits.
   duringWait: withCommitMonitor,
@@ -126,8 +130,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
   clusterOf({ state: { spec } }, node) {
     return spec.destination.nodes.some((n) => n.id === node) ? spec.destination : undefined;
   },
-  writableCluster: ({ state: { migration, spec } }) =>
-    migration.authority === 'destination' ? spec.destination : undefined,
+  writableCluster: (run) => (isTargetActive(run) ? run.state.spec.destination : undefined),
   // The test tables were copied to the target with the other data.
   scratchClusters: ({ state: { migration, spec } }) => [
     ...(lostSide(migration) === 'source' ? [] : [{ what: 'the temporary test data' }]),
@@ -139,47 +142,18 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
   probeTarget: ({ state }) => ({ also: state.spec.destination }),
 
   skip: {
-    whyRejected(run) {
-      return unreachableSide(migrationParts(run).state) === undefined &&
-        !isAwaitingSource(run) &&
-        !isRollbackBlocked(run)
-        ? 'during a major upgrade, skip is only available when reverse replication cannot catch up, or when a rollback cannot reach one of the clusters'
-        : undefined;
-    },
-    apply(run) {
-      const { state, pair } = migrationParts(run);
-      const { course } = state;
-      if (isAwaitingSource(run)) {
-        state.observedUntil = now();
-        addEvent(
-          run,
-          'migration',
-          `Continuing although ${pair.source.name} has not caught up; a rollback is not possible until it catches up`,
-        );
-      }
-      if (isRollbackBlocked(run)) {
-        run.state.direction = 'forward';
-        state.course = { kind: 'forward' };
-        addEvent(
-          run,
-          'migration',
-          `Abandoned the rollback, so ${pair.destination.name} remains the active cluster`,
-        );
-        return;
-      }
-      // `silent` names the unreachable cluster. Skipping declares it lost, and the run continues on the
-      // other.
-      if (course.kind !== 'back' || course.silent === undefined) return;
-      state.course = { kind: 'alone', lost: course.silent, discard: course.discard };
-    },
+    whyRejected: (run) =>
+      skipAction(run)
+        ? undefined
+        : 'during a major upgrade, skip is only available when reverse replication cannot catch up, or when a rollback cannot reach one of the clusters',
+    apply: (run) => skipAction(run)?.(),
   },
 
   // Returns why a rollback or abort request is rejected. The last two reasons apply only to an abort.
   whyRejected(run, request) {
-    const { migration: state } = run.state;
-    if (isRetiring(state)) return 'the upgrade is being finalized and can no longer be rolled back';
+    if (isPastPointOfNoReturn(run)) return 'the upgrade is being finalized and can no longer be rolled back';
     if (request === 'rollback') return undefined;
-    if (state.authority === 'destination') {
+    if (isTargetActive(run)) {
       return 'the target cluster is already accepting writes, so either roll back to the source or approve the finalize step';
     }
     // `shielded` is set during an uninterruptible section, here from fencing until the target accepts writes.
@@ -195,7 +169,7 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
   const run = createMigrationRun(input, migrationProcedure);
   let failure: unknown;
   try {
-    await compareAtNewCut(run, input.name, input.direction);
+    await compareNewSnapshots(run, input.name, input.direction);
   } catch (error) {
     failure = error;
   }
@@ -214,11 +188,11 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
 export async function discardMigration(
   input: MigrationInput,
 ): Promise<Readonly<Record<Side, Observed<boolean>>>> {
-  const target = pairTarget(input, workflowInfo().runId);
+  const pairInput = pairTarget(input, workflowInfo().runId);
   await actLong('discardMigration', `Discard the major upgrade to ${input.destination.name}`, {
-    ...target,
+    ...pairInput,
     // An operator is waiting, so fail immediately if a cluster is unreachable.
     patienceMs: 0,
   });
-  return act('observeSides', 'Check which cluster is accepting writes', target);
+  return act('observeSides', 'Check which cluster is accepting writes', pairInput);
 }

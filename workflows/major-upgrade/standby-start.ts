@@ -1,7 +1,7 @@
 import { isCancellation } from '@temporalio/workflow';
 import { counted, listed } from '../../core/format.js';
 import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
-import { cutoverCut } from '../../core/kinds/major-upgrade/phases.js';
+import { preCutoverValidationName } from '../../core/kinds/major-upgrade/phases.js';
 import type { StandbyProgress } from '../../core/kinds/major-upgrade/state.js';
 import { actLong, actReadOnly } from '../engine/activities.js';
 import { backOff, withMonitor } from '../engine/monitor.js';
@@ -13,9 +13,16 @@ import { interruptible } from '../engine/run.js';
 import { trackChange } from '../engine/saga.js';
 import { awaitWindow } from '../engine/windows.js';
 import { requireFenceIntact } from './audit-fence.js';
-import { awaitStream, compareAtNewCut } from './compare.js';
-import { restartCopyOrThrow, startForward } from './copy.js';
-import { enterPhase, type MigrationRun, migrationParts, streamEntry } from './migration-run.js';
+import { awaitStream, compareNewSnapshots } from './compare.js';
+import { restartCopyOrThrow, startForwardReplication } from './copy.js';
+import {
+  enterPhase,
+  type MigrationRun,
+  type Step,
+  migrationParts,
+  streamEntry,
+  toTarget,
+} from './migration-run.js';
 import { requireReplicas } from './move-writes.js';
 
 /*
@@ -34,11 +41,8 @@ import { requireReplicas } from './move-writes.js';
  *   dual-writing   checked    all indexes valid               compare
  *   dual-writing   compared   rows match the source           addReplicas
  *
- * Returning to `exporting` restarts the copy, which `restartCopyOrThrow` does for MIGRATION_RESTART. `target`
- * is the common activity input, and `destination` the target cluster.
+ * Returning to `exporting` restarts the copy, which `restartCopyOrThrow` does for MIGRATION_RESTART.
  */
-
-export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
 
 /** Returns the next seeding step, or `undefined` if the ordinary step for the current phase applies. */
 export function nextStandbyStep(run: MigrationRun): Step | undefined {
@@ -69,12 +73,12 @@ async function cloneSource(run: MigrationRun): Promise<void> {
   // Activities verify each node against its recorded (pinned) system identifier. pg_upgrade assigns a new
   // one, so forget the target's until `addReplicas` records them again.
   unpinIdentities(run, run.state.spec.destination, 'server');
-  const { spec, state, pair, target } = migrationParts(run);
+  const { spec, state, pair, pairInput } = migrationParts(run);
   // List the replication objects among the run's temporary changes before any is created.
-  trackChange(run, streamEntry('forward'));
+  trackChange(run, streamEntry(toTarget));
   const [node, spare] = await whileCopying(run, () =>
     actLong('followSource', `Create physical standbys of ${pair.source.name}`, {
-      ...target,
+      ...pairInput,
       maxRate: spec.copy.maxRate,
     }),
   );
@@ -93,9 +97,9 @@ async function cloneSource(run: MigrationRun): Promise<void> {
  * starts, so all other work is left to later steps.
  */
 async function upgrade(run: MigrationRun): Promise<void> {
-  const { target } = migrationParts(run);
+  const { pairInput } = migrationParts(run);
   const standby = standbyOf(run);
-  const input = { ...target, node: standby.node };
+  const input = { ...pairInput, node: standby.node };
   try {
     await interruptible(run, async () => {
       const position = await actLong(
@@ -108,7 +112,10 @@ async function upgrade(run: MigrationRun): Promise<void> {
       await actLong('startDestination', `Start ${input.node} with client access disabled`, input);
       recordIndexCheck(
         run,
-        await actLong('checkIndexes', 'Check the indexes that replication uses', { ...target, of: 'keys' }),
+        await actLong('checkIndexes', 'Check the indexes that replication uses', {
+          ...pairInput,
+          of: 'keys',
+        }),
       );
     });
   } catch (error) {
@@ -123,11 +130,11 @@ async function upgrade(run: MigrationRun): Promise<void> {
  * copy, because a fix on the source reaches only a standby that is still streaming.
  */
 async function runPgUpgrade(run: MigrationRun): Promise<void> {
-  const { spec, target } = migrationParts(run);
+  const { spec, pairInput } = migrationParts(run);
   const standby = standbyOf(run);
   const { node } = standby;
   try {
-    const input = { ...target, node, jobs: spec.copy.streams };
+    const input = { ...pairInput, node, jobs: spec.copy.streams };
     for (const note of await actLong('upgradeStandby', `Run pg_upgrade on ${node}`, input))
       addEvent(run, 'migration', note);
   } catch (error) {
@@ -157,25 +164,25 @@ function describeRestart(run: MigrationRun): string {
 async function ensureReplicating(run: MigrationRun): Promise<void> {
   const { node } = standbyOf(run);
   await actLong('startDestination', `Make sure that ${node} is running`, {
-    ...migrationParts(run).target,
+    ...migrationParts(run).pairInput,
     node,
   });
-  await startForward(run);
+  await startForwardReplication(run);
 }
 
 async function startReplication(run: MigrationRun): Promise<void> {
   await ensureReplicating(run);
   await interruptible(run, () =>
-    actLong('gatherStatistics', 'Collect planner statistics', migrationParts(run).target),
+    actLong('gatherStatistics', 'Collect planner statistics', migrationParts(run).pairInput),
   );
   standbyOf(run).reached = 'flowing';
 }
 
 async function checkIndexes(run: MigrationRun): Promise<void> {
-  const { target } = migrationParts(run);
+  const { pairInput } = migrationParts(run);
   await ensureReplicating(run);
   const checkOthers = () =>
-    actLong('checkIndexes', 'Check the remaining indexes', { ...target, of: 'others' });
+    actLong('checkIndexes', 'Check the remaining indexes', { ...pairInput, of: 'others' });
   recordIndexCheck(run, await interruptible(run, checkOthers));
   standbyOf(run).reached = 'checked';
 }
@@ -195,11 +202,11 @@ function recordIndexCheck(run: MigrationRun, { checked, rebuilt, some: examples 
 async function compare(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   await ensureReplicating(run);
-  await awaitStream(run, 'forward');
-  // Taking matching snapshots of both clusters (a cut) pauses writes, so it needs a maintenance window.
+  await awaitStream(run, toTarget);
+  // Taking matching snapshots of both clusters pauses writes, so it needs a maintenance window.
   await awaitWindow(run);
   try {
-    await compareAtNewCut(run, cutoverCut(state), 'forward');
+    await compareNewSnapshots(run, preCutoverValidationName(state), toTarget);
   } catch (error) {
     const { code, message } = toRunFailure(error);
     if (code !== 'COPIES_DIFFER') throw error;
@@ -217,15 +224,15 @@ async function compare(run: MigrationRun): Promise<void> {
 }
 
 async function addReplicas(run: MigrationRun): Promise<void> {
-  const { spec, pair, target } = migrationParts(run);
+  const { spec, pair, pairInput } = migrationParts(run);
   await ensureReplicating(run);
   const notes = await whileCopying(run, () =>
     actLong('addReplicas', `Create the replicas of ${pair.destination.name}`, {
-      ...target,
+      ...pairInput,
       maxRate: spec.copy.maxRate,
     }),
   );
-  await requireReplicas(run, 'forward');
+  await requireReplicas(run, toTarget);
   await pinIdentities(run, pair.destination);
   for (const note of notes) addEvent(run, 'migration', note);
   enterPhase(run, 'validating-cutover');
@@ -240,12 +247,12 @@ const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> 
 
 /** Publishes the progress of the base backups until it is canceled. */
 async function showProgress(run: MigrationRun): Promise<void> {
-  const { state, target } = migrationParts(run);
+  const { state, pairInput } = migrationParts(run);
   const startedAt = Date.parse(now());
   for (;;) {
     try {
       await backOff(startedAt, 10_000);
-      state.backups = await actReadOnly('observeBackups', 'Check base backup progress', target);
+      state.backups = await actReadOnly('observeBackups', 'Check base backup progress', pairInput);
     } catch (error) {
       // Only clear the stale progress. The copy activity reports an unreachable cluster itself.
       state.backups = undefined;

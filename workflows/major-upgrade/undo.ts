@@ -1,18 +1,14 @@
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
 import { currentFailure } from '../../core/run/status.js';
-import { actLong, actPersistently } from '../engine/activities.js';
+import { actLong } from '../engine/activities.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
 import { enterPhase, type MigrationRun, migrationParts, stopStream } from './migration-run.js';
-import { recordClientRouting } from './move-writes.js';
+import { unfenceSender } from './move-writes.js';
 
 /*
  * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
  * step fails or the run ends.
- *
- * A stream is logical replication in one direction, a fence locks clients out of a cluster during a cutover
- * (`forward`) or failback, and a cut is a pair of snapshots held for validation. `target` is the common
- * activity input.
  */
 
 /** The undo actions that discarding makes unnecessary. The node locks must still be released afterward. */
@@ -24,7 +20,7 @@ const migrationUndoKinds: readonly Compensation['kind'][] = [
 ];
 
 export async function undoInMigration(run: MigrationRun, compensation: MigrationCompensation): Promise<void> {
-  const { state, target } = migrationParts(run);
+  const { state, pairInput } = migrationParts(run);
   switch (compensation.kind) {
     case 'discard-migration':
       await discard(run);
@@ -36,15 +32,11 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
     case 'stop-stream':
       await stopStream(run, compensation.direction);
       return;
-    case 'unfence-side': {
-      const { direction } = compensation;
-      const summary = `Unfence the ${direction === 'forward' ? 'source' : 'target'} cluster`;
-      recordClientRouting(run, await actPersistently('unfenceSide', summary, { ...target, direction }));
-      return;
-    }
+    case 'unfence-side':
+      return unfenceSender(run, compensation.direction);
     case 'release-cut': {
       const { name } = compensation;
-      await actLong('releaseCut', `Release the snapshots for validation ${name}`, { ...target, name });
+      await actLong('releaseCut', `Release the snapshots for validation ${name}`, { ...pairInput, name });
       return;
     }
   }
@@ -55,14 +47,14 @@ export const discardStep = 'discard';
 
 /** Removes the copied data from the target and rollgate's objects from both clusters. */
 export async function discard(run: MigrationRun): Promise<void> {
-  const { spec, state, target } = migrationParts(run);
+  const { spec, state, pairInput } = migrationParts(run);
   const failure = currentFailure(run.state);
   const wasUnreachable = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
   await actLong(
     'discardMigration',
     "Remove the copied data from the target and rollgate's objects from both clusters",
     {
-      ...target,
+      ...pairInput,
       // Do not wait again for a cluster that this step has already reported as unreachable.
       patienceMs: wasUnreachable ? 0 : spec.timeouts.gate,
     },

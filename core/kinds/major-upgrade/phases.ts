@@ -16,10 +16,10 @@ import { sideName } from './labels.js';
  * (`accepted`). A rollback after the cutover leads to `cut-back`, from which the run can cut over again or be
  * discarded.
  *
- * A validation compares a cut, a pair of matching snapshots of both clusters. Cuts are numbered by the
- * completed cutovers in `switches`, so that a validation cannot authorize two cutovers:
+ * A validation compares matching snapshots of both clusters. Its name includes the number of the cutover, so
+ * that one validation cannot authorize two cutovers:
  *
- *   cut               accepts writes afterward (`authority`)  a passed validation permits
+ *   validation        accepts writes afterward (`authority`)  a passed validation permits
  *   at-export         source                                  dual-writing
  *   before-cutover-1  source                                  the first cutover
  *   cutover-1         destination (the target)                accepted
@@ -73,10 +73,10 @@ export function whyCannotEnterPhase(state: MigrationState, next: MigrationPhase)
         return state.standby?.reached === 'upgraded'
           ? undefined
           : `cannot enter phase ${next} from phase ${state.phase}`;
-      return whyCutNotValid(state, exportCut) ?? whyExportStale(state);
+      return whyNotValidated(state, copyValidationName) ?? whyExportStale(state);
     case 'awaiting-approval':
     case 'cutting-over':
-      return whyNotPassed(cutoverValidation(state), cutoverCut(state));
+      return whyNotPassed(cutoverValidation(state), preCutoverValidationName(state));
     case 'observing':
       return whyNotWritable(state, 'destination');
     case 'accepted':
@@ -98,28 +98,28 @@ const whyNotWritable = ({ authority }: MigrationState, side: Side): string | und
 
 /** A lost source cannot be compared with the target, so its loss waives the validation. */
 const whyCutoverUnverified = (state: MigrationState): string | undefined =>
-  lostSide(state) === 'source' ? undefined : whyCutNotValid(state, fenceCut(state));
+  lostSide(state) === 'source' ? undefined : whyNotValidated(state, postCutoverValidationName(state));
 
 function whyCannotValidate(state: MigrationState): string | undefined {
   if (state.authority !== 'source') return 'the target cluster is already accepting writes';
   if (state.standby && state.standby.reached !== 'compared')
     return 'the target cluster has not been validated';
-  return state.phase === 'cut-back' ? whyCutNotValid(state, cutBackCut(state)) : undefined;
+  return state.phase === 'cut-back' ? whyNotValidated(state, failbackValidationName(state)) : undefined;
 }
 
-/** The name of the cut at which the initial copy is validated. */
-export const exportCut = 'at-export';
+/** The name of the validation of the initial copy. */
+export const copyValidationName = 'at-export';
 /** The name of the source snapshot that is kept open until the initial copy has been validated. */
 export const exportSnapshotName = 'export';
-/** Returns the name of the cut whose validation authorizes the next cutover. */
-export const cutoverCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
+/** Returns the name of the validation that authorizes the next cutover. */
+export const preCutoverValidationName = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `before-cutover-${1 + countCutovers({ switches })}`;
-/** Returns the name of the cut taken during the latest cutover, when the source stopped accepting writes. */
-export const fenceCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
+/** Returns the name of the validation of the snapshots taken during the latest cutover. */
+export const postCutoverValidationName = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `cutover-${countCutovers({ switches })}`;
 
-/** Returns the name of the cut taken at the latest rollback to the source. */
-export const cutBackCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
+/** Returns the name of the validation of the snapshots taken during the latest failback. */
+export const failbackValidationName = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `cut-back-${countCutovers({ switches })}`;
 
 /**
@@ -128,8 +128,8 @@ export const cutBackCut = ({ switches }: Pick<MigrationState, 'switches'>): stri
 export function cutoverValidation(
   state: Pick<MigrationState, 'switches' | 'validations'>,
 ): Validation | undefined {
-  const cuts = [cutBackCut(state), cutoverCut(state)];
-  return state.validations.findLast((v) => cuts.includes(v.cut));
+  const names = [failbackValidationName(state), preCutoverValidationName(state)];
+  return state.validations.findLast((v) => names.includes(v.cut));
 }
 
 /** Counts the completed cutovers to the target. */
@@ -137,7 +137,7 @@ export const countCutovers = ({ switches }: Pick<MigrationState, 'switches'>): n
   switches.filter((s) => s.direction === 'forward' && s.result === 'done').length;
 
 /**
- * Returns the current replication direction, or `undefined` if no cut can be taken because replication is not
+ * Returns the current replication direction, or `undefined` if validation must wait because replication is not
  * ready or a cutover is in progress.
  */
 export function replicationDirection(
@@ -150,17 +150,17 @@ export function replicationDirection(
   return forward.includes(phase) ? 'forward' : undefined;
 }
 
-/** Returns the latest validation of a cut, if any. */
+/** Returns the latest validation with this name, if any. */
 export const validationOf = (
   { validations }: Pick<MigrationState, 'validations'>,
-  cut: string,
-): Validation | undefined => validations.findLast((v) => v.cut === cut);
+  name: string,
+): Validation | undefined => validations.findLast((v) => v.cut === name);
 
-const whyCutNotValid = (state: MigrationState, cut: string): string | undefined =>
-  whyNotPassed(validationOf(state, cut), cut);
+const whyNotValidated = (state: MigrationState, name: string): string | undefined =>
+  whyNotPassed(validationOf(state, name), name);
 
-function whyNotPassed(validation: Validation | undefined, cut: string): string | undefined {
-  if (!validation) return `the clusters have not been compared at validation snapshot ${cut}`;
+function whyNotPassed(validation: Validation | undefined, name: string): string | undefined {
+  if (!validation) return `the clusters have not been compared at validation snapshot ${name}`;
   return passedFrom(validation)
     ? undefined
     : `validation ${validation.cut} found ${counted(validation.mismatches, 'mismatched row')}`;
@@ -168,7 +168,7 @@ function whyNotPassed(validation: Validation | undefined, cut: string): string |
 
 /** Rejects a validation that belongs to an earlier export. */
 function whyExportStale(state: MigrationState): string | undefined {
-  const validation = validationOf(state, exportCut);
+  const validation = validationOf(state, copyValidationName);
   return validation?.position.text === state.export?.position.text
     ? undefined
     : 'the last validation used a different snapshot than the current copy';

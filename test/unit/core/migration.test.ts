@@ -9,9 +9,9 @@ import {
   type Validation,
 } from '../../../core/kinds/major-upgrade/migration.js';
 import {
-  cutoverCut,
+  preCutoverValidationName,
   countCutovers,
-  fenceCut,
+  postCutoverValidationName,
   whyCannotEnterPhase,
 } from '../../../core/kinds/major-upgrade/phases.js';
 import { type MigrationPlanInput, planMigration } from '../../../core/kinds/major-upgrade/plan.js';
@@ -169,11 +169,11 @@ describe('R-MIG-1: phase transitions', () => {
 
   it('each cutover requires a new validation, and aborted attempts are not counted', () => {
     const switches = [moved('forward'), moved('back'), moved('forward', 'undone')];
-    expect([countCutovers({ switches }), cutoverCut({ switches }), fenceCut({ switches })]).toEqual([
-      1,
-      'before-cutover-2',
-      'cutover-1',
-    ]);
+    expect([
+      countCutovers({ switches }),
+      preCutoverValidationName({ switches }),
+      postCutoverValidationName({ switches }),
+    ]).toEqual([1, 'before-cutover-2', 'cutover-1']);
     const state = { ...readyState('awaiting-approval'), switches };
     const after = (...validations: Validation[]): string | undefined =>
       whyCannotEnterPhase({ ...state, validations }, 'cutting-over');
