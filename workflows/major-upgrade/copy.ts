@@ -47,11 +47,8 @@ export async function exportSource(run: MigrationRun): Promise<void> {
   const { state, pairInput } = migrationParts(run);
   trackChange(run, streamEntry(toTarget));
   trackChange(run, snapshotEntry());
-  state.export = await actLong(
-    'exportSource',
-    'Create the replication slot and export a snapshot',
-    pairInput,
-  );
+  const summary = 'Create the replication slot and export a snapshot';
+  state.export = await actLong('exportSource', summary, pairInput);
   addEvent(run, 'migration', `Exported a snapshot of the source at LSN ${state.export.position.text}`);
   await actLong('createSchema', 'Copy roles and schema', pairInput);
   enterPhase(run, 'bootstrapping');

@@ -88,7 +88,6 @@ function stepsBySituation(run: MigrationRun): Record<Exclude<Situation, 'finaliz
     'cutting-over': [forNext('cutover'), 'Cut over to the target', cutOver],
     'validating-after-cutover': [forLast('observe'), 'Monitor the target', monitorTarget],
     'monitoring-target': [forLast('observe'), 'Monitor the target', monitorTarget],
-    'awaiting-finalization': ['accept', 'Finalize the upgrade', finalizeUpgrade],
     finalizing: ['accept', 'Finalize the upgrade', finalizeUpgrade],
 
     // The rollback. Before a cutover has started, it consists only of discarding.
@@ -128,11 +127,8 @@ async function prepare(run: MigrationRun): Promise<void> {
   // Create the test tables before DDL is blocked, so that they are copied to the target.
   await createScratch(run);
   trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
-  await actLong(
-    'prepareMigration',
-    "Create rollgate's progress tables and DDL-blocking event triggers",
-    pairInput,
-  );
+  const summary = "Create rollgate's progress tables and DDL-blocking event triggers";
+  await actLong('prepareMigration', summary, pairInput);
   // The write probe connects as an ordinary client, with a role that was just created.
   await startProbe(run);
   enterPhase(run, 'exporting');

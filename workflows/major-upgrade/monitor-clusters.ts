@@ -22,6 +22,8 @@ import { type MigrationRun, migrationParts, toSource } from './migration-run.js'
  * status. `withMonitor(monitor, wait)` cancels the monitor when `wait` finishes.
  */
 
+const compareSchemasSummary = 'Compare the schemas and roles of both clusters';
+
 /**
  * Repeats the preflight checks and compares schemas and roles. Changes that bypassed the DDL block or needed
  * no DDL are neither replicated nor found by comparing rows. See R-MIG 4 in test/RULES.md.
@@ -42,11 +44,7 @@ export async function requireFullyReplicable(run: MigrationRun, direction: Direc
       `${blockers.map((o) => o.remedy).join(' ')} Then retry to repeat the checks.`,
     );
   }
-  const verdict = await actLong(
-    'compareDefinitions',
-    'Compare the schemas and roles of both clusters',
-    pairInput,
-  );
+  const verdict = await actLong('compareDefinitions', compareSchemasSummary, pairInput);
   recordVerdicts(run, [verdict]);
   if (verdict.verdict === 'pass') return;
   failStep(
@@ -129,7 +127,7 @@ function watchBlockers(run: MigrationRun): Promise<void> {
     });
     return [
       blockerVerdict(blockers),
-      await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', pairInput),
+      await actReadOnly('compareDefinitions', compareSchemasSummary, pairInput),
     ];
   });
 }

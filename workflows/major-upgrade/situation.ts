@@ -31,9 +31,8 @@ const byStoredPhase = {
   discarded: 'discarded',
 } as const;
 
-function afterCutover({ course, observedSince, observedUntil }: MigrationState) {
-  if (course.kind === 'retiring') return 'finalizing';
-  if (observedUntil !== undefined) return 'awaiting-finalization';
+function afterCutover({ observedSince, observedUntil }: MigrationState) {
+  if (observedUntil !== undefined) return 'finalizing';
   return observedSince === undefined ? 'validating-after-cutover' : 'monitoring-target';
 }
 
