@@ -1,5 +1,6 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
+import { optionalTsToMs } from '@temporalio/common/lib/time.js';
 import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
 
@@ -23,6 +24,11 @@ export async function withLiveEvents(
   if (!payloads?.length) return state;
   // The description contains raw payloads. Codecs decode in the reverse order of encoding.
   for (const codec of payloadCodecs.toReversed()) payloads = await codec.decode(payloads);
+  const scheduledAt = optionalTsToMs(activity?.scheduledTime) ?? Infinity;
+  // An earlier switchover can have events with the same text. The times cannot be compared for equality,
+  // because the workflow corrects them if the worker's clock is skewed.
+  const isRecorded = ({ at, text }: TimelineEvent): boolean =>
+    state.timeline.some((e) => e.text === text && Date.parse(e.at) >= Math.min(Date.parse(at), scheduledAt));
   const events = payloads
     .flatMap(
       (payload) =>
@@ -34,6 +40,6 @@ export async function withLiveEvents(
       return [{ at, kind: 'switchover', step: state.step, node, text: changeText(change) }];
     })
     // The activity may have finished between the description and the status query.
-    .filter(({ text }) => !state.timeline.some((recorded) => recorded.text === text));
+    .filter((event) => !isRecorded(event));
   return { ...state, timeline: [...state.timeline, ...events] };
 }

@@ -61,6 +61,7 @@ export function buildRunView(state: RunState, now: string): ViewBlock[] {
     [describeUndo(state), describePipelineRollback(state)].flatMap((text) =>
       text === undefined ? [] : [line(text)],
     ),
+    reportLines(state),
     resumeLines(state),
   ];
   return blocks
@@ -423,6 +424,17 @@ function cleanupLines(state: RunState): ViewLine[] {
           'bad',
         ),
       ),
+  ];
+}
+
+function reportLines(state: RunState): ViewLine[] {
+  // A terminated workflow neither records its outcome nor writes a report.
+  const hasRecordedOutcome = state.timeline.some(({ outcome }) => outcome !== undefined);
+  if (!isOver(state) || !hasRecordedOutcome || state.leftUndone.some((l) => l.what === 'report')) return [];
+  const runId = state.pipeline?.runId ?? state.run.id;
+  return [
+    line(`Report: ${runId}/report.html in the worker's artifacts directory`),
+    line(`  To write a local copy: rollgate report ${clusterOfRun(state)} --run-id ${runId}`),
   ];
 }
 

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { type Check, clusterChecks } from '../../diagnose.js';
 import type { RollgateClient } from '../../rollgate-client.js';
-import { loadSpecs, parseSpecs } from '../../spec/index.js';
+import { loadSpecs, parseSpecs, type Specs } from '../../spec/index.js';
 import type { Cli, Paint } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
@@ -40,17 +40,14 @@ export function workerCommand(cli: Cli): Command {
 export function doctorCommand(cli: Cli): Command {
   return new Command('doctor')
     .description(
-      'Check Temporal, workers and cluster health.\n\nrollgate checks the Temporal connection, namespace, search attributes and workers. With --file, it also checks every node of each cluster. If the files include an upgrade document, the risks in its spec.accept list are treated as acknowledged.',
+      'Check Temporal, workers and cluster health.\n\nrollgate checks the Temporal connection, namespace, search attributes and workers. With --file, it also checks every node of each cluster. If the files include a document for a run or release train, the risks in its accept list are treated as acknowledged.',
     )
     .addOption(fileOption('the Cluster documents to check'))
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
     .action(
       cli.action(async (run, options: { readonly file?: readonly string[]; readonly accept?: string[] }) => {
         const specs = options.file ? await loadSpecs(options.file, run.plugins) : parseSpecs([]);
-        const runs = [specs.upgrades, specs.switches, specs.formations, specs.migrations].flatMap(
-          (kind): { readonly accept: readonly string[] }[] => [...kind.values()],
-        );
-        const accepted = [...(options.accept ?? []), ...runs.flatMap(({ accept }) => accept)];
+        const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
         const clusters = [...specs.clusters.values()];
         const checks = [...(await run.client.diagnose())];
         const reachable = checks.every((c) => c.ok);
@@ -65,6 +62,15 @@ export function doctorCommand(cli: Cli): Command {
         return ok ? exitCodes.done : exitCodes.failed;
       }),
     );
+}
+
+function acknowledgedRisks(specs: Specs): string[] {
+  const { upgrades, switches, formations, growths, storageChanges, migrations, trains } = specs;
+  const runs = [upgrades, switches, formations, growths, storageChanges, migrations];
+  return [
+    ...runs.flatMap((documents) => [...documents.values()].flatMap(({ accept }) => accept)),
+    ...[...trains.values()].flatMap(({ upgrade }) => upgrade.accept),
+  ];
 }
 
 async function nodeChecks(

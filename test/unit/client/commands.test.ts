@@ -348,7 +348,13 @@ describe('doctor', () => {
     expect(stdout).toMatch(/FAIL {2}orders\/pg-1: 127\.0\.0\.1:5432 .*: connection refused\n {6}Fix: /);
   });
 
-  it('passes a risk acknowledged with --accept or in the upgrade spec', async () => {
+  const accept = ['asynchronous-replication'];
+  it.each([
+    ['RollingUpgrade', { cluster: 'orders', to: '17.11', accept }],
+    ['ClusterGrowth', { cluster: 'orders', add: ['pg-2'], accept }],
+    ['StorageChange', { cluster: 'orders', to: { directory: '/srv/fast/{node}' }, accept }],
+    ['ReleaseTrain', { to: '17.11', waves: [{ clusters: ['orders'] }], upgrade: { accept } }],
+  ])('passes a risk acknowledged with --accept or in a %s document', async (kind, spec) => {
     const obstacle = { code: 'PG_ASYNCHRONOUS', message: 'commits wait for nobody', remedy: 'Let them.' };
     const seen = { ...view(true), obstacles: [{ ...obstacle, acceptAs: 'asynchronous-replication' }] };
     const client = { diagnose: () => Promise.resolve(fine), inspect: () => Promise.resolve(seen) };
@@ -359,9 +365,9 @@ describe('doctor', () => {
     const accepting = join(directory, 'accepting.yaml');
     writeFileSync(
       accepting,
-      "{apiVersion: rollgate/v1, kind: RollingUpgrade, metadata: {name: to-17.11}, spec: {cluster: orders, to: '17.11', accept: [asynchronous-replication]}}",
+      JSON.stringify({ apiVersion: 'rollgate/v1', kind, metadata: { name: 'accepting' }, spec }),
     );
-    expect((await doctor('-f', accepting)).code).toBe(0);
+    expect(await doctor('-f', accepting)).toMatchObject({ code: 0, stderr: '' });
   });
 
   it('does not inspect nodes if no worker is running', async () => {

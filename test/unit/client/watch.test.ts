@@ -46,6 +46,22 @@ describe.concurrent('watch', () => {
     expect(stdout).toContain('Outcome: completed');
   });
 
+  it('shows the location of the report unless the run wrote none', async () => {
+    const output = async (state: RunState) =>
+      (await rollgate(['watch', 'orders'], { client: watched(state), terminal: true })).stdout;
+    const terminated = { ...ended('failed'), timeline: [] };
+    const { id, startedAt: at } = terminated.run;
+    const finished: RunState = {
+      ...terminated,
+      timeline: [{ at, kind: 'failure', text: 'The run failed', outcome: 'failed' }],
+    };
+    expect(await output(finished)).toContain(`${id}/report.html`);
+    expect(await output(finished)).toContain(`rollgate report orders --run-id ${id}`);
+    expect(await output(terminated)).not.toContain('report.html');
+    const leftUndone = [{ what: 'report', command: 'rollgate report orders', error: 'ENOSPC' }];
+    expect(await output({ ...finished, leftUndone })).not.toContain('report.html');
+  });
+
   it.each([true, false])(
     'prints an event with its own time before the next poll (terminal: %s)',
     async (terminal) => {
