@@ -8,20 +8,18 @@ import type {
   TrainCluster,
   TrainProgress,
 } from '../state.js';
-import { getOwn, storedProgress, statusOf } from '../state.js';
+import { getOwn, statusOf, storedProgress } from '../state.js';
 import { clipText } from '../text.js';
 
 /**
  * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
  * through the helpers in this module. `train` is never modified.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Each decision
- * reads the stored state (`train`), including operator requests (`wanted`) and actions in flight
- * (`underway`), and yields new progress and actions, such as starting a run. A calendar is a set of
- * maintenance windows and change freezes.
  */
 export interface Draft {
   readonly train: Train;
+  readonly operatorRequests: Train['wanted'];
+  /** The actions of earlier decisions that have no outcome yet. */
+  readonly actionsInFlight: readonly TrainAction[];
   /** The decision time in Unix milliseconds. `at` is the same time in ISO 8601 format. */
   readonly now: number;
   readonly at: string;
@@ -31,7 +29,7 @@ export interface Draft {
   readonly progress: TrainProgress;
   readonly actions: TrainAction[];
   /** The clusters with an action in flight. A cluster can have only one at a time. */
-  readonly occupied: Set<string>;
+  readonly clustersWithAction: Set<string>;
 }
 
 /**
@@ -42,6 +40,8 @@ export function createDraft(train: Train, now: number, digest: Draft['digest']):
   const { progress, underway, wanted } = train;
   return {
     train,
+    operatorRequests: wanted,
+    actionsInFlight: underway,
     now,
     at: new Date(now).toISOString(),
     digest,
@@ -53,7 +53,7 @@ export function createDraft(train: Train, now: number, digest: Draft['digest']):
       waves: { ...progress.waves },
       waits: [],
     },
-    occupied: new Set(underway.flatMap((action) => ('cluster' in action ? [action.cluster] : []))),
+    clustersWithAction: new Set(underway.flatMap((action) => ('cluster' in action ? [action.cluster] : []))),
   };
 }
 
@@ -73,9 +73,16 @@ export function updateCluster(draft: Draft, cluster: string, update: Partial<Clu
     draft.progress.clusters[cluster] = { ...previous, ...update };
 }
 
+/** Records that no run can start on a cluster until an operator retries it. */
+export function markRefused(draft: Draft, cluster: string, reason: string): void {
+  const { attempt } = progressOf(draft, cluster);
+  draft.progress.clusters[cluster] = { status: 'refused', attempt, why: clipText(reason) };
+  logEvent(draft, `The plan for ${cluster} was refused: ${reason}`);
+}
+
 export function addAction(draft: Draft, action: TrainAction): void {
   draft.actions.push(action);
-  if ('cluster' in action) draft.occupied.add(action.cluster);
+  if ('cluster' in action) draft.clustersWithAction.add(action.cluster);
 }
 
 const limits = { events: 100, characters: 10_000 };
@@ -88,7 +95,7 @@ export function logEvent({ progress, at }: Draft, text: string): void {
   progress.events = events.slice(dropped + 1);
 }
 
-/** Returns the train's calendar and the cluster's calendar. */
+/** Returns the maintenance windows and change freezes of the train and of the cluster. */
 export const calendarsOf = (
   { spec, fleet }: Pick<Train, 'spec' | 'fleet'>,
   { calendar }: TrainCluster,

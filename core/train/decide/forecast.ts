@@ -1,20 +1,15 @@
+import { counted } from '../../format.js';
 import { parseLocalTime } from '../../schedule/openings.js';
 import type { ReleaseTrainSpec } from '../spec.js';
-import { isFinished, getOwn, type Train, type TrainCluster } from '../state.js';
-import { counted } from '../../format.js';
+import { getOwn, isFinished, type Train, type TrainCluster } from '../state.js';
 import { shortList } from '../text.js';
+import { currentStatus, type Draft, formatTrainTime, iso, zoneOf } from './draft.js';
 import { queueNotification } from './messages.js';
 import { createSlotFinder, medianRunMs } from './start-slots.js';
-import { iso, currentStatus, formatTrainTime, type Draft, zoneOf } from './draft.js';
 
 /*
- * Estimates when a release train will finish, by simulating its waves with their concurrency limits,
- * anti-affinity labels and maintenance windows.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. A wave has at
- * most `atOnce` concurrent runs, never two that share a value of an `apart` label, and is followed by a
- * waiting period (`soak`). `findSlot` returns the earliest start that a cluster's maintenance windows (its
- * `calendar`) allow. `progress.took` holds the durations of recent runs.
+ * Estimates when a release train will finish, by simulating the upgrade (run) of each cluster, wave by wave,
+ * with the concurrency limits, anti-affinity labels and maintenance windows.
  */
 
 /** Estimates the duration of a run before any has been measured: one minute plus the soak period per node. */
@@ -42,34 +37,22 @@ export function forecast(
   let time = now;
   for (const wave of train.spec.waves) {
     const members = train.fleet.clusters.filter((c) => c.wave === wave.name);
-    // A lane is one of the wave's concurrent slots. `freeAt` holds the same times per anti-affinity label.
-    const laneFreeAt = Array.from({ length: wave.atOnce }, () => time);
-    const freeAt = new Map<string, number>();
-    // Like the real train, the simulation always picks the cluster that can start first.
-    const waiting = members.flatMap((cluster) => {
+    const { atOnce: maxConcurrent, apart: antiAffinityLabels } = wave;
+    // Each lane executes one run at a time.
+    const laneFreeAt = Array.from({ length: maxConcurrent }, () => time);
+    const labelFreeAt = new Map<string, number>();
+    const queue = members.flatMap((cluster): QueuedRun[] => {
       const ms = takesMs(cluster);
-      return ms === undefined ? [] : [{ cluster, ms, keys: antiAffinityKeys(cluster, wave.apart) }];
+      return ms === undefined ? [] : [{ cluster, ms, labels: antiAffinityKeys(cluster, antiAffinityLabels) }];
     });
-    while (waiting.length > 0) {
-      const free = Math.min(...laneFreeAt);
-      let next = { index: 0, from: Infinity };
-      // The next opening of a calendar is a lower bound for all its clusters, which prunes the search.
-      const soonest = new Map<number | undefined, number>();
-      waiting.some(({ cluster, ms, keys }, index) => {
-        const open = soonest.get(cluster.calendar) ?? findSlot(cluster, free, ms).from;
-        soonest.set(cluster.calendar, open);
-        if (open >= next.from) return false;
-        const ready = keys.reduce((latest, key) => Math.max(latest, freeAt.get(key) ?? 0), open);
-        const from = ready < next.from ? findSlot(cluster, ready, ms).from : Infinity;
-        if (from < next.from) next = { index, from };
-        // Stop searching, because no cluster can start before the lane is free.
-        return from === free;
-      });
-      for (const { cluster, ms, keys } of waiting.splice(next.index, 1)) {
-        const to = next.from + ms;
-        runs.set(cluster.name, { from: next.from, to });
-        laneFreeAt[laneFreeAt.indexOf(free)] = to;
-        for (const key of keys) freeAt.set(key, to);
+    while (queue.length > 0) {
+      const firstFreeAt = Math.min(...laneFreeAt);
+      const { index, from } = firstToStart(queue, firstFreeAt, labelFreeAt, findSlot);
+      for (const { cluster, ms, labels } of queue.splice(index, 1)) {
+        const to = from + ms;
+        runs.set(cluster.name, { from, to });
+        laneFreeAt[laneFreeAt.indexOf(firstFreeAt)] = to;
+        for (const label of labels) labelFreeAt.set(label, to);
       }
     }
     // The next wave starts after the soak period, which counts from the actual finish time if there is one.
@@ -78,6 +61,34 @@ export function forecast(
     time = done === 'soaked' || members.length === 0 ? end : Math.max(end, (done ?? end) + wave.soak);
   }
   return { runs, endsAt: time };
+}
+
+interface QueuedRun {
+  readonly cluster: TrainCluster;
+  readonly ms: number;
+  readonly labels: readonly string[];
+}
+
+/** Selects the run that its maintenance windows and labels allow to start first, as the real train does. */
+function firstToStart(
+  queue: readonly QueuedRun[],
+  notBefore: number,
+  labelFreeAt: ReadonlyMap<string, number>,
+  findSlot: ReturnType<typeof createSlotFinder>,
+): { index: number; from: number } {
+  let best = { index: 0, from: Infinity };
+  // The next opening of a calendar is a lower bound for all its clusters, which prunes the search.
+  const openings = new Map<number | undefined, number>();
+  for (const [index, { cluster, ms, labels }] of queue.entries()) {
+    const opensAt = openings.get(cluster.calendar) ?? findSlot(cluster, notBefore, ms).from;
+    openings.set(cluster.calendar, opensAt);
+    if (opensAt >= best.from) continue;
+    const readyAt = labels.reduce((latest, label) => Math.max(latest, labelFreeAt.get(label) ?? 0), opensAt);
+    const from = readyAt < best.from ? findSlot(cluster, readyAt, ms).from : Infinity;
+    if (from < best.from) best = { index, from };
+    if (from === notBefore) break;
+  }
+  return best;
 }
 
 /** Returns the cluster's `label=value` pairs for the given anti-affinity labels. */
@@ -98,9 +109,10 @@ const refreshMs = 6 * 3_600_000;
  */
 export function updateForecast(draft: Draft): void {
   const { train, progress, now } = draft;
-  const cacheKey = `${progress.revision} ${progress.wave ?? ''} ${progress.status === 'waiting'} ${Math.min(progress.took.length, 1)}`;
+  const { took: runDurations, toldLate: reportedDeadline } = progress;
+  const cacheKey = `${progress.revision} ${progress.wave ?? ''} ${progress.status === 'waiting'} ${Math.min(runDurations.length, 1)}`;
   if (progress.forecast?.of === cacheKey && now - Date.parse(progress.forecast.at) < refreshMs) return;
-  const medianMs = medianRunMs(progress.took);
+  const medianMs = medianRunMs(runDurations);
   const { runs, endsAt } = forecast(
     train,
     now,
@@ -108,7 +120,8 @@ export function updateForecast(draft: Draft): void {
       isFinished(currentStatus(draft, c.name)) ? undefined : (medianMs ?? estimateRunMs(train.spec, c)),
     (wave) => {
       const { doneAt, soakedAt } = getOwn(progress.waves, wave) ?? {};
-      return soakedAt === undefined ? (doneAt === undefined ? undefined : Date.parse(doneAt)) : 'soaked';
+      if (soakedAt !== undefined) return 'soaked';
+      return doneAt === undefined ? undefined : Date.parse(doneAt);
     },
   );
   const deadline = deadlineOf(train);
@@ -128,7 +141,7 @@ export function updateForecast(draft: Draft): void {
     text: `${estimate}${warning}`,
     ...(Number.isFinite(endsAt) && { endsAt: iso(endsAt) }),
   };
-  if (late.length === 0 || progress.toldLate === train.spec.deadline) return;
+  if (late.length === 0 || reportedDeadline === train.spec.deadline) return;
   progress.toldLate = train.spec.deadline;
   queueNotification(draft, 'late', train.spec.deadline ?? '', `is behind schedule: ${estimate}${warning}`);
 }

@@ -1,16 +1,12 @@
 import type { NotifyTarget } from '../spec.js';
 import type { TrainMessage, Undelivered } from '../state.js';
 import { clipText } from '../text.js';
-import { addAction, iso, logEvent, type Draft } from './draft.js';
+import { addAction, type Draft, iso, logEvent } from './draft.js';
 
 /*
  * The notification outbox of a release train. Each receiver gets its messages in order, and failed deliveries
- * are retried with exponential backoff.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. This module
- * sends nothing itself. It adds `notify` actions to the decision under construction (`draft`), and the
- * workflow executes them. A later decision finds each action in `train.underway` or, when finished, in
- * `train.outcomes`, where `unknown` means that the delivery failed.
+ * are retried with exponential backoff. This module only adds `notify` actions to a decision. The workflow
+ * executes them and passes their outcomes to a later decision.
  */
 
 /**
@@ -75,14 +71,15 @@ export function deliverNotifications(draft: Draft): void {
     if (action.kind !== 'notify') continue;
     progress.outbox = progress.outbox.flatMap((m): Undelivered[] => {
       if (m.message.id !== action.message.id || keyOf(m.to) !== keyOf(action.to)) return [m];
-      if (outcome.kind !== 'unknown') return [];
+      const wasDelivered = outcome.kind !== 'unknown';
+      if (wasDelivered) return [];
       const delayMs = Math.min(maxDelayMs, initialDelayMs * 2 ** m.tries);
       return [{ ...m, tries: m.tries + 1, nextAt: iso(now + delayMs), error: outcome.why }];
     });
   }
   // Drop the messages for receivers that were removed from the configuration.
   progress.outbox = progress.outbox.filter((m) => train.spec.notify.some((to) => keyOf(to) === keyOf(m.to)));
-  const inFlight = new Set(train.underway.flatMap((a) => (a.kind === 'notify' ? [keyOf(a.to)] : [])));
+  const inFlight = new Set(draft.actionsInFlight.flatMap((a) => (a.kind === 'notify' ? [keyOf(a.to)] : [])));
   for (const to of train.spec.notify) {
     const oldest = progress.outbox.find((m) => keyOf(m.to) === keyOf(to));
     if (!oldest || inFlight.has(keyOf(to)) || Date.parse(oldest.nextAt) > now) continue;

@@ -1,52 +1,25 @@
-import type { RunObservation, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
-import { isHalted, isInProgress, getOwn, attentionReason } from '../state.js';
 import { counted, plural } from '../../format.js';
+import type { RunObservation, Train, TrainCluster, TrainDecision, TrainEnding, TrainWait } from '../state.js';
+import { getOwn, isHalted, isInProgress } from '../state.js';
 import { shortList } from '../text.js';
-import { trimFailures } from './trim-failures.js';
+import type { Draft } from './draft.js';
+import { createDraft, currentStatus, formatTrainTime, iso, logEvent, progressOf } from './draft.js';
 import { updateForecast } from './forecast.js';
-import {
-  haltIfNeeded,
-  haltCommands,
-  recoveryCommands,
-  isFailedOrBlocked,
-  type MetricVerdict,
-  syncRuns,
-} from './halt.js';
-import { updateProgress } from './update-progress.js';
+import { haltCommands, haltIfNeeded, type MetricVerdict } from './halt.js';
+import { emptyWave, indexClusters, type IndexedDraft } from './index-clusters.js';
 import { deliverNotifications, queueNotification } from './messages.js';
-import { type IndexedDraft, indexClusters, emptyWave } from './index-clusters.js';
+import { reportStandstill, reportStuckClusters } from './needs-operator.js';
 import { recordSpans } from './spans.js';
-import {
-  createDraft,
-  updateCluster,
-  iso,
-  logEvent,
-  progressOf,
-  currentStatus,
-  formatTrainTime,
-  type Draft,
-} from './draft.js';
+import { syncRuns } from './sync-runs.js';
+import { trimFailures } from './trim-failures.js';
+import { updateProgress } from './update-progress.js';
 import { advanceWave } from './wave.js';
 
 /*
- * The entry point for the decisions of a release train, which upgrades many clusters in waves. A decision
- * updates the progress of each cluster, halts the train if necessary, pauses or resumes runs, advances the
- * current wave, and delivers notifications. It returns the new progress and the actions for the workflow to
- * execute.
- *
- * A run is the upgrade workflow of one cluster. A decision reads `draft.train` (with operator requests in
- * `wanted`) and writes `draft.progress`. It recomputes the displayed reasons for waiting (`progress.waits`)
- * and the status, for which the first matching row applies:
- *
- *   completed   All waves are over and nothing blocks the train (`incomplete` if clusters were skipped).
- *   aborted     An operator aborted the train, and no run can continue automatically.
- *   halted      A failure or metric stopped the train, and no operator has resumed it.
- *   paused      An operator paused the train.
- *   running     A run is working (it has no `waits`), or a cluster has an action in flight (`occupied`).
- *   waiting     Otherwise.
- *
- * The first two rows set `endedAt`. Later decisions only deliver notifications, until `isOver` closes the
- * workflow. `draft.notable` limits scans to the clusters that are in progress or have a problem.
+ * The entry point for the decisions of a release train, which upgrades many clusters in waves, with one run
+ * (upgrade workflow) per cluster. A decision updates the progress of each cluster, halts the train if
+ * necessary, pauses or resumes runs, advances the current wave, and delivers notifications. It returns the
+ * new progress and the actions for the workflow to execute.
  */
 
 /** One observation of the runs listed by `runQueries` and of every metric. */
@@ -62,18 +35,6 @@ export interface TrainObservation {
 
 /** How long a finished train keeps trying to deliver its remaining notifications. */
 const finalDeliveryMs = 900_000;
-/**
- * An unrelated run that lasts this long is reported as possibly stuck. For example, an aborted train may have
- * left it paused.
- */
-const stuckAfterMs = 86_400_000;
-const stuckReason =
-  'a run that this train did not start has been in progress for at least a day and may be stuck';
-/**
- * The minimum interval between notifications about individual clusters, and the delay before a standstill is
- * reported.
- */
-const notifyIntervalMs = 3_600_000;
 
 /**
  * Returns the train's next decision, or `undefined` if nothing changed. The function is pure but runs in an
@@ -97,7 +58,8 @@ export function decide(
     trimFailures(indexed);
   }
   deliverNotifications(draft);
-  if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
+  // A finished train stays open until its last notifications are delivered or given up.
+  if (progress.endedAt !== undefined && actions.length + draft.actionsInFlight.length === 0) {
     if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > finalDeliveryMs)
       progress.isOver = true;
   }
@@ -109,7 +71,7 @@ export function decide(
 
 function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation): void {
   const { train, progress } = draft;
-  const { paused, aborted } = train.wanted;
+  const { paused, aborted } = draft.operatorRequests;
   haltIfNeeded(draft, metrics);
   syncRuns(draft);
   progress.approval = undefined;
@@ -124,14 +86,15 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
     const text = `requested by ${paused.by}${paused.reason === '' ? '' : ` (${paused.reason})`}`;
     progress.waits.push({ kind: 'pause', text, commands: [`rollgate train resume ${train.spec.name}`] });
   }
-  const checksPass = checkObservations(draft, runs);
-  const isComplete = !aborted && advanceWaves(draft, checksPass && !halted && !paused);
-  reportStuckClusters(draft, halted);
+  const blockers = startBlockers(draft, runs);
+  progress.waits.push(...blockers);
+  const isComplete = !aborted && advanceWaves(draft, blockers.length === 0 && !halted && !paused);
+  reportStuckClusters(draft);
   reportStandstill(draft);
-  const inProgress = draft.notable
+  const inProgress = draft.activeOrTroubled
     .map((c) => progressOf(draft, c.name))
     .filter((p) => isInProgress(p.status));
-  const isWorking = inProgress.some((p) => p.waits === undefined) || draft.occupied.size > 0;
+  const isWorking = inProgress.some((p) => p.waits === undefined) || draft.clustersWithAction.size > 0;
   if (isComplete) {
     const hasSkipped = train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped');
     finishTrain(draft, hasSkipped ? 'incomplete' : 'completed');
@@ -142,62 +105,30 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
     finishTrain(draft, 'aborted');
     return;
   }
-  progress.status = halted ? 'halted' : paused ? 'paused' : isWorking ? 'running' : 'waiting';
+  if (halted) progress.status = 'halted';
+  else if (paused) progress.status = 'paused';
+  else progress.status = isWorking ? 'running' : 'waiting';
   if (aborted) progress.forecast = undefined;
   else updateForecast(draft);
 }
 
-/**
- * Records a wait for unreadable runs and for each failing or unavailable metric. Returns true if there are
- * none, so that runs may start.
- */
-function checkObservations(draft: Draft, runs: TrainObservation['runs']): boolean {
-  const { waits, metrics } = draft.progress;
-  const count = waits.length;
+/** Returns a wait for unreadable runs and for each failing or unavailable metric. */
+function startBlockers({ progress }: Draft, runs: TrainObservation['runs']): TrainWait[] {
+  const waits: TrainWait[] = [];
+  const block = (kind: TrainWait['kind'], cause: string) =>
+    waits.push({ kind, isStandstill: true, text: `no new runs can start because ${cause}` });
   const unreadable = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
-  const reason = unreadable.map((name) => runs[name]).find((run) => run?.kind === 'unknown')?.why;
-  if (reason !== undefined)
-    waits.push({
-      kind: 'unknown',
-      isStandstill: true,
-      text: `no new runs can start because the run status of ${shortList(unreadable)} could not be read from Temporal: ${reason}`,
-    });
-  for (const [name, { verdict, observed }] of Object.entries(metrics)) {
-    const detail = verdict === 'bad' ? observed : `unavailable: ${observed}`;
-    waits.push({
-      kind: 'metric',
-      isStandstill: true,
-      text: `no new runs can start because metric "${name}" is ${detail}`,
-    });
-  }
-  return waits.length === count;
-}
-
-/** Notifies operators once when an open-ended wait has lasted for an hour. */
-function reportStandstill(draft: Draft): void {
-  const { progress, now, at } = draft;
-  const wait = progress.waits.find((w) => w.isStandstill);
-  const { since = at, isTold: isReported } = progress.standstill ?? {};
-  const isDue = wait && !isReported && now - Date.parse(since) >= notifyIntervalMs;
-  if (isDue)
-    queueNotification(
-      draft,
-      'needs-person',
-      `since/${since}`,
-      `has been waiting since ${formatTrainTime(draft, Date.parse(since))}: ${wait.text}`,
-      wait.commands,
-    );
-  progress.standstill = wait && { since, isTold: isDue ? true : isReported };
+  const error = Object.values(runs).find((run) => run.kind === 'unknown')?.why;
+  if (error !== undefined)
+    block('unknown', `the run status of ${shortList(unreadable)} could not be read from Temporal: ${error}`);
+  for (const [name, { verdict, observed }] of Object.entries(progress.metrics))
+    block('metric', `metric "${name}" is ${verdict === 'bad' ? observed : `unavailable: ${observed}`}`);
+  return waits;
 }
 
 /**
  * Advances the first wave that has not finished its runs and soak period. Returns true if the train can
  * complete.
- *
- *   `doneAt`  `soakedAt`  state of the wave
- *   unset     unset       Not reached yet, or some clusters are neither upgraded nor skipped.
- *   set       unset       In the wait that follows its runs (`soak`), or the train cannot continue.
- *   set       set         The train has moved on.
  */
 function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   const { train, progress, now, at } = draft;
@@ -212,7 +143,8 @@ function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
       advanceWave(draft, wave, pending, mayContinue);
       return false;
     }
-    if (record?.soakedAt !== undefined) continue;
+    const isSoakOver = record?.soakedAt !== undefined;
+    if (isSoakOver) continue;
     const doneAt = record?.doneAt ?? at;
     const soakEnds = Date.parse(doneAt) + (members.length === 0 ? 0 : wave.soak);
     if (record?.doneAt === undefined && members.length > 0) {
@@ -232,44 +164,6 @@ function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   }
   progress.wave = undefined;
   return mayContinue;
-}
-
-/**
- * Records the clusters that need an operator, and sends a notification about new ones at most once per hour.
- */
-function reportStuckClusters(draft: IndexedDraft, halted: boolean): void {
-  const { progress, now, at } = draft;
-  const stuck = draft.notable.flatMap(({ name }) => {
-    const cluster = progressOf(draft, name);
-    // `heldFor` is set if the train paused the run, in which case the train also resumes it.
-    const needsOperator =
-      cluster.waits?.phase === 'waiting-for-approval' ||
-      (cluster.waits?.phase === 'paused' && cluster.heldFor === undefined);
-    if (currentStatus(draft, name) === 'skipped') return [];
-    if (now - Date.parse(cluster.busySince ?? '') >= stuckAfterMs)
-      return [{ name, ...cluster, why: stuckReason }];
-    return needsOperator || isFailedOrBlocked(cluster) ? [{ name, ...cluster }] : [];
-  });
-  const [first] = stuck;
-  if (!first) return;
-  const text = `${shortList(stuck.map((c) => c.name))} ${plural(stuck.length, 'needs', 'need')} attention`;
-  const help = recoveryCommands(draft);
-  const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
-  if (!halted) progress.waits.push({ kind: 'person', text, commands });
-  // `told` marks a cluster as reported, and `toldAt` is the time of the last notification. A missing time
-  // parses as NaN, which makes its comparison false.
-  const unreported = stuck.filter((c) => c.known?.includes('told') !== true);
-  const [example] = unreported;
-  if (!example || halted || now - Date.parse(progress.toldAt ?? '') < notifyIntervalMs) return;
-  progress.toldAt = at;
-  for (const { name, known = [] } of unreported) updateCluster(draft, name, { known: [...known, 'told'] });
-  queueNotification(
-    draft,
-    'needs-person',
-    at,
-    `reports that ${text}. ${example.name}: ${attentionReason(example.name, example)}`,
-    commands,
-  );
 }
 
 function summarizeStatuses(draft: Draft, clusters: readonly TrainCluster[]): string {

@@ -1,16 +1,11 @@
 import type { Phase } from '../../run/status.js';
 import { storedProgress, type TrainSpan } from '../state.js';
-import type { IndexedDraft } from './index-clusters.js';
 import { iso, progressOf } from './draft.js';
+import type { IndexedDraft } from './index-clusters.js';
 
 /*
- * Records the periods (spans) in which a release train or one of its runs waited. The report draws its
- * timeline from them.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Every
- * decision of the train calls this module. `progressOf` returns a cluster's progress after that decision, and
- * `storedProgress` before it. `draft.notable` lists the clusters that are in progress or have a problem. A
- * span without `to` is still open, and one without `cluster` applies to the whole train.
+ * Records the periods (spans) in which a release train or the upgrade (run) of one of its clusters waited.
+ * The report draws its timeline from them.
  */
 
 /**
@@ -28,6 +23,8 @@ const kindByPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
   'waiting-for-window': 'window',
 };
 
+const isOpen = ({ to }: TrainSpan): boolean => to === undefined;
+
 const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): string => `${kind} ${cluster}`;
 
 /**
@@ -40,7 +37,7 @@ export function recordSpans(draft: IndexedDraft): void {
     .filter((kind) => progress.waits.some((w) => w.kind === kind))
     .map((kind) => ({ kind, from: at }));
   const failed: TrainSpan[] = [];
-  for (const { name: cluster } of draft.notable) {
+  for (const { name: cluster } of draft.activeOrTroubled) {
     const { status, waits, startedAt: from, tookMs = 0 } = progressOf(draft, cluster);
     const kind = waits && progress.endedAt === undefined ? kindByPhase[waits.phase] : undefined;
     if (kind) current.push({ kind, cluster, from: at });
@@ -48,16 +45,16 @@ export function recordSpans(draft: IndexedDraft): void {
       failed.push({ kind: 'failed', cluster, from, to: iso(Date.parse(from) + tookMs) });
   }
   const { spans = [] } = progress;
-  const open = new Set(spans.filter((s) => s.to === undefined).map(keyOf));
+  const open = new Set(spans.filter(isOpen).map(keyOf));
   const continuing = new Set(current.map(keyOf));
   const all = [
-    ...spans.map((s) => (s.to !== undefined || continuing.has(keyOf(s)) ? s : { ...s, to: at })),
+    ...spans.map((s) => (isOpen(s) && !continuing.has(keyOf(s)) ? { ...s, to: at } : s)),
     ...failed,
     ...current.filter((s) => !open.has(keyOf(s))),
   ];
   // Never drop an open span. Every decision would reopen it and so report a change.
-  const oldest = (isRunSpan: boolean) =>
-    all.filter((s) => s.to !== undefined && (s.cluster !== undefined) === isRunSpan).slice(0, -maxSpans);
-  const dropped = new Set([...oldest(true), ...oldest(false)]);
+  const finishedRunSpans = all.filter((s) => !isOpen(s) && s.cluster !== undefined);
+  const finishedTrainSpans = all.filter((s) => !isOpen(s) && s.cluster === undefined);
+  const dropped = new Set([finishedRunSpans, finishedTrainSpans].flatMap((list) => list.slice(0, -maxSpans)));
   if (all.length > 0) progress.spans = all.filter((s) => !dropped.has(s));
 }

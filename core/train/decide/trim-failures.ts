@@ -1,22 +1,15 @@
+import { currentStatus, progressOf } from './draft.js';
 import type { IndexedDraft } from './index-clusters.js';
-import { progressOf, currentStatus } from './draft.js';
-
-/*
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Its state
- * must fit in a Temporal payload. `draft` is the state update under construction. `draft.notable` lists the
- * clusters that are in progress or have a problem. `refused` means that a cluster's plan failed its checks,
- * and `skipped` that an operator excluded it.
- */
 
 const maxDetailedFailures = 30;
 
 /**
- * Limits the size of a release train's state by keeping the details of only the first 30 failed clusters,
+ * Fits a release train's state in a Temporal payload by keeping the details of only 30 failed clusters,
  * preferring those not skipped. The details of the others remain available in their runs. Call this function
  * after the decision has reported the failures.
  */
 export function trimFailures(draft: IndexedDraft): void {
-  const detailed = draft.notable.filter(({ name }) => {
+  const detailed = draft.activeOrTroubled.filter(({ name }) => {
     const { status, why } = progressOf(draft, name);
     return (status === 'failed' || status === 'refused') && why !== undefined;
   });

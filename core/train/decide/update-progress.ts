@@ -1,45 +1,18 @@
 import { duration } from '../../format.js';
-import type {
-  ActionOutcome,
-  ApprovalTerms,
-  ClusterAction,
-  RunObservation,
-  Train,
-  TrainCluster,
-} from '../state.js';
-import { isInProgress, getOwn, storedProgress } from '../state.js';
+import type { ActionOutcome, ClusterAction, RunObservation, Train } from '../state.js';
+import { isInProgress, storedProgress } from '../state.js';
 import { clipText } from '../text.js';
-import { updateCluster, planInputDigester, logEvent, progressOf, type Draft } from './draft.js';
+import { clearedAlerts, markUnreported } from './alerts.js';
+import { noPlan, recordPlan } from './approvals.js';
+import { type Draft, logEvent, markRefused, planInputDigester, progressOf, updateCluster } from './draft.js';
+import { hasUnrelatedRun } from './index-clusters.js';
+import { applySyncOutcome } from './sync-runs.js';
 
 /*
  * A release train upgrades many clusters, with one run (upgrade workflow) each. This module updates each
- * cluster's progress from the outcomes of earlier actions and the runs observed in Temporal. It reads the
- * stored state (`draft.train`, with operator requests in `wanted`) and writes `draft.progress`.
- *
- *   status           event                                     new status
- *   pending          plan finds nothing to change              already
- *   pending          plan fails                                refused
- *   pending          start is requested (in `wave.ts`)         starting
- *   starting         start succeeds                            running
- *   starting         start expired (`late`), or `busy`         pending
- *   starting         start has an `unknown` result             starting, until `applyRun` resolves it
- *   running          run ends                                  done, already, failed or refused
- *   failed, refused  operator retries                          pending, with the next `attempt`
- *
- * `known` prevents repeated alarms. `failed`, `lost` (writes) and `gap` (in writes) mean that this problem
- * has already halted the train, and `told` that operators were notified. The list is reset as follows:
- *
- * - An unrelated run ends: it is cleared, because `told` referred to that run being stuck.
- * - The run starts or stops waiting, or waits in another phase: it is cleared, because any problem is new.
- * - The run fails: only `told` is removed. The result is reported, but a run that halted the train while it
- *   was blocked does not halt it again for that failure.
- *
- * `heldFor` tracks the actions that pause (`hold`) and resume (`release`) a run:
- *
- *   undefined            The train has not paused the run.
- *   `halt 2`, `pause 7`  The train requested a pause for that halt or operator request.
- *   `?`                  The last action failed. This value is set but matches no cause, so the next
- *                        decision pauses or resumes the run, whichever is needed.
+ * cluster's progress from the outcomes of earlier actions and the runs observed in Temporal. A cluster moves
+ * from `pending` through `starting` and `running` to a result. An expired start request or an operator's
+ * retry returns it to `pending`.
  */
 
 /** Identifies the run to look up in Temporal for one cluster. */
@@ -63,11 +36,7 @@ const skewMs = 30_000;
  * After this many failed starts, the cluster is marked as refused instead of being retried silently forever.
  */
 const maxFailedStarts = 3;
-/**
- * An older plan is recomputed before its run starts. The limit exceeds the timeout of the planning activity.
- */
-const maxPlanAgeMs = 1_200_000;
-/** The median of this many recent run durations (`took`) predicts the duration of the next run. */
+/** The median of this many recent run durations predicts the duration of the next run. */
 const maxDurations = 15;
 
 /** Returns the runs that must be observed before the next decision. */
@@ -95,186 +64,127 @@ export function updateProgress(
   runs: Readonly<Record<string, RunObservation>>,
   observedAt: number,
 ): void {
-  const { outcomes, wanted } = draft.train;
-  for (const { action, outcome } of outcomes)
-    if (action.kind !== 'notify') applyOutcome(draft, action, outcome);
+  for (const { action, outcome } of draft.train.outcomes) {
+    if (action.kind === 'plan') applyPlanOutcome(draft, action, outcome);
+    else if (action.kind === 'start') applyStartOutcome(draft, action, outcome);
+    else if (action.kind !== 'notify') applySyncOutcome(draft, action, outcome);
+  }
   for (const [cluster, run] of Object.entries(runs)) applyRun(draft, cluster, run, observedAt);
-  for (const cluster of Object.keys(wanted.retried)) {
+  for (const [cluster, attemptToRetry] of Object.entries(draft.operatorRequests.retried)) {
     const { status, attempt = 1 } = progressOf(draft, cluster);
-    if ((status === 'failed' || status === 'refused') && getOwn(wanted.retried, cluster) === attempt)
+    if ((status === 'failed' || status === 'refused') && attemptToRetry === attempt)
       draft.progress.clusters[cluster] = { status: 'pending', attempt: attempt + 1 };
   }
   // Until `isSurveyed` is set, every pending cluster is checked for runs left by a previous train.
   if (Object.values(runs).every((run) => run.kind !== 'unknown')) draft.progress.isSurveyed = true;
 }
 
-function applyOutcome(draft: Draft, action: ClusterAction, outcome: ActionOutcome): void {
-  const { cluster } = action;
-  if (action.kind === 'plan') {
-    applyPlan(draft, action, outcome);
-    return;
-  }
-  if (action.kind === 'start') {
-    if (outcome.kind === 'started') {
-      const { runId, startedAt } = outcome;
-      updateCluster(draft, cluster, {
-        status: 'running',
-        runId,
-        startedAt,
-        calendars: action.calendars,
-        why: undefined,
-      });
-      logEvent(draft, `Started the upgrade of ${cluster}`);
-    } else if (outcome.kind === 'late' || outcome.kind === 'busy') {
-      requeue(draft, cluster, outcome.kind === 'busy');
-    } else if (outcome.kind === 'unknown') {
-      updateCluster(draft, cluster, { why: outcome.why });
-      logEvent(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
-    } else if (outcome.kind === 'open' || outcome.kind === 'ended') applyRun(draft, cluster, outcome);
-    return;
-  }
-  if (progressOf(draft, cluster).status !== 'running') return;
-  if (outcome.kind === 'unknown') {
-    logEvent(draft, `${action.title}: ${outcome.why}`);
-    // The request may or may not have been applied. These values make the next decision send whichever
-    // request is then needed.
-    if (action.kind !== 'reschedule') updateCluster(draft, cluster, { heldFor: '?' });
-    // `calendars` is a digest of the maintenance windows that the run is known to have received.
-    else updateCluster(draft, cluster, { calendars: undefined });
-  } else if (action.kind === 'release') {
-    // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
-    const { waits } = progressOf(draft, cluster);
-    updateCluster(draft, cluster, {
-      heldFor: undefined,
-      waits: waits?.phase === 'paused' ? undefined : waits,
-    });
-  } else if (action.kind === 'reschedule') updateCluster(draft, cluster, { calendars: action.calendars });
-}
+type Action<Kind> = Extract<ClusterAction, { kind: Kind }>;
 
-function applyPlan(
+function applyStartOutcome(
   draft: Draft,
-  { cluster, of: digest, at }: Extract<ClusterAction, { kind: 'plan' }>,
+  { cluster, calendars }: Action<'start'>,
   outcome: ActionOutcome,
 ): void {
-  const { status, terms } = progressOf(draft, cluster);
+  if (outcome.kind === 'started') {
+    const { runId, startedAt } = outcome;
+    updateCluster(draft, cluster, { status: 'running', runId, startedAt, calendars, why: undefined });
+    logEvent(draft, `Started the upgrade of ${cluster}`);
+  } else if (outcome.kind === 'unknown') {
+    // The cluster remains `starting` until its run is observed or the request expires.
+    updateCluster(draft, cluster, { why: outcome.why });
+    logEvent(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
+  } else if (outcome.kind === 'late') requeue(draft, cluster);
+  else if (outcome.kind === 'busy') waitForUnrelatedRun(draft, cluster);
+  else if (outcome.kind === 'open' || outcome.kind === 'ended') applyRun(draft, cluster, outcome);
+}
+
+function applyPlanOutcome(draft: Draft, action: Action<'plan'>, outcome: ActionOutcome): void {
+  const { cluster, of: inputDigest, at: requestedAt } = action;
   const member = draft.train.fleet.clusters.find((c) => c.name === cluster);
-  // Ignore an outdated plan. Updated documents (`of` is their digest) may have fixed its failed checks.
-  if (status !== 'pending' || !member || digest !== planInputDigester(draft)(member)) return;
+  if (!member || progressOf(draft, cluster).status !== 'pending') return;
+  // Ignore an outdated plan. Updated documents may have fixed its failed checks.
+  if (inputDigest !== planInputDigester(draft)(member)) return;
   if (outcome.kind === 'unknown') markRefused(draft, cluster, `could not create a plan: ${outcome.why}`);
   else if (outcome.kind === 'busy' || outcome.kind === 'open' || outcome.kind === 'ended')
     applyRun(draft, cluster, outcome);
   else if (outcome.kind !== 'planned') return;
   else if (outcome.plan === 'refused') markRefused(draft, cluster, outcome.why);
-  else if (outcome.plan === 'done') updateCluster(draft, cluster, { status: 'already', terms: undefined });
-  else {
-    // `terms` is the plan summary that an operator approves. `from` lists the versions to replace.
-    const { from, risks } = outcome;
-    const hash = draft.digest(JSON.stringify([cluster, digest, from, risks])).slice(0, 10);
-    updateCluster(draft, cluster, {
-      terms: { hash, of: digest, at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
-    });
-    if (terms && terms.hash !== hash && terms.hash === getOwn(draft.train.wanted.approved, cluster))
-      discardStalePlans(draft, member);
-  }
+  else if (outcome.plan === 'done') updateCluster(draft, cluster, { status: 'already', ...noPlan });
+  else recordPlan(draft, member, outcome, requestedAt);
+}
+
+const notStarted = { status: 'pending', startedAt: undefined, why: undefined } as const;
+
+const requeue = (draft: Draft, cluster: string): void =>
+  updateCluster(draft, cluster, { ...notStarted, ...clearedAlerts, busySince: undefined });
+
+function waitForUnrelatedRun(draft: Draft, cluster: string): void {
+  const { busySince } = progressOf(draft, cluster);
+  if (busySince === undefined)
+    logEvent(draft, `Waiting for a run on ${cluster} that was not started by this train`);
+  updateCluster(draft, cluster, { ...notStarted, busySince: busySince ?? draft.at });
 }
 
 /**
- * Discards the other stale approved plans of a wave after one plan has changed. The cause often affects
- * several clusters, and replanning them together requires only one new approval.
+ * Applies the result of looking up the train's run on a cluster. A failed lookup changes nothing.
+ * @param observedAt A lower bound for the time of the lookup, in Unix milliseconds.
  */
-function discardStalePlans(draft: Draft, { name: cluster, wave }: TrainCluster): void {
-  logEvent(draft, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
-  for (const { name } of draft.train.fleet.clusters.filter((c) => c.wave === wave)) {
-    const { status, terms } = progressOf(draft, name);
-    const isApproved = terms !== undefined && terms.hash === getOwn(draft.train.wanted.approved, name);
-    if (name !== cluster && status === 'pending' && isApproved && !isFresh(draft, terms))
-      updateCluster(draft, name, { terms: undefined });
-  }
+function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt = draft.now): void {
+  const { status } = progressOf(draft, cluster);
+  const hasResult = status !== 'pending' && !isInProgress(status);
+  if (hasResult || run.kind === 'unknown') return;
+  if (run.kind === 'ended') applyRunEnd(draft, cluster, run);
+  else if (run.kind === 'open') applyOpenRun(draft, cluster, run);
+  else if (status === 'running') failVanishedRun(draft, cluster);
+  else applyRunNotStarted(draft, cluster, run, observedAt);
 }
 
-export const isFresh = ({ now }: Draft, { at }: ApprovalTerms): boolean =>
-  now - Date.parse(at) <= maxPlanAgeMs;
-
-function markRefused(draft: Draft, cluster: string, reason: string): void {
-  const { attempt } = progressOf(draft, cluster);
-  draft.progress.clusters[cluster] = { status: 'refused', attempt, why: clipText(reason) };
-  logEvent(draft, `The plan for ${cluster} was refused: ${reason}`);
+function applyOpenRun(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'open' }>): void {
+  const previous = progressOf(draft, cluster);
+  const { runId, startedAt } = run;
+  const waits = run.waits && { ...run.waits, why: clipText(run.waits.why) };
+  const hasPhaseChanged = waits?.phase !== previous.waits?.phase;
+  if (previous.status !== 'running') logEvent(draft, `The upgrade of ${cluster} is already in progress`);
+  else if (waits && hasPhaseChanged) logEvent(draft, `${cluster}: ${waits.why}`);
+  const running = { status: 'running', runId, startedAt, waits } as const;
+  updateCluster(draft, cluster, { ...running, busySince: undefined, why: undefined });
+  // Any problem after a phase change is new, so it can halt the train or notify operators again.
+  if (hasPhaseChanged) updateCluster(draft, cluster, clearedAlerts);
 }
 
-/** Returns a cluster to `pending`. With `isBusy`, it waits for an unrelated run to end. */
-function requeue(draft: Draft, cluster: string, isBusy: boolean): void {
-  const { busySince } = progressOf(draft, cluster);
-  if (isBusy && busySince === undefined)
-    logEvent(draft, `Waiting for a run on ${cluster} that was not started by this train`);
-  updateCluster(draft, cluster, {
-    status: 'pending',
-    busySince: isBusy ? (busySince ?? draft.at) : undefined,
-    ...(!isBusy && { known: undefined }),
-    startedAt: undefined,
-    why: undefined,
+function failVanishedRun(draft: Draft, cluster: string): void {
+  const { runId = '', startedAt = draft.at } = progressOf(draft, cluster);
+  const why = 'the run no longer exists in Temporal, and its outcome is unknown';
+  applyRunEnd(draft, cluster, {
+    kind: 'ended',
+    runId,
+    startedAt,
+    endedAt: draft.at,
+    outcome: 'cut-off',
+    why,
   });
 }
 
-/**
- * Applies one observed run. `observedAt` is a lower bound for the time of the observation, in Unix
- * milliseconds.
- *
- * The train's own run is `open` or `ended`. If it does not exist, the observation is `busy` (an unrelated
- * run is in progress) or `none`. A failed lookup (`unknown`) changes nothing.
- *
- *   status    open     ended       none or busy
- *   pending   running  its result  pending
- *   starting  running  its result  pending after the request expires; refused at `maxFailedStarts`
- *   running   running  its result  failed
- */
-function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt = draft.now): void {
+/** Handles a pending or starting cluster on which the train has no run. */
+function applyRunNotStarted(draft: Draft, cluster: string, run: RunObservation, observedAt: number): void {
   const previous = progressOf(draft, cluster);
-  if (run.kind === 'unknown' || !(previous.status === 'pending' || isInProgress(previous.status))) return;
-  if (run.kind === 'ended') {
-    applyRunEnd(draft, cluster, run);
-    return;
-  }
-  if (run.kind === 'open') {
-    const { runId, startedAt } = run;
-    const waits = run.waits && { ...run.waits, why: clipText(run.waits.why) };
-    const isSamePhase = waits?.phase === previous.waits?.phase;
-    if (previous.status !== 'running') logEvent(draft, `The upgrade of ${cluster} is already in progress`);
-    else if (waits && !isSamePhase) logEvent(draft, `${cluster}: ${waits.why}`);
-    updateCluster(draft, cluster, {
-      status: 'running',
-      runId,
-      startedAt,
-      waits,
-      busySince: undefined,
-      why: undefined,
-      // After a phase change, the run can trigger a halt or notification again.
-      known: isSamePhase ? previous.known : undefined,
-    });
-  } else if (previous.status === 'running') {
-    applyRunEnd(draft, cluster, {
-      kind: 'ended',
-      runId: previous.runId ?? '',
-      startedAt: previous.startedAt ?? draft.at,
-      endedAt: draft.at,
-      outcome: 'cut-off',
-      why: 'the run no longer exists in Temporal, and its outcome is unknown',
-    });
-  } else if (previous.status === 'pending') {
-    // The unrelated run may have changed the cluster, so discard its plan.
-    if (previous.busySince !== undefined && run.kind === 'none')
-      updateCluster(draft, cluster, { terms: undefined });
-    requeue(draft, cluster, run.kind === 'busy');
-  } else if (observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs) {
-    // The start was never confirmed. Its request expired before this observation, so it can no longer create
-    // a run and is safe to repeat.
-    const misses = (previous.misses ?? 0) + 1;
-    if (misses >= maxFailedStarts) {
+  if (previous.status === 'starting') {
+    // A start request is safe to repeat only when it can no longer create a run.
+    const hasRequestExpired = observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs;
+    if (!hasRequestExpired) return;
+    const failedStarts = (previous.misses ?? 0) + 1;
+    if (failedStarts >= maxFailedStarts) {
       markRefused(draft, cluster, `could not start the run: ${previous.why ?? ''}`);
       return;
     }
-    updateCluster(draft, cluster, { misses });
-    requeue(draft, cluster, run.kind === 'busy');
+    updateCluster(draft, cluster, { misses: failedStarts });
+  } else if (hasUnrelatedRun(previous) && run.kind === 'none') {
+    // The unrelated run has ended and may have changed the cluster.
+    updateCluster(draft, cluster, noPlan);
   }
+  if (run.kind === 'busy') waitForUnrelatedRun(draft, cluster);
+  else requeue(draft, cluster);
 }
 
 const endings = {
@@ -291,7 +201,7 @@ const endings = {
  */
 function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'ended' }>): void {
   const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
-  const { attempt, known } = progressOf(draft, cluster);
+  const previous = progressOf(draft, cluster);
   const succeeded = outcome === 'completed' && (lost ?? 0) === 0;
   const successStatus = plan === 'done' ? 'already' : 'done';
   const failureStatus = plan === 'refused' ? 'refused' : 'failed';
@@ -305,14 +215,15 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
   // small.
   draft.progress.clusters[cluster] = {
     status,
-    attempt,
+    attempt: previous.attempt,
     runId,
     startedAt,
     tookMs,
     acknowledged,
     lost,
     gapMs,
-    ...(!succeeded && { why: clipText(reason), known: known?.filter((k) => k !== 'told') }),
+    // Report the failure, but do not halt again if the run already halted the train while it was blocked.
+    ...(!succeeded && { why: clipText(reason), ...markUnreported(previous) }),
   };
   if (lost) draft.progress.lost = (draft.progress.lost ?? 0) + lost;
   if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);

@@ -1,0 +1,33 @@
+import type { ClusterProgress } from '../state.js';
+import { type Draft, progressOf, updateCluster } from './draft.js';
+
+/*
+ * Remembers which problems of a cluster have already halted its release train or been reported to operators,
+ * so that each problem raises one alert. The marks are stored in the cluster's `known` list.
+ */
+
+const notified = 'told' as const;
+
+/**
+ * Records that a failure, lost writes or a write gap halted the train, which also notifies operators. Returns
+ * false if that cause was already recorded.
+ */
+export function recordHaltCauseOnce(
+  draft: Draft,
+  cluster: string,
+  cause: 'failed' | 'lost' | 'gap',
+): boolean {
+  const { known = [] } = progressOf(draft, cluster);
+  if (known.includes(cause)) return false;
+  updateCluster(draft, cluster, { known: [...new Set([...known, cause, notified])] });
+  return true;
+}
+
+export const wasReported = ({ known = [] }: ClusterProgress): boolean => known.includes(notified);
+
+// Each of the following is an update to a cluster's progress.
+export const markReported = ({ known = [] }: ClusterProgress) => ({ known: [...known, notified] });
+export const markUnreported = ({ known }: ClusterProgress) => ({
+  known: known?.filter((k) => k !== notified),
+});
+export const clearedAlerts = { known: undefined };
