@@ -34,7 +34,7 @@ export interface Invocation extends GlobalOptions {
 
 /** Wraps the body of a command as a Commander action. The body returns the exit code. */
 type Action = <A extends unknown[]>(
-  body: (run: Invocation, ...args: A) => Promise<number>,
+  body: (invocation: Invocation, ...args: A) => Promise<number>,
 ) => (...args: A) => Promise<void>;
 
 export interface Cli {

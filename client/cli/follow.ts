@@ -14,10 +14,10 @@ export type EventRole = 'data' | 'log';
 export const printsJsonEvents = ({ output }: Invocation, role: EventRole): boolean =>
   output === 'ndjson' || (output === 'json' && role === 'data');
 
-export function printEvent(run: Invocation, role: EventRole, event: object, text: string): void {
-  if (printsJsonEvents(run, role)) run.jsonLine({ type: 'event', ...event });
-  else if (role === 'data') run.print(text);
-  else run.log(text);
+export function printEvent(invocation: Invocation, role: EventRole, event: object, text: string): void {
+  if (printsJsonEvents(invocation, role)) invocation.jsonLine({ type: 'event', ...event });
+  else if (role === 'data') invocation.print(text);
+  else invocation.log(text);
 }
 
 interface Follower<S> {

@@ -25,9 +25,8 @@ import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
 
 // Every command that plans or starts a run uses this module: plan, confirm, start and watch. A run is one
-// operation on a cluster, executed as a Temporal workflow. Its plan is the result of a dry run on a worker,
-// and is `possible`, `refused` (a check failed) or `done` (nothing to do). A run that receives a plan hash
-// (`expectPlan`) stops without changes if its own plan differs. The parameter `run` is the CLI invocation.
+// operation on a cluster, executed as a Temporal workflow. A run that receives a plan hash stops without
+// changes if its own plan differs.
 
 /** The options of commands that show a plan and prompt before they start a run. */
 export interface ConfirmOptions {
@@ -51,9 +50,9 @@ export const addConfirmOptions = (command: Command): Command =>
 /**
  * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.
  */
-export const loadCluster = async (run: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
+export const loadCluster = async (invocation: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
   checkCluster(
-    await loadSpecs([file], run.plugins),
+    await loadSpecs([file], invocation.plugins),
     `Pass a file with exactly one Cluster, or write a ${kind} document that specifies the cluster and run it with "rollgate start".`,
   );
 
@@ -86,14 +85,21 @@ function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
 }
 
 /** Prints the plan of a run and returns the exit code. */
-export async function printPlan(run: Invocation, input: Launchable, verbose?: boolean): Promise<number> {
+export async function printPlan(
+  invocation: Invocation,
+  input: Launchable,
+  verbose?: boolean,
+): Promise<number> {
   if ('pipeline' in input) {
-    const plan = await run.client.planPipeline(input);
-    run.data(plan, describePipelinePlan(plan, { verbose }));
+    const plan = await invocation.client.planPipeline(input);
+    invocation.data(plan, describePipelinePlan(plan, { verbose }));
     return exitCodeOfPlan(plan);
   }
-  const plan = await requestPlan(run.client, input);
-  run.data(plan, describePlan(plan, 'formation' in input ? clusterFormation.plan : undefined, { verbose }));
+  const plan = await requestPlan(invocation.client, input);
+  invocation.data(
+    plan,
+    describePlan(plan, 'formation' in input ? clusterFormation.plan : undefined, { verbose }),
+  );
   return exitCodeOfPlan(plan);
 }
 
@@ -104,24 +110,24 @@ export async function printPlan(run: Invocation, input: Launchable, verbose?: bo
  * @returns The exit code.
  */
 export async function confirmAndLaunch(
-  run: Invocation,
+  invocation: Invocation,
   input: Operation,
   question: string,
   { yes, verbose }: ConfirmOptions,
   nextSteps: (plan: Plan) => readonly string[] = () => [],
 ): Promise<number> {
-  const active = await activeRun(run.client.get, input.cluster.name);
+  const active = await activeRun(invocation.client.get, input.cluster.name);
   if (active) throw runInProgressError(active.state);
-  run.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
-  const plan = await requestPlan(run.client, input);
-  run.log(describePlan(plan, undefined, { verbose }));
+  invocation.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
+  const plan = await requestPlan(invocation.client, input);
+  invocation.log(describePlan(plan, undefined, { verbose }));
   if (plan.kind !== 'possible') return exitCodeOfPlan(plan);
-  if (yes !== true && !(await confirm(run, question))) {
-    run.log('Canceled. No run was started.');
+  if (yes !== true && !(await confirm(invocation, question))) {
+    invocation.log('Canceled. No run was started.');
     return exitCodes.failed;
   }
-  const exitCode = await launch(run, input, { planHash: plan.hash, wait: true });
-  if (exitCode === exitCodes.done) for (const line of nextSteps(plan)) run.log(line);
+  const exitCode = await launch(invocation, input, { planHash: plan.hash, wait: true });
+  if (exitCode === exitCodes.done) for (const line of nextSteps(plan)) invocation.log(line);
   return exitCode;
 }
 
@@ -134,12 +140,12 @@ export interface LaunchOptions extends FollowOptions {
  * @param files - The file arguments to repeat in suggested commands. Only `rollgate form` passes them.
  */
 export async function launch(
-  run: Invocation,
+  invocation: Invocation,
   input: Launchable,
   options: LaunchOptions,
   files?: FileOptions,
 ): Promise<number> {
-  const handle = await start(run.client, { ...input, expectPlan: options.planHash });
+  const handle = await start(invocation.client, { ...input, expectPlan: options.planHash });
   const { cluster, workflowId, runId } = handle;
   const lines = [
     `Started      ${workflowId}`,
@@ -151,28 +157,28 @@ export async function launch(
     `Temporal UI  Search for workflow ID ${workflowId}`,
   ];
 
-  if (options.wait === true) run.log(`Started ${workflowId} (run ID ${runId})`);
-  else run.data({ cluster, workflowId, runId, taskQueue: run.taskQueue }, lines.join('\n'));
-  await warnAboutWorkers(run);
-  return options.wait === true ? watchRun(run, handle, options, 'log', files) : exitCodes.done;
+  if (options.wait === true) invocation.log(`Started ${workflowId} (run ID ${runId})`);
+  else invocation.data({ cluster, workflowId, runId, taskQueue: invocation.taskQueue }, lines.join('\n'));
+  await warnAboutWorkers(invocation);
+  return options.wait === true ? watchRun(invocation, handle, options, 'log', files) : exitCodes.done;
 }
 
 /**
  * Warns if no worker is polling, or if a worker runs a different rollgate version. Neither is an error,
  * because a started run waits for a worker.
  */
-export async function warnAboutWorkers(run: Invocation, noun = 'run'): Promise<void> {
-  const workers = await run.client.workers();
+export async function warnAboutWorkers(invocation: Invocation, noun = 'run'): Promise<void> {
+  const workers = await invocation.client.workers();
   for (const { identity } of workers) {
     const mismatch = versionMismatch(identity);
     if (mismatch !== undefined)
-      run.log(
+      invocation.log(
         `Warning: ${mismatch}. The worker may reject or ignore settings that its version does not support.`,
       );
   }
   if (workers.length > 0) return;
-  run.log(
-    `Warning: no worker is polling task queue ${run.taskQueue}, so the ${noun} cannot make progress. Start a worker with: rollgate worker --task-queue ${run.taskQueue}`,
+  invocation.log(
+    `Warning: no worker is polling task queue ${invocation.taskQueue}, so the ${noun} cannot make progress. Start a worker with: rollgate worker --task-queue ${invocation.taskQueue}`,
   );
 }
 

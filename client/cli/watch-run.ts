@@ -41,22 +41,22 @@ interface RunDisplay {
  * @param files - The user's file arguments, which replace the `-f FILE` placeholder in suggested commands.
  */
 export async function watchRun(
-  run: Invocation,
+  invocation: Invocation,
   handle: RunHandle,
   options: FollowOptions,
   role: EventRole,
   files?: FileOptions,
 ): Promise<number> {
-  const { isTTY, columns } = run.context.stdout;
+  const { isTTY, columns } = invocation.context.stdout;
   // Some pseudoterminals report a width of zero, so the table cannot be drawn on them.
-  const live = run.output === 'text' && isTTY === true && columns !== 0;
-  const display = live ? liveTable(run) : eventStream(run, role);
+  const live = invocation.output === 'text' && isTTY === true && columns !== 0;
+  const display = live ? liveTable(invocation) : eventStream(invocation, role);
   const withPaths = (state: RunState): RunState => (files ? stateWithFiles(state, files) : state);
   let last: RunState | undefined;
   try {
     last = await follow({
       handle,
-      signal: run.context.signal,
+      signal: invocation.context.signal,
       timeoutMs: options.timeout,
       remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
       isEnd: (state) =>
@@ -75,8 +75,8 @@ const retryingText = (error: RollgateError): string =>
   `Could not read the run status, retrying: ${error.message}`;
 
 /** On a terminal, events are printed above the status table and remain in the scrollback. */
-function liveTable(run: Invocation): RunDisplay {
-  const draw = createLogUpdate(run.context.stdout);
+function liveTable(invocation: Invocation): RunDisplay {
+  const draw = createLogUpdate(invocation.context.stdout);
   const newEvents = createEventTracker();
   let frame = '';
   return {
@@ -84,49 +84,49 @@ function liveTable(run: Invocation): RunDisplay {
       const events = newEvents(timelineOf(state));
       if (events.length > 0) {
         draw.clear();
-        run.context.stdout.write(events.map((event) => `${eventLine(event)}\n`).join(''));
+        invocation.context.stdout.write(events.map((event) => `${eventLine(event)}\n`).join(''));
       }
-      const { rows, columns } = run.context.stdout as Partial<Screen>;
+      const { rows, columns } = invocation.context.stdout as Partial<Screen>;
       // Reserve one line for the cursor and one to separate the table from the events.
       const screen = rows && columns ? { rows: rows - 2, preferredRows: rows / 2, columns } : undefined;
-      frame = `\n${runFrame(state, run.paint, undefined, screen)}`;
+      frame = `\n${runFrame(state, invocation.paint, undefined, screen)}`;
       draw(frame);
     },
-    outage: (error) => draw(`${frame}\n\n${run.paint('yellow', retryingText(error))}`),
+    outage: (error) => draw(`${frame}\n\n${invocation.paint('yellow', retryingText(error))}`),
     end: (state) => {
       // Replace the live table with the complete status, which can be taller than the screen.
       if (state) draw.clear();
       draw.done();
-      if (state) run.context.stdout.write(`\n${runFrame(state, run.paint)}\n`);
+      if (state) invocation.context.stdout.write(`\n${runFrame(state, invocation.paint)}\n`);
     },
   };
 }
 
 /** Without a terminal, each event is printed on its own line, followed by the outcome. */
-function eventStream(run: Invocation, role: EventRole): RunDisplay {
+function eventStream(invocation: Invocation, role: EventRole): RunDisplay {
   const newEvents = createEventTracker();
   let lastProgress = '';
   let lastWaitKey = '';
   return {
     state: (state) => {
-      for (const event of newEvents(timelineOf(state))) printEvent(run, role, event, eventLine(event));
+      for (const event of newEvents(timelineOf(state))) printEvent(invocation, role, event, eventLine(event));
       const at = new Date().toISOString();
       const progress = kindOf(state).progress?.(state, at);
       // `part` changes with every 10% of a long operation, such as a data copy. Print only then, so that
       // polling does not flood the log.
       if (progress && progress.part !== lastProgress) {
         lastProgress = progress.part;
-        run.log(eventLine({ at, kind: 'progress', text: progress.text }));
+        invocation.log(eventLine({ at, kind: 'progress', text: progress.text }));
       }
       const { key, lines } = describeWait(state);
-      if (key !== lastWaitKey) for (const text of lines) run.log(text);
+      if (key !== lastWaitKey) for (const text of lines) invocation.log(text);
       lastWaitKey = key;
     },
-    outage: (error) => run.log(retryingText(error)),
+    outage: (error) => invocation.log(retryingText(error)),
     end: (state) => {
       if (!state) return;
-      if (printsJsonEvents(run, role)) run.jsonLine(endRecord(state));
-      else run.data(state, role === 'data' ? outcomeLine(state) : runFrame(state, run.paint));
+      if (printsJsonEvents(invocation, role)) invocation.jsonLine(endRecord(state));
+      else invocation.data(state, role === 'data' ? outcomeLine(state) : runFrame(state, invocation.paint));
     },
   };
 }

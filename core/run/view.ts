@@ -54,7 +54,7 @@ export function buildRunView(state: RunState, now: string): ViewBlock[] {
     failureLines(state),
     gateLines(state),
     [
-      ...state.switchovers.map((h) => line(switchoverText(h, groupsOf(state).length > 1))),
+      ...state.switchovers.map((record) => line(switchoverText(record, groupsOf(state).length > 1))),
       ...state.switches.map((s) => line(switchText(s))),
     ],
     cleanupLines(state),
@@ -86,20 +86,18 @@ function headerLines(state: RunState): ViewLine[] {
   ];
 }
 
-/**
- * Describes who paused the run and why, and how to resume it. `isPausedBy(state, undefined)` tests for an
- * operator's pause, as opposed to an application's.
- */
+/** Describes who paused the run and why, and how to resume it. */
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
+  const isPausedByOperator = isPausedBy(state, undefined);
   const requesters = pauses.map(describePause).join(' and ');
   if (state.status.kind === 'paused')
     return [
-      `Paused by ${requesters}. ${isPausedBy(state, undefined) ? 'To resume' : 'The run continues when that pause is lifted. To resume only this run now'}:`,
+      `Paused by ${requesters}. ${isPausedByOperator ? 'To resume' : 'The run continues when that pause is lifted. To resume only this run now'}:`,
       `  rollgate resume ${clusterOfRun(state)}`,
     ];
-  return isRollingBack(state) && !isPausedBy(state, undefined)
+  return isRollingBack(state) && !isPausedByOperator
     ? [`The pause requested by ${requesters} does not apply during a rollback.`]
     : [`Pause requested by ${requesters}. The run will pause before its next step.`];
 }
@@ -133,12 +131,13 @@ function stallLines(state: RunState): ViewLine[] {
   ];
 }
 
-/** `relief` is set if a temporary setting override can unblock the writes, and `price` describes its cost. */
-function unblockLines(state: RunState, relief: Stall['relief']): ViewLine[] {
-  const intro = relief
-    ? `To unblock writes immediately (${relief.price})`
+const canRollBack = (state: RunState): boolean => state.direction !== 'back' && !isPastNoReturn(state);
+
+function unblockLines(state: RunState, settingOverride: Stall['relief']): ViewLine[] {
+  const intro = settingOverride
+    ? `To unblock writes immediately (${settingOverride.price})`
     : 'To interrupt the current step and revert it if possible';
-  const command = state.direction === 'back' || isPastNoReturn(state) ? 'abort' : 'rollback';
+  const command = canRollBack(state) ? 'rollback' : 'abort';
   return [line(`  ${intro}:`), line(`  rollgate ${command} ${clusterOfRun(state)} --reason "..."`)];
 }
 
@@ -157,17 +156,16 @@ function toneOf(state: RunState): Tone {
 
 /** Describes the current pipeline stage, and the failures and probe results of earlier stages. */
 function stageLines(state: RunState): ViewLine[] {
-  const { pipeline, chapters = [] } = state;
+  const { pipeline, chapters: finishedStages = [] } = state;
   const text = stageText(state);
   if (!pipeline || text === undefined) return [];
   return [
     line(capitalized(text)),
     ...(pipeline.outcome === undefined ? [] : [line(`Pipeline outcome: ${pipeline.outcome}`)]),
-    // A chapter is the stored state of a finished stage or stage rollback.
-    ...chapters.flatMap((chapter) => {
-      const { writes } = chapter;
-      const failed = currentFailure(chapter) ?? chapter.cause;
-      const name = chapterName(chapter, pipeline);
+    ...finishedStages.flatMap((stage) => {
+      const { writes } = stage;
+      const failed = currentFailure(stage) ?? stage.cause;
+      const name = chapterName(stage, pipeline);
       return [
         ...(failed ? [line(`  ${name}: ${failed.code}: ${failed.message}`, 'bad')] : []),
         ...(writes ? [line(`  ${name}: ${writesText(writes)}`, writes.lost > 0 ? 'bad' : 'plain')] : []),
@@ -288,7 +286,7 @@ function maintenanceText({ nodes, direction }: RunState, id: string): string {
 export function decisionText(state: RunState): string | undefined {
   // A run that is blocked without a failed step is waiting for a primary and retries automatically.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
-  const others = state.direction === 'back' || isPastNoReturn(state) ? 'skip|abort' : 'skip|rollback|abort';
+  const others = canRollBack(state) ? 'skip|rollback|abort' : 'skip|abort';
   const cluster = clusterOfRun(state);
   return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}`;
 }
@@ -320,10 +318,9 @@ function gateLines(state: RunState): ViewLine[] {
   const unmet = state.gates.filter((g) => g.verdict !== 'pass');
   const passed = state.gates
     .filter((g) => g.verdict === 'pass')
-    .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
-    .slice(-Math.max(0, shownGates - unmet.length));
-  // If no lines remain, `slice(-0)` above keeps every passed gate, so they are dropped here.
-  return [...unmet, ...(unmet.length >= shownGates ? [] : passed)].map((g) =>
+    .sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  const spareLines = shownGates - unmet.length;
+  return [...unmet, ...(spareLines > 0 ? passed.slice(-spareLines) : [])].map((g) =>
     line(gateText(g), g.verdict === 'pass' ? 'quiet' : 'attention'),
   );
 }
@@ -341,19 +338,23 @@ const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = 
   failed: 'failed',
 };
 
-function switchoverText(h: SwitchoverRecord, showShard: boolean): string {
+function switchoverText(record: SwitchoverRecord, showShard: boolean): string {
   const parts = [
-    `Switchover ${h.from} → ${h.to ?? '?'}${showShard ? ` in shard ${h.group}` : ''}: ${switchoverResults[h.result]}`,
+    `Switchover ${record.from} → ${record.to ?? '?'}${showShard ? ` in shard ${record.group}` : ''}: ${switchoverResults[record.result]}`,
   ];
-  if (h.epochBefore !== undefined) parts.push(`epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`);
-  if (h.fencePosition) parts.push(`fenced at ${h.fencePosition.text}`);
-  if (h.candidatePosition) parts.push(`replica replayed to ${h.candidatePosition.text}`);
-  if (h.fencedAt !== undefined && h.promotedAt !== undefined) {
-    parts.push(`${Date.parse(h.promotedAt) - Date.parse(h.fencedAt)} ms from shutdown request to promotion`);
+  if (record.epochBefore !== undefined)
+    parts.push(`epoch ${record.epochBefore} → ${record.epochAfter ?? '?'}`);
+  if (record.fencePosition) parts.push(`fenced at ${record.fencePosition.text}`);
+  if (record.candidatePosition) parts.push(`replica replayed to ${record.candidatePosition.text}`);
+  if (record.fencedAt !== undefined && record.promotedAt !== undefined) {
+    parts.push(
+      `${Date.parse(record.promotedAt) - Date.parse(record.fencedAt)} ms from shutdown request to promotion`,
+    );
   }
-  if (h.writeGapMs !== undefined) parts.push(`write gap ${h.writeGapMs} ms`);
-  if (h.clientsWaitedMs !== undefined) parts.push(`clients paused for at most ${h.clientsWaitedMs} ms`);
-  if (h.takeover) parts.push(takeoverText(h.takeover));
+  if (record.writeGapMs !== undefined) parts.push(`write gap ${record.writeGapMs} ms`);
+  if (record.clientsWaitedMs !== undefined)
+    parts.push(`clients paused for at most ${record.clientsWaitedMs} ms`);
+  if (record.takeover) parts.push(takeoverText(record.takeover));
   return parts.join(', ');
 }
 
@@ -387,45 +388,30 @@ export function writesText(writes: NonNullable<RunState['writes']>): string {
   return `probe writes: ${writes.acknowledged} acknowledged, ${writes.lost} lost${where === '' ? '' : ` (${where})`}, ${writes.unknown} with unknown outcome, ${longest}${unobservedMs > 0 ? `, NOT OBSERVED for ${unobservedMs} ms` : ''}`;
 }
 
-/** Lists the active temporary changes (`borrowed`) and the undo actions that failed. */
+/** Lists the temporary changes that are still in effect and the undo actions that failed. */
 function cleanupLines(state: RunState): ViewLine[] {
-  const ended = state.status.kind === 'ended';
-  const isIdle = !ended && state.restingSince !== undefined;
-  return [
-    ...(isIdle
-      ? [
-          line(
-            `Idle since ${state.restingSince ?? ''}. Until the run continues, the probe is stopped and the hosts' automatic package updates are no longer suspended.`,
-          ),
-        ]
-      : []),
-    ...(!ended && state.borrowed.length > 0
-      ? [
-          line(
-            'The run will undo these temporary changes. Undo them manually, as shown in parentheses, only if the run cannot finish.',
-          ),
-        ]
-      : []),
-    ...state.borrowed
-      .filter((b) => !isIdle || b.kind !== 'probe')
-      .map((b) =>
-        line(
-          ended
-            ? `NOT CLEANED UP: ${describeChange(b.id) ?? b.name}. Manual cleanup: ${b.giveBack}`
-            : `- ${describeChange(b.id) ?? b.name} (${b.giveBack})`,
-          ended ? 'bad' : 'plain',
-        ),
-      ),
-    ...chaptersOf(state)
-      .flatMap((chapter) => chapter.leftUndone)
-      .map((l) =>
-        line(
-          `ACTION REQUIRED: ${describeLeftUndone(l.what)}${l.error === '' ? '' : ` (${l.error})`}. Fix: ${l.command}`,
-          'bad',
-        ),
-      ),
-  ];
+  const { borrowed: temporaryChanges, restingSince: idleSince } = state;
+  const hasEnded = state.status.kind === 'ended';
+  const isIdle = !hasEnded && idleSince !== undefined;
+  const lines: ViewLine[] = [];
+  if (isIdle) lines.push(line(`Idle since ${idleSince}. ${idleNotice}`));
+  if (!hasEnded && temporaryChanges.length > 0) lines.push(line(temporaryChangesNotice));
+  for (const { id, kind, name, giveBack: undoCommand } of temporaryChanges) {
+    const change = describeChange(id) ?? name;
+    if (hasEnded) lines.push(line(`NOT CLEANED UP: ${change}. Manual cleanup: ${undoCommand}`, 'bad'));
+    else if (!isIdle || kind !== 'probe') lines.push(line(`- ${change} (${undoCommand})`));
+  }
+  for (const { what, error, command } of chaptersOf(state).flatMap((stage) => stage.leftUndone)) {
+    const detail = error === '' ? '' : ` (${error})`;
+    lines.push(line(`ACTION REQUIRED: ${describeLeftUndone(what)}${detail}. Fix: ${command}`, 'bad'));
+  }
+  return lines;
 }
+
+const idleNotice =
+  "Until the run continues, the probe is stopped and the hosts' automatic package updates are no longer suspended.";
+const temporaryChangesNotice =
+  'The run will undo these temporary changes. Undo them manually, as shown in parentheses, only if the run cannot finish.';
 
 function reportLines(state: RunState): ViewLine[] {
   // A terminated workflow neither records its outcome nor writes a report.

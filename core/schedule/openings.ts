@@ -51,11 +51,9 @@ export function opennessAt(calendars: readonly Calendar[], now: number): Opennes
   }
   if (next && next.from <= now) return { kind: 'open', ...next };
   const freeze = frozenAt(now);
-  const reason = !freeze
-    ? 'outside the maintenance window'
-    : freeze.reason === undefined
-      ? 'within a change freeze'
-      : `within the change freeze "${freeze.reason}"`;
+  const freezeName =
+    freeze?.reason === undefined ? 'a change freeze' : `the change freeze "${freeze.reason}"`;
+  const reason = freeze ? `within ${freezeName}` : 'outside the maintenance window';
   return { kind: 'closed', why: reason, ...(next && { next }) };
 }
 

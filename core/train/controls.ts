@@ -15,22 +15,8 @@ import { clipText, clusterStatusLabels, shortList } from './text.js';
 
 /*
  * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
- * change `wanted` or the documents, and the next decision acts on them. This code runs in the workflow, so
- * changes must be compatible with replay.
- *
- *   request  field in `wanted`    in effect until
- *   pause    `paused`             `resume`
- *   resume   `endedHalt`          the next halt (an automatic stop), which has a higher number
- *   approve  `approved[cluster]`  the cluster is upgraded, or its plan hash changes
- *   skip     `skipped[cluster]`   `retry`
- *   retry    `retried[cluster]`   a decision queues the next attempt
- *   abort    `aborted`            the end; the remaining runs can still be paused and resumed
- *
- * `update` replaces the `spec`, the cluster list (`fleet`) and the compressed cluster files (`packs`).
- *
- * Only decisions write `progress`. There, a cluster is `pending`, then in progress while its run (upgrade
- * workflow) executes, and finally on the target version, `failed`, or `refused` by its plan checks.
- * `statusOf` reports a pending, failed or refused cluster as `skipped` if it is in `wanted.skipped`.
+ * change only the requested state or the documents, and the train's next decision acts on them. This code
+ * runs in the workflow, so changes must be compatible with replay.
  */
 
 /** The names of the Temporal updates and signals that control a train. */
@@ -56,14 +42,14 @@ export function whyTrainRejects(
   action: TrainControl,
   input: TrainControlInput,
 ): string | undefined {
-  const { wanted, progress } = train;
+  const { wanted: requested, progress } = train;
   if (progress.endedAt !== undefined) return `the train has already ended with status ${progress.status}`;
-  if (wanted.aborted && !['pause', 'resume'].includes(action)) return 'the train is being aborted';
+  if (requested.aborted && !['pause', 'resume'].includes(action)) return 'the train is being aborted';
   switch (action) {
     case 'pause':
-      return wanted.paused && `the train was already paused by ${wanted.paused.by}`;
+      return requested.paused && `the train was already paused by ${requested.paused.by}`;
     case 'resume':
-      return wanted.paused || isHalted(train)
+      return requested.paused || isHalted(train)
         ? undefined
         : `the train is not paused or halted (status: ${progress.status})`;
     case 'approve': {
@@ -134,12 +120,12 @@ function whyUpdateRejected(train: Train, { spec, fleet }: TrainDocuments): strin
   if (startedWaves.some((name, i) => spec.waves[i]?.name !== name))
     return `cannot rename, reorder or remove waves that have already started: ${startedWaves.join(', ')}`;
   const previousWaves = new Map(train.fleet.clusters.map((c) => [c.name, c.wave]));
-  const late = fleet.clusters.filter(
+  const addedToFinishedWave = fleet.clusters.filter(
     (c) => previousWaves.get(c.name) !== c.wave && getOwn(train.progress.waves, c.wave)?.doneAt !== undefined,
   );
-  return late.length === 0
+  return addedToFinishedWave.length === 0
     ? undefined
-    : `cannot add ${shortList(late.map((c) => c.name))} to a wave that has already finished; choose a later wave`;
+    : `cannot add ${shortList(addedToFinishedWave.map((c) => c.name))} to a wave that has already finished; choose a later wave`;
 }
 
 /** Applies a validated request and returns a description of its effect. */
@@ -149,42 +135,42 @@ export function applyTrainControl(
   input: TrainControlInput,
   at: string,
 ): string {
-  const { wanted, progress } = train;
+  const { wanted: requested, progress } = train;
   const origin = requestOrigin(input, at);
   const { cluster = '' } = input;
-  wanted.revision += 1;
+  requested.revision += 1;
   switch (action) {
     case 'pause':
-      wanted.paused = { ...origin, revision: wanted.revision };
+      requested.paused = { ...origin, revision: requested.revision };
       return 'no new runs will start, and runs in progress will pause before their next step';
     case 'resume': {
       const cleared = [
         ...(isHalted(train) ? ['the halt'] : []),
-        ...(wanted.paused ? [`the pause requested by ${wanted.paused.by}`] : []),
+        ...(requested.paused ? [`the pause requested by ${requested.paused.by}`] : []),
       ];
-      wanted.paused = undefined;
+      requested.paused = undefined;
       // Halts are numbered, so this clears the current halt but no later one.
-      wanted.endedHalt = progress.halt?.number ?? 0;
+      requested.endedHalt = progress.halt?.number ?? 0;
       return `cleared ${cleared.join(' and ')}; runs that an operator paused individually remain paused`;
     }
     case 'approve': {
       const { clusters = [], wave = '' } = progress.approval ?? {};
       // Store the hash of each plan summary (`terms`), so that a changed plan needs a new approval.
-      for (const name of clusters) wanted.approved[name] = storedProgress(train, name).terms?.hash ?? '';
+      for (const name of clusters) requested.approved[name] = storedProgress(train, name).terms?.hash ?? '';
       return `approved the upgrade of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
     }
     case 'skip':
-      wanted.skipped[cluster] = { ...origin, reason: clipText(origin.reason, 120) };
+      requested.skipped[cluster] = { ...origin, reason: clipText(origin.reason, 120) };
       return `the train will continue without cluster ${cluster}${resumeHint(train)}`;
     case 'retry':
-      Reflect.deleteProperty(wanted.skipped, cluster);
+      Reflect.deleteProperty(requested.skipped, cluster);
       // Name the failed attempt, so that it is retried only once. A cluster that never started needs no
       // retry.
       if (storedProgress(train, cluster).status !== 'pending')
-        wanted.retried[cluster] = storedProgress(train, cluster).attempt ?? 1;
+        requested.retried[cluster] = storedProgress(train, cluster).attempt ?? 1;
       return `the train will schedule a new run for cluster ${cluster}${resumeHint(train)}`;
     case 'abort':
-      wanted.aborted = origin;
+      requested.aborted = origin;
       return 'no new runs will start; the train will end when every run in progress has finished or is waiting for an operator';
     case 'update': {
       const { spec, fleet, packs } = input.documents ?? train;

@@ -42,13 +42,13 @@ function testCommand(cli: Cli): Command {
     )
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the test output')
     .action(
-      cli.gracefulAction(async (run, options: TestOptions) => {
-        const { plugins } = run;
+      cli.gracefulAction(async (invocation, options: TestOptions) => {
+        const { plugins } = invocation;
         const cluster = checkCluster(
           await loadSpecs(options.file, plugins),
           'Pass the file of a single test cluster that is safe to disrupt.',
         );
-        const { signal } = run.context;
+        const { signal } = invocation.context;
         // Import the worker lazily, because it loads the native Temporal module and the database drivers.
         const { testAdapter } = await import('../../../worker/index.js');
         try {
@@ -57,17 +57,18 @@ function testCommand(cli: Cli): Command {
             plugins,
             signal,
             breakNodes: options.breakNodes === true,
-            announce: run.log,
+            announce: invocation.log,
             accept: options.accept,
             // Print each result when its test finishes. The `json` format prints one document at the end
             // instead.
             onTried: (result) => {
-              if (run.output !== 'json') run.data(result, resultLines(result, run.paint).join('\n'));
+              if (invocation.output !== 'json')
+                invocation.data(result, resultLines(result, invocation.paint).join('\n'));
             },
           });
           const ok = checks.every((c) => c.kind !== 'fails' && c.kind !== 'blocked');
-          if (run.output === 'json') run.data({ ok, checks }, '');
-          run.log(summarize(checks));
+          if (invocation.output === 'json') invocation.data({ ok, checks }, '');
+          invocation.log(summarize(checks));
           return ok ? exitCodes.done : exitCodes.failed;
         } catch (error) {
           if (!signal.aborted) throw error;
@@ -148,7 +149,7 @@ function initCommand(cli: Cli): Command {
     .addArgument(new Argument('<language>', 'Template language').choices(Object.keys(templates)))
     .argument('[directory]', 'Output directory, created if it does not exist', '.')
     .action(
-      cli.action(async (run, language: Language, outDir: string) => {
+      cli.action(async (invocation, language: Language, outDir: string) => {
         const template = templates[language];
         const directory = resolve(outDir);
         const path = join(directory, template.file);
@@ -156,7 +157,7 @@ function initCommand(cli: Cli): Command {
         const build = 'build' in template ? template.build : undefined;
         const argv = template.program.map((arg) => (arg === 'node' ? arg : join(directory, arg)));
         const settings = { adapter: argv, process: 'your-program' };
-        run.data(
+        invocation.data(
           { path, build, settings },
           [
             path,

@@ -56,7 +56,7 @@ export function discoverCommand(cli: Cli): Command {
     .option('--cert <file>', 'Client certificate for HTTPS')
     .option('--key <file>', 'Client private key for HTTPS')
     .action(
-      cli.action(async (run, args: readonly string[], options: DiscoverOptions) => {
+      cli.action(async (invocation, args: readonly string[], options: DiscoverOptions) => {
         const { name, login, sshConfig, to, major, ca, cert, key } = options;
         if (major === undefined && options.targetHosts !== undefined)
           throw new RollgateError(
@@ -77,13 +77,13 @@ export function discoverCommand(cli: Cli): Command {
           tls,
           login,
           sshConfig,
-          signal: run.context.signal,
+          signal: invocation.context.signal,
           name: name === undefined ? undefined : checkName(name),
         };
         let todoCount: number;
         if (major === undefined) {
           const result = await discoverCluster({ ...request, to: checkVersion(to) });
-          run.data(result, clusterFile(result).trimEnd());
+          invocation.data(result, clusterFile(result).trimEnd());
           todoCount = countTodos(result);
         } else {
           const result = await discoverUpgrade({
@@ -91,11 +91,11 @@ export function discoverCommand(cli: Cli): Command {
             major: checkMajor(major),
             machines: parseTargetHosts(selectedTargetHosts(options)),
           });
-          run.data(result, upgradeFile(result).trimEnd());
+          invocation.data(result, upgradeFile(result).trimEnd());
           todoCount = countTodos(result.source) + countTodos(result.destination) + result.decide.length;
         }
         if (todoCount > 0)
-          run.log(
+          invocation.log(
             `${counted(todoCount, 'item needs', 'items need')} your review. See the TODO comments in the generated file.`,
           );
         return exitCodes.done;

@@ -40,17 +40,20 @@ export function drainCommand(cli: Cli): Command {
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
     .addOption(timeoutOption())
     .action(
-      cli.action(async (run, node: string, options: DrainOptions) => {
+      cli.action(async (invocation, node: string, options: DrainOptions) => {
         const cluster = checkCluster(
-          await loadSpecs(options.file, run.plugins),
+          await loadSpecs(options.file, invocation.plugins),
           'Pass only the file of the cluster that contains the node.',
         );
         const { within: withinMs, poll: pollMs, accept } = options;
         const timeoutMs = commandTimeoutMs(options);
-        const handle = await run.client.drain({ cluster, node, withinMs, pollMs, accept }, { timeoutMs });
+        const handle = await invocation.client.drain(
+          { cluster, node, withinMs, pollMs, accept },
+          { timeoutMs },
+        );
         const { workflowId, runId } = handle;
         const rejoin = `rollgate rejoin ${cluster.name} ${node}`;
-        run.data(
+        invocation.data(
           { cluster: cluster.name, node, drained: true, workflowId, runId, rejoin },
           `${node} is drained and can be stopped.\nWhen the node is running again, return it to service with: ${rejoin}`,
         );
@@ -77,11 +80,11 @@ export function rejoinCommand(cli: Cli): Command {
     .addOption(byOption())
     .addOption(timeoutOption())
     .action(
-      cli.action(async (run, cluster: string, node: string, options: TimeLimits & AuditOptions) => {
+      cli.action(async (invocation, cluster: string, node: string, options: TimeLimits & AuditOptions) => {
         const { within: withinMs, by, reason } = options;
         const timeoutMs = commandTimeoutMs(options);
-        const state = await run.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });
-        run.data(
+        const state = await invocation.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });
+        invocation.data(
           { cluster: state.run.cluster, node, serves: true, runId: state.run.id },
           `${node} is back in service`,
         );

@@ -13,7 +13,7 @@ export function explainCommand(cli: Cli): Command {
     )
     .argument('[code]', 'Error code, such as GATE_HELD, or a risk name used with --accept')
     .action(
-      cli.action((run, term: string | undefined) => {
+      cli.action((invocation, term: string | undefined) => {
         const matches = Object.entries(codes).filter(
           ([code, { accept }]) => term === undefined || code === term.toUpperCase() || accept === term,
         );
@@ -28,7 +28,7 @@ export function explainCommand(cli: Cli): Command {
           term === undefined
             ? matches.map(([code, { means }]) => `${code}: ${means}`)
             : matches.map(formatEntry);
-        run.data(
+        invocation.data(
           matches.map(([code, entry]) => ({ code, ...entry })),
           text.join(term === undefined ? '\n' : '\n\n'),
         );

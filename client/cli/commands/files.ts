@@ -34,10 +34,10 @@ export function schemaCommand(cli: Cli): Command {
         .argParser(parseSchemaName),
     )
     .action(
-      cli.action(async (run, kind: Kind | 'adapter' | undefined) => {
+      cli.action(async (invocation, kind: Kind | 'adapter' | undefined) => {
         const schema =
-          kind === 'adapter' ? adapterSchema() : jsonSchema(kind, await loadPlugins(run.plugins));
-        run.data(schema, JSON.stringify(schema, undefined, 2));
+          kind === 'adapter' ? adapterSchema() : jsonSchema(kind, await loadPlugins(invocation.plugins));
+        invocation.data(schema, JSON.stringify(schema, undefined, 2));
         return exitCodes.done;
       }),
     );
@@ -50,9 +50,9 @@ export function digestCommand(cli: Cli): Command {
     )
     .argument('<directory>', 'Installation directory')
     .action(
-      cli.action(async (run, directory: string) => {
+      cli.action(async (invocation, directory: string) => {
         const sha256 = await digest(directory);
-        run.data({ path: directory, sha256 }, sha256);
+        invocation.data({ path: directory, sha256 }, sha256);
         return exitCodes.done;
       }),
     );

@@ -58,10 +58,10 @@ const formationCommand = (name: string): Command =>
  * @throws `SpecError` or `USAGE`.
  */
 const loadFormation = async (
-  run: Invocation,
+  invocation: Invocation,
   options: FileOptions,
 ): Promise<{ cluster: ClusterSpec; formation: ClusterFormationSpec }> =>
-  checkFormation(await loadSpecs(options.file, run.plugins), options.formation);
+  checkFormation(await loadSpecs(options.file, invocation.plugins), options.formation);
 
 interface PlanOptions extends FileOptions {
   readonly verbose?: boolean;
@@ -76,9 +76,9 @@ function planFormationCommand(cli: Cli): Command {
     .addOption(stageOption())
     .addOption(verboseOption())
     .action(
-      cli.action(async (run, options: PlanOptions) => {
-        const { cluster, formation } = await loadFormation(run, options);
-        return printPlan(run, { cluster, formation, stages: options.stage }, options.verbose);
+      cli.action(async (invocation, options: PlanOptions) => {
+        const { cluster, formation } = await loadFormation(invocation, options);
+        return printPlan(invocation, { cluster, formation, stages: options.stage }, options.verbose);
       }),
     );
 }
@@ -95,17 +95,17 @@ function formationReportCommand(cli: Cli): Command {
     .addOption(fileOption('the Cluster and ClusterFormation documents'))
     .option('--formation <name>', 'Select a ClusterFormation document by name');
   return addReportOptions(command).action(
-    cli.action(async (run, cluster: string | undefined, options: FormationReportOptions) =>
-      writeReport(run, cluster ?? (await loadClusterName(run, options)), options),
+    cli.action(async (invocation, cluster: string | undefined, options: FormationReportOptions) =>
+      writeReport(invocation, cluster ?? (await loadClusterName(invocation, options)), options),
     ),
   );
 }
 
 async function loadClusterName(
-  run: Invocation,
+  invocation: Invocation,
   { file, formation }: FormationReportOptions,
 ): Promise<string> {
-  if (file) return (await loadFormation(run, { file, formation })).cluster.name;
+  if (file) return (await loadFormation(invocation, { file, formation })).cluster.name;
   throw new RollgateError(
     'USAGE',
     '"form report" requires a cluster',
@@ -125,12 +125,12 @@ function rollbackFormationCommand(cli: Cli): Command {
     .option('--reason <text>', 'Reason to record in the history of the run in progress')
     .addOption(byOption());
   return addFollowOptions(command).action(
-    cli.gracefulAction(async (run, options: FileOptions & FollowOptions & AuditOptions) => {
-      const { cluster, formation } = await loadFormation(run, options);
-      const active = await activeRun(run.client.get, cluster.name);
+    cli.gracefulAction(async (invocation, options: FileOptions & FollowOptions & AuditOptions) => {
+      const { cluster, formation } = await loadFormation(invocation, options);
+      const active = await activeRun(invocation.client.get, cluster.name);
       if (!active) {
         const input = { cluster, formation, stages: formationStages, rollback: true };
-        return launch(run, input, options, options);
+        return launch(invocation, input, options, options);
       }
       const { handle, state } = active;
       requireFormation(cluster, state);
@@ -138,12 +138,12 @@ function rollbackFormationCommand(cli: Cli): Command {
       const reply = await handle.rollback({ by, reason });
       const message = acceptedText('rollback', reply);
       if (wait === true) {
-        run.log(message);
+        invocation.log(message);
         // `'log'` prints the events as progress messages instead of as the result of the command.
-        return watchRun(run, handle, options, 'log', options);
+        return watchRun(invocation, handle, options, 'log', options);
       }
       const { workflowId, runId } = handle;
-      run.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, message);
+      invocation.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, message);
       return exitCodes.done;
     }),
   );
@@ -179,9 +179,9 @@ const runFormationCommands = (cli: Cli): Command[] => [
 function runCommand(cli: Cli, name: string, description: string, stages: readonly FormationStage[]): Command {
   const command = formationCommand(name).description(description).addOption(planHashOption());
   return addFollowOptions(command).action(
-    cli.gracefulAction(async (run, options: FileOptions & LaunchOptions) => {
-      const { cluster, formation } = await loadFormation(run, options);
-      return launch(run, { cluster, formation, stages }, options, options);
+    cli.gracefulAction(async (invocation, options: FileOptions & LaunchOptions) => {
+      const { cluster, formation } = await loadFormation(invocation, options);
+      return launch(invocation, { cluster, formation, stages }, options, options);
     }),
   );
 }
@@ -192,12 +192,12 @@ function formationStatusCommand(cli: Cli): Command {
       'Show the progress of a cluster formation.\n\nThis command inspects the nodes, so it also works when no run is in progress.\n\nExit codes: 0 on success, 1 if the progress or the member list cannot be read, 5 if a step is waiting for approval.',
     )
     .action(
-      cli.action(async (run, files: FileOptions) => {
-        const { cluster, formation } = await loadFormation(run, files);
-        const view = await run.client.inspectFormation(cluster, formation);
-        const observedRun = await observeRun(run.client, cluster);
+      cli.action(async (invocation, files: FileOptions) => {
+        const { cluster, formation } = await loadFormation(invocation, files);
+        const view = await invocation.client.inspectFormation(cluster, formation);
+        const observedRun = await observeRun(invocation.client, cluster);
         const status = formationStatus({ cluster, formation, view, observedRun, files });
-        run.data(status, formationFrame(status, run.paint));
+        invocation.data(status, formationFrame(status, invocation.paint));
         if (!isConclusive(status)) return exitCodes.failed;
         return status.run ? exitCodeOf(status.run) : exitCodes.done;
       }),

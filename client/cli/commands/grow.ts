@@ -38,13 +38,13 @@ export function growCommand(cli: Cli): Command {
       'Restart every node at the end of the run, which requires two switchovers (default: restart only the new nodes)',
     );
   return addConfirmOptions(command).action(
-    cli.gracefulAction(async (run, file: string, options: GrowOptions) => {
-      const cluster = await loadCluster(run, file, 'ClusterGrowth');
+    cli.gracefulAction(async (invocation, file: string, options: GrowOptions) => {
+      const cluster = await loadCluster(invocation, file, 'ClusterGrowth');
       const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
       requireNodes(cluster, [...add, ...rebuild], `Add an entry for each new node to spec.nodes in ${file}.`);
       const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
       const growth = documentFromFlags(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
-      return confirmAndLaunch(run, { cluster, growth }, 'Apply this plan?', options);
+      return confirmAndLaunch(invocation, { cluster, growth }, 'Apply this plan?', options);
     }),
   );
 }
@@ -72,15 +72,15 @@ export function changeStorageCommand(cli: Cli): Command {
       'How long to replicate live writes to the new storage before comparing it with the old storage a second time (default: 1m)',
     );
   return addConfirmOptions(command).action(
-    cli.gracefulAction(async (run, file: string, options: StorageOptions) => {
-      const cluster = await loadCluster(run, file, 'StorageChange');
+    cli.gracefulAction(async (invocation, file: string, options: StorageOptions) => {
+      const cluster = await loadCluster(invocation, file, 'StorageChange');
       const { checksums, engine, nodes, feedFor } = options;
       requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
       // Remove the trailing slash that shell completion adds.
       const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
       const fields = { name: 'change-storage', to, nodes, feedFor };
       const storageChange = documentFromFlags(StorageChangeSpec, storageMistakes, cluster, fields, options);
-      return confirmAndLaunch(run, { cluster, storageChange }, 'Start this storage change?', options);
+      return confirmAndLaunch(invocation, { cluster, storageChange }, 'Start this storage change?', options);
     }),
   );
 }

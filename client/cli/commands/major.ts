@@ -42,15 +42,18 @@ function upgradeCommand(cli: Cli): Command {
     .argument('<file...>', `Files or directories containing ${documents}`);
   return addConfirmOptions(addMajorUpgradeOption(command)).action(
     cli.gracefulAction(
-      async (run, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
-        const input = checkMigration(await loadSpecs(files, run.plugins), selectedMajorUpgrade(options));
+      async (invocation, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
+        const input = checkMigration(
+          await loadSpecs(files, invocation.plugins),
+          selectedMajorUpgrade(options),
+        );
         const { accept, approvals } = input.migration;
         const migration = {
           ...input.migration,
           accept: union(accept, options.accept),
           approvals: { ...approvals, before: union(approvals.before, options.approveBefore) },
         };
-        return confirmAndLaunch(run, { ...input, migration }, 'Start this major upgrade?', options);
+        return confirmAndLaunch(invocation, { ...input, migration }, 'Start this major upgrade?', options);
       },
     ),
   );
@@ -67,17 +70,20 @@ function discardCommand(cli: Cli): Command {
     )
     .addOption(fileOption(documents).makeOptionMandatory());
   return addMajorUpgradeOption(command).action(
-    cli.action(async (run, options: MajorUpgradeSelection & { readonly file: readonly string[] }) => {
-      const input = checkMigration(await loadSpecs(options.file, run.plugins), selectedMajorUpgrade(options));
+    cli.action(async (invocation, options: MajorUpgradeSelection & { readonly file: readonly string[] }) => {
+      const input = checkMigration(
+        await loadSpecs(options.file, invocation.plugins),
+        selectedMajorUpgrade(options),
+      );
       // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
       // fenced if the upgrade was finalized while the source was unreachable.
-      const open = await run.client.discardMigration(input);
+      const open = await invocation.client.discardMigration(input);
       const { cluster, destination } = input;
       const isFenced = open.source.kind === 'known' && !open.source.value;
       const note = isFenced
         ? ` Cluster ${cluster.name} remains fenced: only the role that rollgate uses can log in.`
         : '';
-      run.data(
+      invocation.data(
         { cluster: cluster.name, destination: destination.name, discarded: true, open },
         `Cleaned up the major upgrade on ${cluster.name} and ${destination.name}.${note}`,
       );
@@ -98,13 +104,13 @@ function validateCommand(cli: Cli): Command {
       'Also show the mismatched values, which are then stored in the Temporal workflow history',
     )
     .action(
-      cli.action(async (run, cluster: string, options: { sample?: number; values?: boolean }) => {
-        const result = await run.client.validate(cluster, options);
+      cli.action(async (invocation, cluster: string, options: { sample?: number; values?: boolean }) => {
+        const result = await invocation.client.validate(cluster, options);
         const note =
           result.mismatches === 0
             ? ''
             : '\nMore rows may differ, because --sample limits the number of rows listed and counted per table.';
-        run.data(result, describeValidation(result) + note);
+        invocation.data(result, describeValidation(result) + note);
         return result.mismatches === 0 ? exitCodes.done : exitCodes.failed;
       }),
     );

@@ -30,9 +30,9 @@ export function rescheduleCommand(cli: Cli): Command {
     .option('--reason <text>', 'Reason to record in the run history')
     .addOption(byOption())
     .action(
-      cli.action(async (run, name: string, { file, by, reason }: RescheduleOptions) => {
-        const specs = await loadSpecs(file, run.plugins);
-        const handle = await run.client.get(name);
+      cli.action(async (invocation, name: string, { file, by, reason }: RescheduleOptions) => {
+        const specs = await loadSpecs(file, invocation.plugins);
+        const handle = await invocation.client.get(name);
         const state = await handle.status();
         const cluster = specs.clusters.get(clusterOfRun(state));
         if (!cluster) {
@@ -48,7 +48,7 @@ export function rescheduleCommand(cli: Cli): Command {
         // A release train (an upgrade of many clusters) generates the documents of its runs and copies its
         // own calendar into them.
         if (!document)
-          run.log(
+          invocation.log(
             handle.train === undefined
               ? `The input files do not define ${kindName(state.kind)} "${documentName}", so only the maintenance windows and change freezes in the Cluster document are updated.`
               : `The run keeps the maintenance windows and change freezes of release train ${handle.train}. To change them, use: rollgate train update -f FILE`,
@@ -58,7 +58,7 @@ export function rescheduleCommand(cli: Cli): Command {
           cluster: calendarOf(cluster),
         };
         const reply = await handle.reschedule({ by, reason, calendars });
-        run.data(
+        invocation.data(
           { action: 'reschedule', cluster: handle.cluster, calendars, ...reply },
           reply.effect === 'already'
             ? 'The run already uses these maintenance windows and change freezes.'

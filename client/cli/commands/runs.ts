@@ -62,9 +62,9 @@ export function listCommand(cli: Cli): Command {
       new Option('--limit <count>', 'Maximum number of runs to list').argParser(parseCount).default(50),
     )
     .action(
-      cli.action(async (run, options: RunFilter) => {
-        run.table(
-          await run.client.list(options),
+      cli.action(async (invocation, options: RunFilter) => {
+        invocation.table(
+          await invocation.client.list(options),
           ['CLUSTER', 'SYSTEM', 'TARGET', 'STATUS', 'STARTED', 'FINISHED', 'RUN ID'],
           (r) => [r.cluster, r.system, targetOf(r), statusOf(r), r.startedAt, r.endedAt ?? '', r.runId],
         );
@@ -81,15 +81,15 @@ export function statusCommand(cli: Cli): Command {
     .argument('<cluster>', 'Cluster name or workflow ID')
     .option('--run-id <id>', 'ID of an earlier run (default: the latest run)')
     .action(
-      cli.action(async (run, cluster: string, options: { readonly runId?: string }) => {
-        const handle = await run.client.get(cluster, options.runId);
+      cli.action(async (invocation, cluster: string, options: { readonly runId?: string }) => {
+        const handle = await invocation.client.get(cluster, options.runId);
         const state = await handle.status();
         const { train } = handle;
         const trainNote =
           train === undefined
             ? ''
             : `\n\nThis run was started by release train ${train}. For details, use: rollgate train status ${train}`;
-        run.data({ ...state, train }, `${runFrame(state, run.paint)}${trainNote}`);
+        invocation.data({ ...state, train }, `${runFrame(state, invocation.paint)}${trainNote}`);
         return exitCodeOf(state);
       }),
     );
@@ -105,8 +105,9 @@ export function watchCommand(cli: Cli): Command {
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'Exit with code 5 when a step is waiting for approval')
     .action(
-      cli.gracefulAction(async (run, cluster: string, options: FollowOptions & { readonly runId?: string }) =>
-        watchRun(run, await run.client.get(cluster, options.runId), options, 'data'),
+      cli.gracefulAction(
+        async (invocation, cluster: string, options: FollowOptions & { readonly runId?: string }) =>
+          watchRun(invocation, await invocation.client.get(cluster, options.runId), options, 'data'),
       ),
     );
 }
@@ -123,7 +124,11 @@ export function reportCommand(cli: Cli): Command {
         'Write the report for a run.\n\nThe report consists of summary.json, summary.txt and report.html. The run can be finished or still in progress.',
       )
       .argument('<cluster>', 'Cluster name or workflow ID'),
-  ).action(cli.action((run, cluster: string, options: ReportOptions) => writeReport(run, cluster, options)));
+  ).action(
+    cli.action((invocation, cluster: string, options: ReportOptions) =>
+      writeReport(invocation, cluster, options),
+    ),
+  );
 }
 
 export const addReportOptions = (command: Command): Command =>
@@ -133,12 +138,12 @@ export const addReportOptions = (command: Command): Command =>
 
 /** Writes the report files of a run, prints their paths and returns the exit code. */
 export async function writeReport(
-  run: Invocation,
+  invocation: Invocation,
   cluster: string,
   { runId, out }: ReportOptions,
 ): Promise<number> {
-  const handle = await run.client.get(cluster, runId);
+  const handle = await invocation.client.get(cluster, runId);
   const written = await writeArtifacts(await handle.status(), out);
-  run.data(written, written.files.join('\n'));
+  invocation.data(written, written.files.join('\n'));
   return exitCodes.done;
 }

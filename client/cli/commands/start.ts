@@ -40,9 +40,9 @@ export function startCommand(cli: Cli): Command {
     'Start a run or release train without prompting.\n\nThe command returns as soon as the run has started. With --wait, it displays progress until the run finishes, and the exit code reflects the outcome.',
   );
   return addFollowOptions(addDocumentOptions(command).addOption(planHashOption())).action(
-    cli.gracefulAction(async (run, options: DocumentSelection & LaunchOptions) => {
-      const input = await selectInput(run, options);
-      if (!('train' in input)) return launch(run, input, options);
+    cli.gracefulAction(async (invocation, options: DocumentSelection & LaunchOptions) => {
+      const input = await selectInput(invocation, options);
+      if (!('train' in input)) return launch(invocation, input, options);
       if (options.planHash !== undefined) {
         const remedy =
           'Omit --plan-hash. To review the plans for a wave before it starts, set "approval: true" on the wave.';
@@ -52,7 +52,7 @@ export function startCommand(cli: Cli): Command {
           remedy,
         );
       }
-      return reportTrainStarted(run, await run.client.startTrain(input), options);
+      return reportTrainStarted(invocation, await invocation.client.startTrain(input), options);
     }),
   );
 }
@@ -64,13 +64,15 @@ export function planCommand(cli: Cli): Command {
   return addDocumentOptions(command)
     .addOption(verboseOption())
     .action(
-      cli.action(async (run, { verbose, ...flags }: DocumentSelection & { readonly verbose?: boolean }) => {
-        const input = await selectInput(run, flags);
-        if (!('train' in input)) return printPlan(run, input, verbose);
-        const plan = await run.client.planTrain(input);
-        run.data(plan, renderView(viewOfTrainPlan(plan, { verbose }), run.paint));
-        return exitCodeOfPlan(plan);
-      }),
+      cli.action(
+        async (invocation, { verbose, ...flags }: DocumentSelection & { readonly verbose?: boolean }) => {
+          const input = await selectInput(invocation, flags);
+          if (!('train' in input)) return printPlan(invocation, input, verbose);
+          const plan = await invocation.client.planTrain(input);
+          invocation.data(plan, renderView(viewOfTrainPlan(plan, { verbose }), invocation.paint));
+          return exitCodeOfPlan(plan);
+        },
+      ),
     );
 }
 
@@ -109,8 +111,11 @@ const addDocumentOptions = (command: Command): Command =>
  * `checkTarget` selects a RollingUpgrade, and `checkMigration` a MajorUpgrade.
  * @throws `USAGE` if the selection is ambiguous.
  */
-async function selectInput(run: Invocation, flags: DocumentSelection): Promise<Launchable | TrainSpecs> {
-  const specs = await loadSpecs(flags.file, run.plugins);
+async function selectInput(
+  invocation: Invocation,
+  flags: DocumentSelection,
+): Promise<Launchable | TrainSpecs> {
+  const specs = await loadSpecs(flags.file, invocation.plugins);
   const majorUpgrade = selectedMajorUpgrade(flags);
   if (flags.pipeline !== undefined) return checkPipeline(specs, flags.pipeline);
   if (majorUpgrade !== undefined) return checkMigration(specs, majorUpgrade);

@@ -74,11 +74,13 @@ const statusCommand = (cli: Cli): Command =>
   )
     .option('--all', 'List every cluster')
     .action(
-      cli.action(async (run, name: string, { runId, all }: RunIdOption & { readonly all?: boolean }) => {
-        const train = await (await run.client.getTrain(name, runId)).status();
-        run.data(train, renderView(viewOfTrain(train, { all }), run.paint));
-        return exitCodeOfTrain(train);
-      }),
+      cli.action(
+        async (invocation, name: string, { runId, all }: RunIdOption & { readonly all?: boolean }) => {
+          const train = await (await invocation.client.getTrain(name, runId)).status();
+          invocation.data(train, renderView(viewOfTrain(train, { all }), invocation.paint));
+          return exitCodeOfTrain(train);
+        },
+      ),
     );
 
 const watchCommand = (cli: Cli): Command =>
@@ -86,8 +88,8 @@ const watchCommand = (cli: Cli): Command =>
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'Exit with code 5 when a wave is waiting for approval')
     .action(
-      cli.gracefulAction(async (run, name: string, options: RunIdOption & FollowOptions) =>
-        watchTrain(run, await run.client.getTrain(name, options.runId), options, 'data'),
+      cli.gracefulAction(async (invocation, name: string, options: RunIdOption & FollowOptions) =>
+        watchTrain(invocation, await invocation.client.getTrain(name, options.runId), options, 'data'),
       ),
     );
 
@@ -107,9 +109,9 @@ const listCommand = (cli: Cli): Command =>
       new Option('--limit <count>', 'Maximum number of trains to list').argParser(parseCount).default(50),
     )
     .action(
-      cli.action(async (run, options: { readonly limit: number }) => {
+      cli.action(async (invocation, options: { readonly limit: number }) => {
         const head = ['TRAIN', 'SYSTEM', 'TARGET', 'CLUSTERS', 'STATUS', 'STARTED', 'FINISHED', 'ID'];
-        run.table(await run.client.listTrains(options), head, (train) => {
+        invocation.table(await invocation.client.listTrains(options), head, (train) => {
           const { name, system, to, clusters, startedAt, endedAt, runId } = train;
           return [name, system, to, `${clusters}`, statusOf(train), startedAt, endedAt ?? '', runId];
         });
@@ -124,23 +126,31 @@ const reportCommand = (cli: Cli): Command =>
   )
     .option('--out <directory>', 'Output directory; each train has its own subdirectory', 'artifacts')
     .action(
-      cli.action(async (run, name: string, { runId, out }: RunIdOption & { readonly out: string }) => {
-        const written = await writeTrainReport(await (await run.client.getTrain(name, runId)).status(), out);
-        run.data(written, written.files.join('\n'));
+      cli.action(async (invocation, name: string, { runId, out }: RunIdOption & { readonly out: string }) => {
+        const written = await writeTrainReport(
+          await (await invocation.client.getTrain(name, runId)).status(),
+          out,
+        );
+        invocation.data(written, written.files.join('\n'));
         return exitCodes.done;
       }),
     );
 
-function printAccepted(run: Invocation, action: string, { name }: TrainHandle, reply: ControlReply): number {
-  run.data({ action, train: name, ...reply }, `Accepted the ${action} request: ${reply.effect}`);
+function printAccepted(
+  invocation: Invocation,
+  action: string,
+  { name }: TrainHandle,
+  reply: ControlReply,
+): number {
+  invocation.data({ action, train: name, ...reply }, `Accepted the ${action} request: ${reply.effect}`);
   return exitCodes.done;
 }
 
 const trainControl = (cli: Cli, action: 'pause' | 'resume' | 'abort'): Command =>
   addAuditOptions(subcommand(action, descriptions[action])).action(
-    cli.action(async (run, name: string, { by, reason }: TrainAsker) => {
-      const handle = await run.client.getTrain(name);
-      return printAccepted(run, action, handle, await handle[action]({ by, reason }));
+    cli.action(async (invocation, name: string, { by, reason }: TrainAsker) => {
+      const handle = await invocation.client.getTrain(name);
+      return printAccepted(invocation, action, handle, await handle[action]({ by, reason }));
     }),
   );
 
@@ -152,9 +162,9 @@ const clusterControl = (cli: Cli, action: 'skip' | 'retry'): Command =>
     ),
     action === 'skip',
   ).action(
-    cli.action(async (run, name: string, cluster: string, { by, reason = '' }: TrainAsker) => {
-      const handle = await run.client.getTrain(name);
-      return printAccepted(run, action, handle, await handle[action]({ by, reason, cluster }));
+    cli.action(async (invocation, name: string, cluster: string, { by, reason = '' }: TrainAsker) => {
+      const handle = await invocation.client.getTrain(name);
+      return printAccepted(invocation, action, handle, await handle[action]({ by, reason, cluster }));
     }),
   );
 
@@ -170,11 +180,14 @@ const updateCommand = (cli: Cli): Command =>
       .option('--train <name>', 'Select a ReleaseTrain document by name'),
   ).action(
     cli.action(
-      async (run, options: TrainAsker & { readonly file: readonly string[]; readonly train?: string }) => {
-        const specs = checkTrain(await loadSpecs(options.file, run.plugins), options.train);
-        const handle = await run.client.getTrain(specs.train.name);
+      async (
+        invocation,
+        options: TrainAsker & { readonly file: readonly string[]; readonly train?: string },
+      ) => {
+        const specs = checkTrain(await loadSpecs(options.file, invocation.plugins), options.train);
+        const handle = await invocation.client.getTrain(specs.train.name);
         const { by, reason } = options;
-        return printAccepted(run, 'update', handle, await handle.update({ ...specs, by, reason }));
+        return printAccepted(invocation, 'update', handle, await handle.update({ ...specs, by, reason }));
       },
     ),
   );
@@ -194,12 +207,17 @@ const approveCommand = (cli: Cli): Command =>
     .option('--wave <name>', 'Name of the wave to approve')
     .option('--plan-hash <hash>', 'Plan hash that was displayed when you reviewed the upgrades in this wave')
     .action(
-      cli.action(async (run, name: string, { by, reason, wave, planHash: given }: ApproveOptions) => {
-        const handle = await run.client.getTrain(name);
-        const planHash = given ?? (await confirmWave(run, handle, wave));
+      cli.action(async (invocation, name: string, { by, reason, wave, planHash: given }: ApproveOptions) => {
+        const handle = await invocation.client.getTrain(name);
+        const planHash = given ?? (await confirmWave(invocation, handle, wave));
         if (planHash !== undefined)
-          return printAccepted(run, 'approve', handle, await handle.approve({ by, reason, wave, planHash }));
-        run.log('Canceled. The wave was not approved.');
+          return printAccepted(
+            invocation,
+            'approve',
+            handle,
+            await handle.approve({ by, reason, wave, planHash }),
+          );
+        invocation.log('Canceled. The wave was not approved.');
         return exitCodes.failed;
       }),
     );
@@ -209,7 +227,7 @@ const approveCommand = (cli: Cli): Command =>
  * declines.
  */
 async function confirmWave(
-  run: Invocation,
+  invocation: Invocation,
   handle: TrainHandle,
   wave: string | undefined,
 ): Promise<string | undefined> {
@@ -226,9 +244,9 @@ async function confirmWave(
       remedy,
     );
   }
-  run.log(renderView(viewOfApproval(train, approval), plain));
-  if (run.context.ask)
-    return (await confirm(run, `Approve wave ${approval.wave}?`)) ? approval.hash : undefined;
+  invocation.log(renderView(viewOfApproval(train, approval), plain));
+  if (invocation.context.ask)
+    return (await confirm(invocation, `Approve wave ${approval.wave}?`)) ? approval.hash : undefined;
   throw new RollgateError(
     'USAGE',
     '"train approve" requires --plan-hash when standard input is not a terminal',

@@ -29,8 +29,8 @@ export function upgradeCommand(cli: Cli): Command {
       'Restart every node again at the end, to verify that it starts from its on-disk state',
     );
   return addConfirmOptions(command).action(
-    cli.gracefulAction(async (run, file: string, options: UpgradeOptions) => {
-      const cluster = await loadCluster(run, file, 'RollingUpgrade');
+    cli.gracefulAction(async (invocation, file: string, options: UpgradeOptions) => {
+      const cluster = await loadCluster(invocation, file, 'RollingUpgrade');
       if (!VersionText.safeParse(options.to).success) {
         throw new RollgateError(
           'USAGE',
@@ -41,21 +41,21 @@ export function upgradeCommand(cli: Cli): Command {
       const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
       const name = `to-${to}`;
       const fields = { name, cluster: cluster.name, to, accept, approvals: { before }, downgrade, restart };
-      return confirmAndUpgrade(run, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
+      return confirmAndUpgrade(invocation, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
     }),
   );
 }
 
 /** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
 export function confirmAndUpgrade(
-  run: Invocation,
+  invocation: Invocation,
   input: StartInput,
   options: ConfirmOptions,
 ): Promise<number> {
   const { cluster, upgrade } = input;
   const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
   // The callback returns the advice to print after a successful run.
-  return confirmAndLaunch(run, input, question, options, (plan) => {
+  return confirmAndLaunch(invocation, input, question, options, (plan) => {
     // `plan.rollback` is set only if a downgrade is impossible or not known to work, and `pointOfNoReturn`
     // only if a step is irreversible. If both are absent, the upgrade can be rolled back.
     if (!upgrade.downgrade && plan.rollback === undefined && plan.pointOfNoReturn === undefined)

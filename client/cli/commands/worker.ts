@@ -20,20 +20,22 @@ export function workerCommand(cli: Cli): Command {
       'Serve Prometheus metrics at /metrics on this address, including metrics for waiting runs and release trains',
     )
     .action(
-      cli.gracefulAction(async (run, options: { readonly artifacts: string; readonly metrics?: string }) => {
-        // Import the worker lazily, because most commands need neither the native Temporal module nor the
-        // drivers.
-        const { runWorker } = await import('../../../worker/index.js');
-        await runWorker({
-          taskQueue: run.taskQueue,
-          artifacts: options.artifacts,
-          metrics: options.metrics,
-          plugins: run.plugins,
-          codec: run.codec,
-          signal: run.context.signal,
-        });
-        return exitCodes.done;
-      }),
+      cli.gracefulAction(
+        async (invocation, options: { readonly artifacts: string; readonly metrics?: string }) => {
+          // Import the worker lazily, because most commands need neither the native Temporal module nor the
+          // drivers.
+          const { runWorker } = await import('../../../worker/index.js');
+          await runWorker({
+            taskQueue: invocation.taskQueue,
+            artifacts: options.artifacts,
+            metrics: options.metrics,
+            plugins: invocation.plugins,
+            codec: invocation.codec,
+            signal: invocation.context.signal,
+          });
+          return exitCodes.done;
+        },
+      ),
     );
 }
 
@@ -45,22 +47,30 @@ export function doctorCommand(cli: Cli): Command {
     .addOption(fileOption('the Cluster documents to check'))
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
     .action(
-      cli.action(async (run, options: { readonly file?: readonly string[]; readonly accept?: string[] }) => {
-        const specs = options.file ? await loadSpecs(options.file, run.plugins) : parseSpecs([]);
-        const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
-        const clusters = [...specs.clusters.values()];
-        const checks = [...(await run.client.diagnose())];
-        const reachable = checks.every((c) => c.ok);
-        for (const cluster of clusters) {
-          checks.push(
-            ...(reachable ? await nodeChecks(run.client, cluster, accepted) : [skippedCheck(cluster)]),
-          );
-        }
-        const ok = checks.every((c) => c.ok);
-        if (run.output === 'ndjson') for (const check of checks) run.jsonLine(check);
-        else run.data({ ok, checks }, checks.flatMap((c) => checkLines(c, run.paint)).join('\n'));
-        return ok ? exitCodes.done : exitCodes.failed;
-      }),
+      cli.action(
+        async (invocation, options: { readonly file?: readonly string[]; readonly accept?: string[] }) => {
+          const specs = options.file ? await loadSpecs(options.file, invocation.plugins) : parseSpecs([]);
+          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
+          const clusters = [...specs.clusters.values()];
+          const checks = [...(await invocation.client.diagnose())];
+          const reachable = checks.every((c) => c.ok);
+          for (const cluster of clusters) {
+            checks.push(
+              ...(reachable
+                ? await nodeChecks(invocation.client, cluster, accepted)
+                : [skippedCheck(cluster)]),
+            );
+          }
+          const ok = checks.every((c) => c.ok);
+          if (invocation.output === 'ndjson') for (const check of checks) invocation.jsonLine(check);
+          else
+            invocation.data(
+              { ok, checks },
+              checks.flatMap((c) => checkLines(c, invocation.paint)).join('\n'),
+            );
+          return ok ? exitCodes.done : exitCodes.failed;
+        },
+      ),
     );
 }
 

@@ -37,7 +37,7 @@ const pollMs = 1000;
  * @param role - Whether events are the output of the command (`data`) or progress messages (`log`).
  */
 export async function watchTrain(
-  run: Invocation,
+  invocation: Invocation,
   handle: TrainHandle,
   options: FollowOptions,
   role: EventRole,
@@ -46,36 +46,44 @@ export async function watchTrain(
   let printedWaits: readonly string[] = [];
   const last = await follow({
     handle,
-    signal: run.context.signal,
+    signal: invocation.context.signal,
     timeoutMs: options.timeout,
     pollMs,
     remedy: `The release train continues in the background. To watch it, use: rollgate train watch ${handle.name}`,
     isEnd: ({ progress }) =>
       progress.endedAt !== undefined || (options.exitOnApproval === true && progress.approval !== undefined),
-    onOutage: (error) => run.log(`Could not read the train status, retrying: ${error.message}`),
+    onOutage: (error) => invocation.log(`Could not read the train status, retrying: ${error.message}`),
     onState: (train) => {
       for (const event of newEvents(eventsOf(train)))
-        printEvent(run, role, event, `${event.at}  ${event.text}`);
+        printEvent(invocation, role, event, `${event.at}  ${event.text}`);
       const waits = waitsOf(train).map((wait) =>
         waitLines(wait)
           .map((l) => l.text)
           .join('\n'),
       );
-      for (const text of waits) if (!printedWaits.includes(text)) run.log(text);
+      for (const text of waits) if (!printedWaits.includes(text)) invocation.log(text);
       printedWaits = waits;
     },
   });
   const exitCode = exitCodeOfTrain(last);
   const { status, endedAt, approval } = last.progress;
-  if (printsJsonEvents(run, role))
-    run.jsonLine({ type: 'end', train: handle.name, id: last.id, status, endedAt, approval, exitCode });
-  else run.data(last, `\n${renderView(viewOfTrain(last), run.paint)}`);
+  if (printsJsonEvents(invocation, role))
+    invocation.jsonLine({
+      type: 'end',
+      train: handle.name,
+      id: last.id,
+      status,
+      endedAt,
+      approval,
+      exitCode,
+    });
+  else invocation.data(last, `\n${renderView(viewOfTrain(last), invocation.paint)}`);
   return exitCode;
 }
 
 /** Prints the commands that monitor a new train, or watches it with `--wait`. Returns the exit code. */
 export async function reportTrainStarted(
-  run: Invocation,
+  invocation: Invocation,
   handle: TrainHandle,
   options: FollowOptions,
 ): Promise<number> {
@@ -87,8 +95,8 @@ export async function reportTrainStarted(
     `Control      rollgate train pause|resume|approve|retry|skip|abort ${name}`,
     `Temporal UI  Search for workflow ID ${workflowId}`,
   ];
-  if (options.wait === true) run.log(`Started ${workflowId}`);
-  else run.data({ train: name, workflowId, runId, taskQueue: run.taskQueue }, lines.join('\n'));
-  await warnAboutWorkers(run, 'train');
-  return options.wait === true ? watchTrain(run, handle, options, 'log') : exitCodes.done;
+  if (options.wait === true) invocation.log(`Started ${workflowId}`);
+  else invocation.data({ train: name, workflowId, runId, taskQueue: invocation.taskQueue }, lines.join('\n'));
+  await warnAboutWorkers(invocation, 'train');
+  return options.wait === true ? watchTrain(invocation, handle, options, 'log') : exitCodes.done;
 }
