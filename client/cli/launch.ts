@@ -96,10 +96,8 @@ export async function printPlan(
     return exitCodeOfPlan(plan);
   }
   const plan = await requestPlan(invocation.client, input);
-  invocation.data(
-    plan,
-    describePlan(plan, 'formation' in input ? clusterFormation.plan : undefined, { verbose }),
-  );
+  const wording = 'formation' in input ? clusterFormation.plan : undefined;
+  invocation.data(plan, describePlan(plan, wording, { verbose }));
   return exitCodeOfPlan(plan);
 }
 

@@ -24,8 +24,7 @@ import { createEventTracker, eventLine, outcomeLine, timelineOf } from './run-li
 /*
  * Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. A run
  * is one operation on a cluster, or a pipeline of several (stages), executed as a Temporal workflow whose
- * state is polled. `kindOf(state)` supplies the texts that are specific to the operation. The parameter `run`
- * is the CLI invocation.
+ * state is polled. `kindOf(state)` supplies the texts that are specific to the operation.
  */
 
 /** Receives the updates of a watched run. `end` receives undefined if watching failed or was interrupted. */

@@ -23,8 +23,7 @@ import { confirmAndUpgrade } from './upgrade.js';
 /*
  * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
  * the run has already completed, `rollback` starts a downgrade instead. A run is one operation on a cluster,
- * executed as a Temporal workflow, and a control request is an update of that workflow. In the code, `run` is
- * the CLI invocation and `handle` refers to the workflow.
+ * executed as a Temporal workflow, and a control request is an update of that workflow.
  */
 
 /**
@@ -83,22 +82,21 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   // Ctrl-C to that watcher, whereas `action` exits immediately.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
-    toAction(async (run, cluster: string, options: ControlInput & ConfirmOptions) => {
-      const handle = await run.client.get(cluster).catch((error: unknown) => {
+    toAction(async (invocation, cluster: string, options: ControlInput & ConfirmOptions) => {
+      const handle = await invocation.client.get(cluster).catch((error: unknown) => {
         throw action === 'rollback' ? withDowngradeAdvice(error) : error;
       });
       const { by, reason, step, planHash } = options;
       if (action === 'approve' && (step === undefined || planHash === undefined)) {
         throw incompleteApprovalError(await handle.status());
       }
-      // `ask` exists only on a terminal, so scripts are not prompted. `StorageMigration` is the stored kind
-      // of a major upgrade.
-      if (action === 'skip' && run.context.ask && options.yes !== true) {
-        const { kind } = await handle.status();
+      const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
+      if (action === 'skip' && canPrompt) {
+        const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
         const question =
           'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
-        if (kind === 'StorageMigration' && !(await confirm(run, question))) {
-          run.log('Canceled. Nothing was skipped.');
+        if (isMajorUpgrade && !(await confirm(invocation, question))) {
+          invocation.log('Canceled. Nothing was skipped.');
           return exitCodes.failed;
         }
       }
@@ -109,8 +107,8 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
         return buildDowngrade(ended);
       });
       // If the run had already finished, `reply` is the input of a downgrade instead of a response.
-      if ('upgrade' in reply) return confirmAndUpgrade(run, reply, options);
-      run.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
+      if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
+      invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
       return exitCodes.done;
     }),
   );

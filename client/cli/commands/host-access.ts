@@ -6,7 +6,7 @@ import { hostSettings, routingSettings } from '../../../registry/settings.js';
 import { PostgresSettings } from '../../../systems/postgres/settings.js';
 import { loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
-import { fileOption } from '../options.js';
+import { fileOption, type FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
 /*
@@ -38,47 +38,42 @@ export function hostAccessCommand(cli: Cli): Command {
     .addOption(fileOption('the Cluster document').makeOptionMandatory())
     .option('--login <user>', 'SSH user for hosts that do not specify one in the cluster file', 'rollgate')
     .action(
-      cli.action(
-        async (invocation, options: { readonly file: readonly string[]; readonly login: string }) => {
-          // Maps the text of each sudoers file to the nodes and proxies that need it.
-          const files = new Map<string, Pick<HostAccess, 'nodes' | 'routers' | 'once'>>();
-          const { clusters } = await loadSpecs(options.file, invocation.plugins);
-          for (const { nodes, routers, lines, once } of collectAccess(
-            [...clusters.values()],
-            options.login,
-          )) {
-            const text = [...lines].map((line) => `${line}\n`).join('');
-            const group = files.get(text) ?? { nodes: [], routers: [], once: new Set() };
-            group.nodes.push(...nodes);
-            group.routers.push(...routers);
-            for (const note of once) group.once.add(note);
-            files.set(text, group);
-          }
-          if (files.size === 0) {
-            throw new RollgateError(
-              'USAGE',
-              'none of the nodes in the input files needs sudo rules',
-              'Use this command only for hosts of kind "installed". Nodes on "local" hosts run as the same user as the worker.',
-            );
-          }
-          const sections = [...files].map(([text, { nodes, routers, once }]) => ({
-            nodes,
-            text,
-            ...(once.size > 0 && { once: [...once] }),
-            ...(routers.length > 0 && { routers }),
-          }));
-          const texts = sections.map(
-            ({ nodes, routers = [], text, once = [] }) =>
-              `${once.map((note) => `# ${note}\n`).join('')}${
-                text === ''
-                  ? ''
-                  : `# Install as /etc/sudoers.d/rollgate (mode 0440) on each host that runs: ${[...nodes, ...new Set(routers)].join(', ')}\n${text}`
-              }`,
+      cli.action(async (invocation, options: FileOptions & { readonly login: string }) => {
+        // Maps the text of each sudoers file to the nodes and proxies that need it.
+        const files = new Map<string, Pick<HostAccess, 'nodes' | 'routers' | 'once'>>();
+        const { clusters } = await loadSpecs(options.file, invocation.plugins);
+        for (const { nodes, routers, lines, once } of collectAccess([...clusters.values()], options.login)) {
+          const text = [...lines].map((line) => `${line}\n`).join('');
+          const group = files.get(text) ?? { nodes: [], routers: [], once: new Set() };
+          group.nodes.push(...nodes);
+          group.routers.push(...routers);
+          for (const note of once) group.once.add(note);
+          files.set(text, group);
+        }
+        if (files.size === 0) {
+          throw new RollgateError(
+            'USAGE',
+            'none of the nodes in the input files needs sudo rules',
+            'Use this command only for hosts of kind "installed". Nodes on "local" hosts run as the same user as the worker.',
           );
-          invocation.data(sections, texts.join('\n').trimEnd());
-          return exitCodes.done;
-        },
-      ),
+        }
+        const sections = [...files].map(([text, { nodes, routers, once }]) => ({
+          nodes,
+          text,
+          ...(once.size > 0 && { once: [...once] }),
+          ...(routers.length > 0 && { routers }),
+        }));
+        const texts = sections.map(
+          ({ nodes, routers = [], text, once = [] }) =>
+            `${once.map((note) => `# ${note}\n`).join('')}${
+              text === ''
+                ? ''
+                : `# Install as /etc/sudoers.d/rollgate (mode 0440) on each host that runs: ${[...nodes, ...new Set(routers)].join(', ')}\n${text}`
+            }`,
+        );
+        invocation.data(sections, texts.join('\n').trimEnd());
+        return exitCodes.done;
+      }),
     );
 }
 

@@ -43,10 +43,8 @@ function upgradeCommand(cli: Cli): Command {
   return addConfirmOptions(addMajorUpgradeOption(command)).action(
     cli.gracefulAction(
       async (invocation, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
-        const input = checkMigration(
-          await loadSpecs(files, invocation.plugins),
-          selectedMajorUpgrade(options),
-        );
+        const specs = await loadSpecs(files, invocation.plugins);
+        const input = checkMigration(specs, selectedMajorUpgrade(options));
         const { accept, approvals } = input.migration;
         const migration = {
           ...input.migration,
@@ -71,10 +69,8 @@ function discardCommand(cli: Cli): Command {
     .addOption(fileOption(documents).makeOptionMandatory());
   return addMajorUpgradeOption(command).action(
     cli.action(async (invocation, options: MajorUpgradeSelection & { readonly file: readonly string[] }) => {
-      const input = checkMigration(
-        await loadSpecs(options.file, invocation.plugins),
-        selectedMajorUpgrade(options),
-      );
+      const specs = await loadSpecs(options.file, invocation.plugins);
+      const input = checkMigration(specs, selectedMajorUpgrade(options));
       // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
       // fenced if the upgrade was finalized while the source was unreachable.
       const open = await invocation.client.discardMigration(input);

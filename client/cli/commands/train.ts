@@ -127,10 +127,8 @@ const reportCommand = (cli: Cli): Command =>
     .option('--out <directory>', 'Output directory; each train has its own subdirectory', 'artifacts')
     .action(
       cli.action(async (invocation, name: string, { runId, out }: RunIdOption & { readonly out: string }) => {
-        const written = await writeTrainReport(
-          await (await invocation.client.getTrain(name, runId)).status(),
-          out,
-        );
+        const train = await (await invocation.client.getTrain(name, runId)).status();
+        const written = await writeTrainReport(train, out);
         invocation.data(written, written.files.join('\n'));
         return exitCodes.done;
       }),
@@ -210,13 +208,10 @@ const approveCommand = (cli: Cli): Command =>
       cli.action(async (invocation, name: string, { by, reason, wave, planHash: given }: ApproveOptions) => {
         const handle = await invocation.client.getTrain(name);
         const planHash = given ?? (await confirmWave(invocation, handle, wave));
-        if (planHash !== undefined)
-          return printAccepted(
-            invocation,
-            'approve',
-            handle,
-            await handle.approve({ by, reason, wave, planHash }),
-          );
+        if (planHash !== undefined) {
+          const reply = await handle.approve({ by, reason, wave, planHash });
+          return printAccepted(invocation, 'approve', handle, reply);
+        }
         invocation.log('Canceled. The wave was not approved.');
         return exitCodes.failed;
       }),

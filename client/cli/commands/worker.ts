@@ -4,7 +4,7 @@ import { type Check, clusterChecks } from '../../diagnose.js';
 import type { RollgateClient } from '../../rollgate-client.js';
 import { loadSpecs, parseSpecs, type Specs } from '../../spec/index.js';
 import type { Cli, Paint } from '../cli.js';
-import { fileOption } from '../options.js';
+import { fileOption, type FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
 /* Implements `rollgate worker`, and `rollgate doctor`, which checks Temporal, the workers and the nodes. */
@@ -47,30 +47,23 @@ export function doctorCommand(cli: Cli): Command {
     .addOption(fileOption('the Cluster documents to check'))
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
     .action(
-      cli.action(
-        async (invocation, options: { readonly file?: readonly string[]; readonly accept?: string[] }) => {
-          const specs = options.file ? await loadSpecs(options.file, invocation.plugins) : parseSpecs([]);
-          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
-          const clusters = [...specs.clusters.values()];
-          const checks = [...(await invocation.client.diagnose())];
-          const reachable = checks.every((c) => c.ok);
-          for (const cluster of clusters) {
-            checks.push(
-              ...(reachable
-                ? await nodeChecks(invocation.client, cluster, accepted)
-                : [skippedCheck(cluster)]),
-            );
-          }
-          const ok = checks.every((c) => c.ok);
-          if (invocation.output === 'ndjson') for (const check of checks) invocation.jsonLine(check);
-          else
-            invocation.data(
-              { ok, checks },
-              checks.flatMap((c) => checkLines(c, invocation.paint)).join('\n'),
-            );
-          return ok ? exitCodes.done : exitCodes.failed;
-        },
-      ),
+      cli.action(async (invocation, options: Partial<FileOptions> & { readonly accept?: string[] }) => {
+        const specs = options.file ? await loadSpecs(options.file, invocation.plugins) : parseSpecs([]);
+        const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
+        const clusters = [...specs.clusters.values()];
+        const checks = [...(await invocation.client.diagnose())];
+        const reachable = checks.every((c) => c.ok);
+        for (const cluster of clusters) {
+          checks.push(
+            ...(reachable ? await nodeChecks(invocation.client, cluster, accepted) : [skippedCheck(cluster)]),
+          );
+        }
+        const ok = checks.every((c) => c.ok);
+        if (invocation.output === 'ndjson') for (const check of checks) invocation.jsonLine(check);
+        else
+          invocation.data({ ok, checks }, checks.flatMap((c) => checkLines(c, invocation.paint)).join('\n'));
+        return ok ? exitCodes.done : exitCodes.failed;
+      }),
     );
 }
 

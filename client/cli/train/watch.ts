@@ -67,16 +67,8 @@ export async function watchTrain(
   });
   const exitCode = exitCodeOfTrain(last);
   const { status, endedAt, approval } = last.progress;
-  if (printsJsonEvents(invocation, role))
-    invocation.jsonLine({
-      type: 'end',
-      train: handle.name,
-      id: last.id,
-      status,
-      endedAt,
-      approval,
-      exitCode,
-    });
+  const endRecord = { type: 'end', train: handle.name, id: last.id, status, endedAt, approval, exitCode };
+  if (printsJsonEvents(invocation, role)) invocation.jsonLine(endRecord);
   else invocation.data(last, `\n${renderView(viewOfTrain(last), invocation.paint)}`);
   return exitCode;
 }
