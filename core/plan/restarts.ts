@@ -7,46 +7,36 @@ import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps
 
 /**
  * Returns the plan steps that restart every node of a group, one at a time, to verify that each one starts
- * from its on-disk state. See R-PROOF 3 in test/RULES.md. For primary A and replicas B and C:
- *
- *   `hasSwitched`  switchover method  listed steps
- *   false          `fence`            restart B, C; switch over, which restarts A; switch back
- *   false          other              restart B, C; switch over; restart A; switch back
- *   true           any                restart A, B, C in group order; switch over
- *
- * The last row is not the execution order, because the plan cannot know which node will be the primary. The
- * workflow restarts that node last: through the switchover with `fence`, and otherwise by postponing its
- * restart step until after the switchover.
- *
+ * from its on-disk state. See R-PROOF 3 in test/RULES.md.
  * @param group The group with the nodes that it will have by then, and with its current primary.
  * @param hasSwitched Whether an earlier step switches over.
  */
 export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
   const [primary = ''] = group.primaries;
   // With `fence`, a switchover stops the old primary and starts it again as a replica.
-  const isFenced = input.capabilities.switchover === 'fence';
+  const switchoverRestartsPrimary = input.capabilities.switchover === 'fence';
   const { action, gates, effects } = draftSwitchover(input, group, primary);
-  const switchover: Draft = {
+  const switchover = (switchoverEffects: readonly string[], restartListed: 'above' | 'below'): Draft => ({
     id: `restart-primary/${group.id}`,
     title: 'Switch over to restart the primary',
     action,
     gates,
     reversibility: 'free',
     effects: [
-      ...(hasSwitched
-        ? [
-            `performs a second switchover${group.nodes.some((n) => n.id === primary) ? `, back to ${primary}` : ''}`,
-          ]
-        : effects),
-      isFenced
+      ...switchoverEffects,
+      switchoverRestartsPrimary
         ? 'restarts the previous primary as part of the switchover'
-        : 'leaves the previous primary to be restarted in a later step',
+        : `leaves the previous primary running; its restart step, listed ${restartListed}, runs after this switchover`,
     ],
-  };
+  });
   const restarts = (ids: readonly NodeId[]): Draft[] => ids.map((id) => restartStep(input, group, id));
   const ids = group.nodes.map((n) => n.id);
-  // The second switchover also returns the role to the original primary, if that node remains.
-  if (hasSwitched) return [...restarts(ids), switchover];
+  if (hasSwitched) {
+    // The plan cannot know which node the first switchover promotes, so it lists every restart first. The
+    // workflow restarts that node last.
+    const destination = ids.includes(primary) ? `, back to ${primary}` : '';
+    return [...restarts(ids), switchover([`performs a second switchover${destination}`], 'above')];
+  }
   const failback: Draft = {
     id: `return/${group.id}`,
     title: `Switch back to ${primary}`,
@@ -57,9 +47,8 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   };
   return [
     ...restarts(ids.filter((id) => id !== primary)),
-    switchover,
-    // Fencing stops the primary, so such a switchover has already restarted it.
-    ...restarts(isFenced ? [] : [primary]),
+    switchover(effects, 'below'),
+    ...restarts(switchoverRestartsPrimary ? [] : [primary]),
     failback,
   ];
 }

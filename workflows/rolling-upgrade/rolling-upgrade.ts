@@ -41,6 +41,7 @@ import {
 } from '../nodes/reconcile.js';
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
+import { prepareStageRollback } from '../nodes/stage-rollback.js';
 
 /*
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
@@ -78,8 +79,8 @@ async function runUpgrade(run: UpgradeRun, expectedHash?: string): Promise<void>
 /** Rolls back a completed upgrade after a later pipeline stage has failed. */
 async function undoUpgrade(run: UpgradeRun): Promise<void> {
   installControls(run);
-  const result = await attemptPrepare(run);
-  if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
+  const ending = await prepareStageRollback(run);
+  if (ending !== undefined) return finish(run, ending);
   rollBack(run);
   await withWriteMonitor(run, async () => finish(run, await runStrategy(run)));
 }

@@ -26,6 +26,7 @@ import {
   type SwitchRun,
   whyLevelUnexpected,
 } from './command-level.js';
+import { prepareStageRollback } from '../nodes/stage-rollback.js';
 
 /*
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
@@ -58,8 +59,8 @@ async function runSwitch(run: SwitchRun, expectedHash?: string): Promise<void> {
 /** Rolls back a completed version switch after a later pipeline stage has failed. */
 async function undoSwitch(run: SwitchRun): Promise<void> {
   installControls(run);
-  const result = await attemptPrepare(run);
-  if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
+  const ending = await prepareStageRollback(run);
+  if (ending !== undefined) return finish(run, ending);
   rollBack(run);
   await finish(run, await loop(run, 'switching', iterate));
 }

@@ -77,6 +77,14 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(followed(model)).toEqual([undefined, 'a', 'a']);
     });
 
+    it('announces that the restart of the primary runs later than the plan lists it', async () => {
+      const { plan, steps } = await (await harness.start(detached(), { restart: true })).result();
+      const last = (list: readonly { id: string }[] = []) => list.slice(-3, -1).map((s) => s.id);
+      expect(last(plan?.steps)).toEqual(['restart/c', 'restart-primary/default']);
+      expect(last(steps)).toEqual(['restart-primary/default', 'restart/b']);
+      expect(plan?.steps.at(-2)?.effects.at(-1)).toContain('listed above');
+    });
+
     it('keeps a node drained if attaching fails, and retries without restarting it', async () => {
       const model = detached();
       refuse(model, () => true);

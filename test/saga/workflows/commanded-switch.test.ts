@@ -357,6 +357,49 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
     ]);
   });
 
+  /** Starts a pipeline whose last stage fails. The rollback of the first stage fails to prepare `failures` times. */
+  function failingToPrepare(
+    model: Model,
+    first: string,
+    onFailure: string,
+    failures: number,
+  ): Promise<TestRun> {
+    let preparations = 0;
+    model.onEffect = (effect) => {
+      if (effect !== 'scratch') return;
+      preparations++;
+      if (preparations > 1 && preparations <= 1 + failures)
+        throw new RollgateError('HOST_RIGHTS', 'permission denied', 'Grant the permission.');
+    };
+    return harness.pipe(model, [first, 'level 9'], {
+      pipeline: { onFailure: 'rollback' },
+      upgrade: { onFailure },
+      versionSwitch: { ...noApproval, onFailure },
+    });
+  }
+
+  describe.each([
+    { first: '1.1', version: '1.0', level: '1' },
+    { first: 'level 2', version: '1.1', level: '2' },
+  ])('if the rollback of stage $first fails to prepare', ({ first, version, level }) => {
+    it('prepares again on retry', async () => {
+      const run = await failingToPrepare(commanded({ version }), first, 'wait', 1);
+      await blocked(run);
+      await run.update('retry');
+      const state = await run.result();
+      expect(state.steps.filter((s) => s.id === 'prepare').map((s) => s.result)).toEqual(['failed', 'done']);
+      expect(outcomeOf(state)).toBe('rolled-back');
+    });
+
+    it('fails without changing the nodes with onFailure: rollback', async () => {
+      const model = commanded({ version });
+      const state = await (await failingToPrepare(model, first, 'rollback', Infinity)).result();
+      expect([outcomeOf(state), currentFailure(state)?.step]).toEqual(['failed', 'prepare']);
+      expect(model.nodes.map((n) => [n.version, n.level])).toEqual(Array(3).fill(['1.1', level]));
+      expect(state.leftUndone).not.toEqual([]);
+    });
+  });
+
   it('rolls back only as far as the switch if the level cannot be lowered', async () => {
     const model = commanded({ version: '1.0', lowers: false });
     model.dyingVersions.add('1.2');
