@@ -1,17 +1,18 @@
 import { Context } from '@temporalio/activity';
-import { whyUnreachable, whyUnhealthy, notKnown } from '../core/gates/checks.js';
-import type { ClusterSpec, ClusterView, DrainResult, EffectContext, NodeId } from '../core/index.js';
-import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
+import { whyUnreachable } from '../core/gates/checks.js';
+import type { ClusterSpec, DrainResult, EffectContext, NodeId } from '../core/index.js';
+import { findNode, nodeSpec, RollgateError } from '../core/index.js';
 import { changeLevel } from './change-level.js';
 import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
-import { changing, requireFacet, pollInActivity, requireSwitchover, requireVersionSwitch } from './effect.js';
+import { changing, requireFacet, requireSwitchover, requireVersionSwitch } from './effect.js';
 import { verifyStartup } from './verify-startup.js';
 import { requirePreflight } from './preflight.js';
 import { settlePrimary } from './settle-primary.js';
+import { awaitSafeToStop, requireServing } from './node-safety.js';
 
 /** The default time for a node to transfer its leaderships to other nodes. */
-const handOverMs = 30_000;
+const leadershipTransferMs = 30_000;
 
 /**
  * Creates the general activities that change a cluster, such as draining, stopping and starting a node.
@@ -23,8 +24,7 @@ const handOverMs = 30_000;
  *
  * `deps.system` is the database's adapter, `deps.host` controls a node's process and files, and `deps.router`
  * is the connection pooler or load balancer. A node's routing state is `not-managed` if no router controls
- * its traffic. Gates are the conditions that the workflow awaits before a step. A switchover of kind `fence`
- * stops the primary before it promotes a replica, as in PostgreSQL.
+ * its traffic. A switchover of kind `fence` stops the primary before it promotes a replica, as in PostgreSQL.
  */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
@@ -56,21 +56,20 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       };
     },
 
-    drainNode: async ({ cluster, node, timeoutMs = handOverMs }, ctx) => {
+    drainNode: async ({ cluster, node, timeoutMs = leadershipTransferMs }, ctx) => {
       // Let a replica save its upstream setting for its next start.
       await deps.system(cluster).keepUpstream?.(cluster, node, ctx);
       return drain(deps, cluster, node, timeoutMs, ctx);
     },
 
-    restoreNode: async ({ cluster, node, staysOut }, ctx) => {
+    restoreNode: async ({ cluster, node, staysOut: staysDrained }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
       if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
       // The drain transferred the node's leaderships away. Allow it to lead again.
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
-      // `staysOut` leaves the node drained.
-      if (state === 'routed' || state === 'not-managed' || staysOut) return;
+      if (state === 'routed' || state === 'not-managed' || staysDrained) return;
       await router.restore(cluster, spec, ctx);
       await verifyRouting(deps, cluster, node, ['routed'], ctx);
     },
@@ -80,12 +79,12 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await deps.system(cluster).settings.write(cluster, override.node, override.name, override.value, ctx);
     },
     giveBackSetting: async ({ cluster, borrowed: override }, ctx) => {
-      const { node, name, value, formerValue, opens } = override;
+      const { node, name, value, formerValue } = override;
       if (node === undefined) return;
       const { settings } = deps.system(cluster);
-      // `opens` marks an override that was made to unblock writers. If an operator has since changed the
-      // setting, that value is kept.
-      if (opens !== undefined && (await settings.read(cluster, node, name, ctx)) !== value) return;
+      const wasMadeToUnblockWriters = override.opens !== undefined;
+      // If an operator has since changed such a setting, that value is kept.
+      if (wasMadeToUnblockWriters && (await settings.read(cluster, node, name, ctx)) !== value) return;
       await settings.write(cluster, node, name, formerValue, ctx);
     },
 
@@ -184,128 +183,6 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       requireFacet(deps.system(cluster), 'backup').save(cluster, await deps.backupFile(runId, name), ctx),
     writeReport: ({ state }) => deps.writeArtifacts(state),
   });
-
-/**
- * Retries {@link requireSafeToStop} while it throws `GATE_HELD`. Another node may be briefly unavailable
- * because of a service restart or a dropped connection.
- */
-async function awaitSafeToStop(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  accept: readonly string[],
-  timeoutMs: number,
-  ctx: EffectContext,
-): Promise<void> {
-  const check = (): Promise<RollgateError | undefined> =>
-    requireSafeToStop(deps, cluster, node, accept, ctx).then(
-      () => undefined,
-      (error: unknown) => {
-        if (error instanceof RollgateError && error.code === 'GATE_HELD') return error;
-        throw error;
-      },
-    );
-  const details = (error?: RollgateError): object => ({ node, waitingFor: error?.message });
-  const blocker = await pollInActivity(check, (error) => !error, { timeoutMs, pollMs: 500, details }, ctx);
-  if (blocker) throw blocker;
-}
-
-/**
- * Throws if the node is or may be the primary, which only a switchover may stop, or if commits depend on its
- * acknowledgment. The gates checked this too, but another node may have failed since.
- * @param accept The acknowledged risks, which may include the risk of stopping this node (`stop.window`).
- */
-async function requireSafeToStop(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  accept: readonly string[],
-  ctx: EffectContext,
-): Promise<void> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
-  const wrongServer = view.obstacles.find((o) => o.code === otherServer && o.node === node);
-  if (wrongServer) {
-    const remedy = `The node was not stopped. ${wrongServer.remedy}`;
-    throw new RollgateError('IDENTITY_CHANGED', wrongServer.message, remedy);
-  }
-  // `stop` is the system's verdict on whether commits can continue without this node.
-  const stop = findNode(view, node)?.stop;
-  const role = valueOf(findNode(view, node)?.role ?? { kind: 'unknown', reason: 'not observed' });
-  if (role === 'primary') {
-    throw new RollgateError(
-      'PRIMARY_MOVED',
-      `${node} became the primary after this step was planned`,
-      'The node was not stopped. Retry the step to continue from the current state of the cluster.',
-    );
-  }
-  if (role !== undefined) requireSameIdentity(view, node);
-  const accepted = stop?.window !== undefined && accept.includes(stop.window.name);
-  // A node that the worker cannot reach may still be the standby that acknowledges commits.
-  if ((role !== undefined || stop?.acknowledgesWrites) && stop?.verdict !== 'pass' && !accepted) {
-    throw new RollgateError(
-      'GATE_HELD',
-      `${node} can no longer be stopped safely: ${stop?.evidence ?? 'its status is unavailable'}`,
-      'The node was not stopped. Wait until the other nodes are healthy, then retry the step.',
-    );
-  }
-  // An unresponsive node, such as one that never became healthy, serves no clients. Stopping it is safe if
-  // another node of its group is the primary.
-  const hasOtherPrimary = groupOf(view, node)?.primaries.some((p) => p !== node) === true;
-  if (role === undefined && !hasOtherPrimary) {
-    throw new RollgateError(
-      'NODE_UNHEALTHY',
-      `could not determine the role of ${node}, and no other node in its replication group is known to be the primary`,
-      'The node was not stopped. Make sure that the worker can reach the cluster, then retry the step.',
-    );
-  }
-}
-
-const groupOf = ({ groups }: ClusterView, node: NodeId): ClusterView['groups'][number] | undefined =>
-  groups.find((g) => g.nodes.some((n) => n.id === node));
-
-/** Throws unless the server at the node's address has the same cluster identifier as its primary. */
-function requireSameIdentity(view: ClusterView, node: NodeId): void {
-  const group = groupOf(view, node);
-  const identityOf = (id: NodeId | undefined): string | undefined => {
-    const nodeView = id === undefined ? undefined : findNode(view, id);
-    return nodeView && valueOf(nodeView.identity);
-  };
-  const primary = group?.primaries.find((p) => p !== node);
-  const [actual, expected] = [identityOf(node), identityOf(primary)];
-  // Without a primary there is nothing to compare. An unknown identifier counts as a mismatch.
-  if (primary === undefined || (actual !== undefined && actual === expected)) return;
-  throw new RollgateError(
-    'IDENTITY_CHANGED',
-    `the cluster identifier of ${node} (${actual ?? 'unknown'}) does not match that of primary ${primary} (${expected ?? 'unknown'})`,
-    `The node was not stopped. Correct the address of ${node} in the cluster file, then start a new run.`,
-  );
-}
-
-async function requireServing(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<void> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
-  const nodeView = findNode(view, node);
-  const primaries = groupOf(view, node)?.primaries ?? [];
-  // A node that starts standalone is a second primary until it is attached, and writes to it would be lost.
-  if (primaries.length > 1 && primaries.includes(node)) {
-    throw new RollgateError(
-      'NODE_UNHEALTHY',
-      `cannot route client traffic to ${node} because multiple nodes are accepting writes: ${primaries.join(', ')}`,
-      'Keep the node that clients have written to as the primary, and reconfigure any other primary as its replica. Then retry the step.',
-    );
-  }
-  const problem = nodeView ? whyUnhealthy(nodeView) : notKnown(`no status is available for ${node}`);
-  if (!problem) return;
-  throw new RollgateError(
-    'NODE_UNHEALTHY',
-    `cannot route client traffic to ${node}: ${problem.observed}`,
-    `Check the server log on ${node} and fix the problem. Then retry the step, or re-enable the node in the proxy manually.`,
-  );
-}
 
 /** Moves client traffic and leaderships off a node. Returns `unnoticed` if the cluster manages neither. */
 async function drain(

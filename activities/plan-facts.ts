@@ -62,14 +62,12 @@ export async function gatherFacts(
   const view = markSpecialReplicas(observation, declaredSpecialReplicas(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
-  const [{ held, installed, artifacts }, preflight, dependents] = await Promise.all([
+  const [{ held: lockConflicts, installed, artifacts }, preflight, dependents] = await Promise.all([
     inspectHosts(deps, cluster, targets && [...targets, ...running], ctx),
     runPreflight(deps, cluster, view, targets ?? [], ctx, savesBackup),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
-  // `held` lists lock conflicts. The blockers in `preflight.moving` apply only to a switchover, so they are
-  // passed separately as `rehearsed`.
-  const reported = [...held, ...preflight.others, ...(dependents?.obstacles ?? [])];
+  const reported = [...lockConflicts, ...preflight.blockers, ...(dependents?.obstacles ?? [])];
   const obstacles = withoutRedundant(view, reported);
   // Record each artifact's digest, and require it to be the same on all hosts.
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
@@ -83,7 +81,7 @@ export async function gatherFacts(
     artifacts: pinned.reports,
     installed,
     notes: dependents?.notes,
-    rehearsed: preflight.moving,
+    rehearsed: preflight.switchoverBlockers,
     cutOff: await findInterruptedGroups(system, cluster, view, ctx),
     rules,
     capabilities,

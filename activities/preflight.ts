@@ -168,7 +168,7 @@ async function runChecks(
   return (await Promise.all([...names].map((name) => checks[name](deps, cluster, scope, ctx)))).flat();
 }
 
-/** Runs all preflight checks. Returns the blockers of a switchover in `moving`, and the rest in `others`. */
+/** Runs all preflight checks. `switchoverBlockers` apply only to a run that switches over. */
 export async function runPreflight(
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -176,23 +176,23 @@ export async function runPreflight(
   versions: readonly string[],
   ctx: EffectContext,
   savesBackup = true,
-): Promise<{ readonly moving: readonly Obstacle[]; readonly others: readonly Obstacle[] }> {
+): Promise<{ readonly switchoverBlockers: readonly Obstacle[]; readonly blockers: readonly Obstacle[] }> {
   const nodes = cluster.nodes.map((n) => n.id);
-  const asides = specialReplicasOf(nodesOf(view));
+  const specialReplicas = specialReplicasOf(nodesOf(view));
   // Check every promotable node, because a rollback may need a different candidate than the upgrade.
   const candidates = {
-    nodes: nodes.filter((id) => !asides[id]),
+    nodes: nodes.filter((id) => !specialReplicas[id]),
     versions,
-    staying: cascadingReplicas(asides),
+    staying: cascadingReplicas(specialReplicas),
   };
   const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
   names.delete('switchover');
   if (!savesBackup) names.delete('backup');
-  const [moving, others] = await Promise.all([
+  const [switchoverBlockers, blockers] = await Promise.all([
     runChecks(deps, cluster, candidates, new Set(['switchover']), ctx),
     runChecks(deps, cluster, { nodes, versions }, names, ctx),
   ]);
-  return { moving: withoutRedundant(view, moving), others };
+  return { switchoverBlockers: withoutRedundant(view, switchoverBlockers), blockers };
 }
 
 /**

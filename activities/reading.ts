@@ -27,14 +27,18 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
   reading(deps, {
     observeCluster: async ({ cluster, hosts }, ctx) => {
       const view = await deps.system(cluster).observe(cluster, ctx);
-      // `hosts` adds the blockers from preflight checks and dependent services. Those in `moving` concern a
-      // switchover, and `[]` means that no version is to be installed.
+      // `hosts` adds the blockers from preflight checks and dependent services. `[]` means that no
+      // version is to be installed.
       if (hosts !== true) return view;
-      const [{ moving, others }, dependents] = await Promise.all([
+      const [{ switchoverBlockers, blockers }, dependents] = await Promise.all([
         runPreflight(deps, cluster, view, [], ctx),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
-      const obstacles = withoutRedundant(view, [...others, ...(dependents?.obstacles ?? []), ...moving]);
+      const obstacles = withoutRedundant(view, [
+        ...blockers,
+        ...(dependents?.obstacles ?? []),
+        ...switchoverBlockers,
+      ]);
       return { ...view, obstacles: [...view.obstacles, ...obstacles] };
     },
 

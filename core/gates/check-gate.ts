@@ -32,6 +32,7 @@ import {
 } from './primary.js';
 import { checkReplicasCaughtUp, checkStreamCaughtUp } from './major-upgrade.js';
 import { checkSoakHeld } from './soak.js';
+import { isDelayedReplica, isSpecialReplica, stopRiskOf } from './node-traits.js';
 
 type NodeGate = Extract<Gate, { node: string }>;
 type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' }>;
@@ -194,12 +195,13 @@ function checkNoObstacles(
 }
 
 /**
- * Returns the system's verdict on stopping the node. A risk (`window`) passes only if it was acknowledged.
+ * Returns the system's verdict on stopping the node. A risk passes only if it was acknowledged.
  */
 function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Finding {
-  const { verdict, evidence, window } = node.stop;
-  if (verdict === 'hold' && window && accepted.includes(window.name)) {
-    return pass(`${evidence}; risk ${window.name} was acknowledged (${window.risk})`);
+  const { verdict, evidence } = node.stop;
+  const stopRisk = stopRiskOf(node);
+  if (stopRisk && accepted.includes(stopRisk.name)) {
+    return pass(`${evidence}; risk ${stopRisk.name} was acknowledged (${stopRisk.risk})`);
   }
   return { verdict, observed: evidence };
 }
@@ -211,13 +213,13 @@ const checkVersion = (node: NodeView, version = valueOf(node.version) ?? ''): Fi
   pass(`${node.id} is running version ${version}`);
 
 function checkNoLag(node: NodeView, unit: string): Finding {
-  if (node.aside?.late) return whyUnreachable(node) ?? pass(lagIgnoredText(node));
+  if (isDelayedReplica(node)) return whyUnreachable(node) ?? pass(lagIgnoredText(node));
   return whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`);
 }
 
-/** Explains why the lag of a delayed replica (`aside.late`) is ignored. */
-const lagIgnoredText = ({ id, aside }: NodeView): string =>
-  `${id} ${aside?.reason ?? ''}, so its replication lag is ignored`;
+/** Explains why the lag of a delayed replica is ignored. */
+const lagIgnoredText = ({ id, aside: special }: NodeView): string =>
+  `${id} ${special?.reason ?? ''}, so its replication lag is ignored`;
 
 /** Requires a reachable primary, because the sync state of the replicas would otherwise be out of date. */
 function checkOthersInSync(
@@ -230,8 +232,10 @@ function checkOthersInSync(
   if (!primary) return hold(`cannot check whether the replicas are in sync: ${describePrimaries(group)}`);
   const unreachable = whyUnreachable(primary);
   if (unreachable) return unreachable;
-  // Special-purpose replicas (`aside`), such as delayed replicas, need not be in sync.
-  const others = group.nodes.filter((n) => n.id !== primary.id && !except.includes(n.id) && !n.aside);
+  // Special-purpose replicas, such as delayed replicas, need not be in sync.
+  const others = group.nodes.filter(
+    (n) => n.id !== primary.id && !except.includes(n.id) && !isSpecialReplica(n),
+  );
   if (others.length === 0) return pass(`${primary.id} has no other replica that must be in sync`);
   const objections = others.flatMap(
     (n) => whyUnreachable(n) ?? whyNotInSync(n) ?? whyLagExceeds(n, maxLag, unit) ?? [],
@@ -247,10 +251,10 @@ function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding 
   const unhealthy = whyUnhealthy(node);
   if (unhealthy) return unhealthy;
   if (primary === node.id) return pass(`${node.id} is the only primary`);
-  const { aside } = node;
-  if (aside?.late) return pass(lagIgnoredText(node));
+  if (isDelayedReplica(node)) return pass(lagIgnoredText(node));
   const behind = whyWrongUpstream(node, primary) ?? whyLagExceeds(node, 0, unit);
-  if (aside) return behind ?? pass(`${node.id} ${aside.reason} and has no replication lag`);
+  const { aside: special } = node;
+  if (special) return behind ?? pass(`${node.id} ${special.reason} and has no replication lag`);
   return (
     behind ?? whyNotInSync(node) ?? pass(`${node.id} is in sync with ${primary} and has no replication lag`)
   );

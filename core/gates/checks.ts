@@ -3,6 +3,7 @@ import type { StreamView } from '../ports/migration.js';
 import type { RoutingState } from '../ports/router.js';
 import { type ClusterView, type NodeId, type NodeView, type Observed, type Role, valueOf } from '../view.js';
 import type { Verdict } from './gate.js';
+import { isCascadingReplica } from './node-traits.js';
 
 /*
  * The building blocks of gates (health conditions) and plan checks. Each `why…` function checks one property
@@ -105,7 +106,7 @@ export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objectio
 
 /** Checks that a replica replicates from the primary. A cascading replica may replicate from any node. */
 export const whyWrongUpstream = (node: NodeView, primary: NodeId): Objection =>
-  node.aside?.follows === undefined
+  !isCascadingReplica(node)
     ? whyNotReplicatingFrom(node, primary)
     : whyUnmet(node.upstream, `the upstream node of ${node.id}`, (upstream) =>
         upstream === undefined ? `${node.id} is not replicating from any node` : undefined,

@@ -4,6 +4,7 @@ import type { ClusterView, Observed } from '../view.js';
 import { type Finding, notKnown, mergeObjections, pass, whyLagExceeds, whyUnmet } from './checks.js';
 import type { Gate } from './gate.js';
 import { solePrimary, whyGroupUnhealthy } from './primary.js';
+import { isDelayedReplica } from './node-traits.js';
 
 /*
  * Implements the gates (health conditions that a run polls) of a major upgrade, which replicates a source
@@ -41,7 +42,7 @@ export function checkStreamCaughtUp(
 
 /**
  * Checks health and replication lag. The sync state is ignored, because it depends on the cluster's own
- * settings. Delayed replicas (`aside.late`) lag by design and only have to be healthy.
+ * settings. Delayed replicas lag by design and only have to be healthy.
  */
 export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Finding {
   if (view.groups.every((g) => g.nodes.length === 0)) return notKnown('no status is available for any node');
@@ -49,7 +50,7 @@ export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Findin
     const unhealthy = whyGroupUnhealthy(group);
     if (unhealthy) return unhealthy;
     return group.nodes
-      .filter((n) => n.id !== solePrimary(group) && !n.aside?.late)
+      .filter((n) => n.id !== solePrimary(group) && !isDelayedReplica(n))
       .flatMap((n) => whyLagExceeds(n, maxLag, view.positionUnit) ?? []);
   });
   return (

@@ -14,6 +14,7 @@ import {
   whyUnreachable,
   whyWrongUpstream,
 } from './checks.js';
+import { isDelayedReplica } from './node-traits.js';
 
 /*
  * Implements the gates (health conditions) on the primary of a replication group and on draining a node.
@@ -105,7 +106,7 @@ export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas:
           : `${id} is in epoch ${e}, but primary ${primary} is in epoch ${primaryEpoch}`,
       );
     // A delayed replica reaches the new epoch later, so it only has to be reachable.
-    if (node.aside?.late) return whyUnreachable(node) ?? [];
+    if (isDelayedReplica(node)) return whyUnreachable(node) ?? [];
     return whyUnreachable(node) ?? whyWrongUpstream(node, primary) ?? epoch() ?? [];
   });
   const followers =

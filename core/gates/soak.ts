@@ -9,6 +9,7 @@ import {
   pass,
 } from './checks.js';
 import { solePrimary } from './primary.js';
+import { isSpecialReplica } from './node-traits.js';
 
 /**
  * Tracks the soak period, during which a node must stay healthy and in sync before the run continues. Each
@@ -45,9 +46,10 @@ export function updateSoak(
   return { lookedAt: observedAt, since: Object.fromEntries(since) };
 }
 
-/** The primary and special-purpose replicas (`aside`) must be healthy, but need not be in sync. */
+/** The primary and special-purpose replicas must be healthy, but need not be in sync. */
 const whySoakInterrupted = (node: NodeView, group: GroupView): Finding | undefined =>
-  whyUnhealthy(node) ?? (solePrimary(group) === node.id || node.aside ? undefined : whyNotInSync(node));
+  whyUnhealthy(node) ??
+  (solePrimary(group) === node.id || isSpecialReplica(node) ? undefined : whyNotInSync(node));
 
 /** Checks that the soak period is complete and that the node is still healthy in the current observation. */
 export function checkSoakHeld(node: NodeView, group: GroupView, forMs: number, ctx: GateContext): Finding {

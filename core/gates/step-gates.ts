@@ -1,6 +1,5 @@
 import type { Direction } from '../kinds/major-upgrade/migration.js';
 import { type Capabilities, comparesAtEnd, comparesCopies } from '../plan/capabilities.js';
-import type { SwitchKind } from '../plan/plan.js';
 import type { RunSettings } from '../spec.js';
 import type { GroupId, NodeId } from '../view.js';
 import type { Gate, GateName } from './gate.js';
@@ -10,9 +9,8 @@ import type { Gate, GateName } from './gate.js';
  * wait for the gates, both from these functions, so they cannot disagree. Plans pass placeholders for values
  * that are known only at run time, such as the start time of a drain.
  *
- * A feature level is the cluster-wide version of behavior and formats. A "switch" changes that level, whereas a
- * switchover changes the primary. `means` holds the system's capabilities, `acceptedWindows` the acknowledged
- * risks, and `artifact` the check of the installation files.
+ * A feature level is the cluster-wide version of behavior and formats. `acceptedWindows` is the stored
+ * name of the acknowledged risks.
  */
 
 /** The gates of a step, keyed by phase in execution order. */
@@ -34,7 +32,7 @@ export const gateNames = (...steps: readonly StepGates[]): GateName[] => [
 ];
 
 /** The acknowledged risks and the maximum replication lag of a run. */
-type Limits = Pick<RunSettings, 'accept' | 'maxLag'>;
+export type Limits = Pick<RunSettings, 'accept' | 'maxLag'>;
 
 /** Returns the data comparison and backup verification, as far as the system supports them. */
 export const backupGates = (capabilities: BackupSupport): StepGates => ({
@@ -42,16 +40,16 @@ export const backupGates = (capabilities: BackupSupport): StepGates => ({
   ...(capabilities?.backup === true ? { backup: 'backup-verified' } : {}),
 });
 
-type BackupSupport = Pick<Capabilities, 'backup' | 'compare'> | undefined;
+export type BackupSupport = Pick<Capabilities, 'backup' | 'compare'> | undefined;
 
 /** Returns the final data comparison, which detects nodes that diverged while running different versions. */
 export const finalComparisonGates = (capabilities: BackupSupport): StepGates =>
   comparesAtEnd(capabilities) ? { copies: 'copies-identical' } : {};
 
-const copiesGates = (capabilities: BackupSupport): StepGates =>
+export const copiesGates = (capabilities: BackupSupport): StepGates =>
   comparesCopies(capabilities) ? { copies: 'copies-identical' } : {};
 
-const healthGates = (group: GroupId): Gate[] => [
+export const healthGates = (group: GroupId): Gate[] => [
   { gate: 'cluster-healthy', group, except: [] },
   { gate: 'one-primary', group },
 ];
@@ -88,11 +86,11 @@ const startGates = (node: NodeId, version: string): Gate[] => [
 /**
  * Requires the nodes to reach the lower feature level of a downgrade before an older binary opens their data.
  */
-export const levelGates = (nodes: readonly NodeId[], level: string | undefined): Gate[] =>
+export const nodeLevelGates = (nodes: readonly NodeId[], level: string | undefined): Gate[] =>
   level === undefined ? [] : nodes.map((node) => ({ gate: 'node-feature-level', node, level }));
 
 /** Requires the group and all its nodes to be at a feature level, unless `level` is `undefined`. */
-export const activeGates = (group: GroupId, level: string | undefined): Gate[] =>
+export const groupLevelGates = (group: GroupId, level: string | undefined): Gate[] =>
   level === undefined ? [] : [{ gate: 'feature-level-active', group, level }];
 
 /** The feature levels that each version supports, or `undefined` if no command can change the level. */
@@ -118,22 +116,22 @@ export const rejoinGates = ({ node, to, soak }: { node: NodeId; to: string; soak
  * @param step.level In a downgrade, the feature level that the node must reach before it stops.
  * @param step.since The start time of the drain.
  */
-export function replaceGates(
+export function nodeUpgradeGates(
   step: {
     node: NodeId;
     group: GroupId;
     to: string;
     versions: readonly string[];
     level: string | undefined;
-    understood?: SupportedLevels;
+    supportedLevels?: SupportedLevels;
     since: string;
   },
   limits: Limits & Pick<RunSettings, 'soak'>,
 ) {
   const { node, group, to, level, since } = step;
-  const levelSupport = levelSupportGates(group, to, step.understood);
+  const levelSupport = levelSupportGates(group, to, step.supportedLevels);
   return {
-    before: [...stopGates(step, limits), ...levelGates([node], level), ...levelSupport],
+    before: [...stopGates(step, limits), ...nodeLevelGates([node], level), ...levelSupport],
     artifact: 'artifact-verified',
     draining: [
       { gate: 'in-flight-finished', node, since },
@@ -142,7 +140,7 @@ export function replaceGates(
       { gate: 'one-primary', group },
       // Check the level again just before the stop, because it rises asynchronously after the last node is
       // upgraded.
-      ...levelGates([node], level),
+      ...nodeLevelGates([node], level),
       ...levelSupport,
     ],
     ...rejoinGates({ node, to, soak: limits.soak }),
@@ -204,91 +202,6 @@ export function plannedSwitchover(
   };
 }
 
-/**
- * Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. `how` is
- * `by-last-node` if upgrading the last node raises the level, `lower` to start a downgrade, or `cancel` to
- * cancel one.
- */
-export function switchGates(
-  step: {
-    group: GroupId;
-    how: SwitchKind;
-    from: string;
-    to: string;
-    /** For `by-last-node`, the node whose upgrade raises the feature level. */
-    last: NodeId | undefined;
-    /** The version that each node must run by this step. */
-    versions: Readonly<Record<NodeId, string>>;
-    /** The nodes that must stay healthy for `burnIn` milliseconds. */
-    members: readonly NodeId[];
-    burnIn: number;
-    means: BackupSupport;
-  },
-  { accept }: Limits,
-) {
-  const { group, how, from, to, last, versions, members, burnIn } = step;
-  const byLast = how === 'by-last-node';
-  const predicates: Gate[] = [
-    ...healthGates(group),
-    { gate: 'no-obstacles', group, accepted: accept },
-    ...(byLast && last !== undefined
-      ? [{ gate: 'all-on-target' as const, group, versions, except: [last] }]
-      : []),
-    // Wait until every node is at the higher level. Otherwise, the downgrade is rejected or the level rises
-    // later.
-    ...(how === 'lower' && from !== to ? activeGates(group, from) : []),
-  ];
-  // The burn-in period tests new behavior, so it applies only if the level rises.
-  const burning: Gate[] =
-    byLast && burnIn > 0 ? members.map((node) => ({ gate: 'soak-held', node, forMs: burnIn })) : [];
-  return {
-    predicates,
-    // The data is compared before the approval and again after it, because an approval can take a day.
-    ...copiesGates(step.means),
-    burning,
-    ...backupGates(step.means),
-  } satisfies StepGates;
-}
-
-/** Returns the gates before and after a command changes a group's feature level. See R-SWITCH 1 and 2. */
-export function commandGates(
-  step: {
-    group: GroupId;
-    /** The required current level. It is `undefined` in a rollback, which a lagging node must not block. */
-    from: string | undefined;
-    to: string;
-    /** The nodes that must stay healthy for `burnIn` milliseconds. */
-    members: readonly NodeId[];
-    burnIn: number;
-    means: BackupSupport;
-  },
-  { accept }: Limits,
-) {
-  const { group, from, to, members, burnIn } = step;
-  return {
-    /** These preconditions are checked again immediately before the command. */
-    predicates: [
-      ...healthGates(group),
-      { gate: 'no-obstacles', group, accepted: accept },
-      { gate: 'feature-level-understood', group, level: to },
-      ...activeGates(group, from),
-    ],
-    burning: burnIn > 0 ? members.map((node) => ({ gate: 'soak-held', node, forMs: burnIn })) : [],
-    ...backupGates(step.means),
-    reached: commandedGates(group, to),
-  } satisfies StepGates;
-}
-
-/**
- * Requires a healthy group at the feature level that a command has set, or at any level if it is `undefined`.
- */
-export const commandedGates = (group: GroupId, level: string | undefined): Gate[] => [
-  ...healthGates(group),
-  ...(level === undefined
-    ? []
-    : [...activeGates(group, level), { gate: 'feature-level-position' as const, group }]),
-];
-
 /** Returns the gates that verify the result of a run on the live cluster. */
 export const endGates = (
   groups: readonly { readonly group: GroupId; readonly versions: Readonly<Record<NodeId, string>> }[],
@@ -297,7 +210,7 @@ export const endGates = (
   groups.flatMap(({ group, versions }) => [
     ...healthGates(group),
     { gate: 'all-on-target' as const, group, versions },
-    ...activeGates(group, level),
+    ...groupLevelGates(group, level),
   ]);
 
 /** Returns the gates for starting the first member of a new cluster. */
@@ -325,7 +238,7 @@ export const joinGates = (
     before: [
       ...healthGates(step.group),
       ...(step.joined ? [] : [{ gate: 'no-obstacles' as const, group: step.group, accepted: accept }]),
-      ...levelGates(step.members, step.level),
+      ...nodeLevelGates(step.members, step.level),
     ],
     learning: [{ gate: 'learner-caught-up', node: step.node, maxLag: step.learnerLag }],
     member: [...startGates(step.node, step.version), { gate: 'caught-up', node: step.node }],
@@ -334,7 +247,7 @@ export const joinGates = (
 
 /**
  * Returns the gates of a restart for a plan. Only their names are meaningful; the workflow uses
- * `replaceGates`.
+ * `nodeUpgradeGates`.
  */
 export function restartGates(
   node: NodeId,
@@ -342,7 +255,7 @@ export function restartGates(
   limits: Limits & Pick<RunSettings, 'soak'>,
 ): StepGates {
   const step = { node, group, to: '', versions: [], level: undefined, since: '' };
-  return { ...replaceGates(step, limits), artifact: [] };
+  return { ...nodeUpgradeGates(step, limits), artifact: [] };
 }
 
 /**

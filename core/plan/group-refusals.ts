@@ -6,6 +6,7 @@ import type { PlanNode, Refusal } from './plan.js';
 import { describeUnknowns } from './refusals.js';
 import { setsLevelByCommand } from './supported-levels.js';
 import { versionPath } from './version-path.js';
+import { isSpecialReplica } from '../gates/node-traits.js';
 
 /**
  * Returns the failed plan checks (refusals) that concern a replication group as a whole.
@@ -26,10 +27,10 @@ export function groupRefusals(
   ];
 }
 
-/** Requires a promotion candidate. Learners and special-purpose replicas (`aside`) do not qualify. */
+/** Requires a promotion candidate. Learners and special-purpose replicas do not qualify. */
 function candidateRefusals(group: GroupView): Refusal[] {
   const voters = group.nodes.filter((n) => valueOf(n.role) !== 'learner');
-  const ineligible = voters.filter((n) => n.aside && !group.primaries.includes(n.id));
+  const ineligible = voters.filter((n) => isSpecialReplica(n) && !group.primaries.includes(n.id));
   if (voters.length - ineligible.length >= 2) return [];
   if (ineligible.length > 0) {
     return [

@@ -3,6 +3,7 @@ import type { ClusterView, GroupId, NodeId, Observed, Obstacle, StopSafety } fro
 import { findNode, valueOf } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
+import { stopRiskOf } from '../gates/node-traits.js';
 
 /*
  * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them.
@@ -87,10 +88,8 @@ type StopRisk = NonNullable<StopSafety['window']>;
 
 /** Returns the risk of stopping a node, or `undefined` if there is none or it was not acknowledged. */
 export function acceptedStopRisk(input: PlanInput, id: NodeId): StopRisk | undefined {
-  const stop = findNode(input.view, id)?.stop;
-  return stop?.verdict === 'hold' && stop.window && input.change.accept.includes(stop.window.name)
-    ? stop.window
-    : undefined;
+  const risk = stopRiskOf(findNode(input.view, id));
+  return risk && input.change.accept.includes(risk.name) ? risk : undefined;
 }
 
 /** Returns the acknowledged risks that apply to this plan, from both node stops and blockers. */

@@ -5,6 +5,7 @@ import { reconcilesPrimary } from './capabilities.js';
 import { unknownLabel, orAccept, type PlanInput, removed } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
 import { artifactRefusals, hostUnreadable, describeUnknowns } from './refusals.js';
+import { isCascadingReplica, isDelayedReplica, isSpecialReplica } from '../gates/node-traits.js';
 
 /**
  * Returns the failed plan checks (refusals) for one node's health and replication. If the run would stop the
@@ -50,7 +51,7 @@ export function unreachableRefusal(node: NodeView): Refusal | undefined {
 
 /**
  * Lists the values that the run's gates need but that could not be observed. Refusing the plan is safer than
- * blocking later, when a node is out of service or clients are paused. Special-purpose replicas (`aside`)
+ * blocking later, when a node is out of service or clients are paused. Special-purpose replicas
  * need fewer values.
  */
 function unknownFacts(group: GroupView, node: NodeView, willStop: boolean): string[] {
@@ -63,8 +64,8 @@ function unknownFacts(group: GroupView, node: NodeView, willStop: boolean): stri
     ['epoch (timeline or term)', node.epoch],
   ];
   if (!isPrimary) {
-    if (!node.aside) facts.push(['replication state', node.inSync]);
-    if (!node.aside?.late) facts.push(['replication lag', node.lag], ['upstream node', node.upstream]);
+    if (!isSpecialReplica(node)) facts.push(['replication state', node.inSync]);
+    if (!isDelayedReplica(node)) facts.push(['replication lag', node.lag], ['upstream node', node.upstream]);
     if (willStop) facts.push(['open transactions', node.inFlight]);
   }
   const unknowns = describeUnknowns(facts);
@@ -87,14 +88,12 @@ function servingRefusals(node: NodeView): Refusal[] {
 }
 
 function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeView): Refusal[] {
-  // A delayed replica (`aside.late`) lags by design. A cascading replica (`aside.follows`) is exempt from the
-  // upstream check below.
-  if (group.primaries.includes(node.id) || node.aside?.late) return [];
+  if (group.primaries.includes(node.id) || isDelayedReplica(node)) return [];
   const refusals: Refusal[] = [];
   const lag = valueOf(node.lag) ?? Number.NaN;
-  const within = isNonNegative(lag) && lag <= change.maxLag;
-  const isSynced = valueOf(node.inSync) === true || node.aside !== undefined;
-  if (!isSynced || !within) {
+  const isLagAcceptable = isNonNegative(lag) && lag <= change.maxLag;
+  const isSynced = valueOf(node.inSync) === true || isSpecialReplica(node);
+  if (!isSynced || !isLagAcceptable) {
     const state =
       valueOf(node.inSync) === true ? 'too far behind the primary' : 'not in sync with the primary';
     refusals.push({
@@ -106,7 +105,7 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
   }
   const primary = solePrimary(group);
   const upstream = valueOf(node.upstream);
-  if (primary !== undefined && upstream !== primary && node.aside?.follows === undefined) {
+  if (primary !== undefined && upstream !== primary && !isCascadingReplica(node)) {
     refusals.push({
       code: 'NOT_FOLLOWING_PRIMARY',
       node: node.id,
@@ -121,12 +120,12 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
 }
 
 /**
- * Checks that stopping the node preserves quorum and redundancy, unless that risk (`window`) was
+ * Checks that stopping the node preserves quorum and redundancy, unless that risk was
  * acknowledged.
  */
 function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
-  const { verdict, evidence, window } = node.stop;
-  if (verdict !== 'hold' || (window && change.accept.includes(window.name))) return [];
+  const { verdict, evidence, window: stopRisk } = node.stop;
+  if (verdict !== 'hold' || (stopRisk && change.accept.includes(stopRisk.name))) return [];
   return [
     {
       code: 'NO_QUORUM',
@@ -134,10 +133,10 @@ function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
       message: `${node.id} cannot be stopped safely: ${evidence}`,
       remedy: orAccept(
         'Add a replica, or wait until the other nodes are in sync.',
-        window?.name,
-        window?.risk,
+        stopRisk?.name,
+        stopRisk?.risk,
       ),
-      acceptAs: window?.name,
+      acceptAs: stopRisk?.name,
     },
   ];
 }

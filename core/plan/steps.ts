@@ -1,54 +1,25 @@
-import { reportedVersion } from '../gates/checks.js';
-import type { GateName } from '../gates/gate.js';
 import { activeLevel } from '../gates/levels.js';
 import {
-  activeGates,
   finalComparisonGates,
   endGates,
   gateNames,
   plannedSwitchover,
-  replaceGates,
   backupGates,
-  switchGates,
 } from '../gates/step-gates.js';
-import {
-  replacementOrder,
-  initialLevelChange,
-  levelRiseByLastNode,
-  switchStepId,
-} from '../kinds/rolling-upgrade/next-step.js';
 import { counted, duration } from '../format.js';
 import type { RunSettings } from '../spec.js';
 import { type GroupView, type NodeId, valueOf } from '../view.js';
 import { comparesAtEnd, backupEffects } from './capabilities.js';
-import { acceptedStopRisk, usesExternalUpdater, unknownLabel, type PlanInput, routersOf } from './input.js';
-import type { Plan, PlanStep, SwitchKind } from './plan.js';
-import { supportedLevels } from './supported-levels.js';
-import { compareVersions, mayBeLaterSeries, series } from './version-path.js';
+import { acceptedStopRisk, type PlanInput, routersOf } from './input.js';
+import type { Plan, PlanStep } from './plan.js';
+import { compareVersions, series } from './version-path.js';
+import { isSpecialReplica } from '../gates/node-traits.js';
 
 /*
- * Builds the plan steps of a rolling upgrade, several of which other kinds of run reuse. A step lists its
- * gates (health conditions) and describes its actions (`effects`) for the operator. The workflow selects the
- * actual steps from fresh observations; see `kinds/rolling-upgrade/next-step.ts`.
- *
- * The order is `prepare`, then for each replication group its replicas, a switchover and the old primary, and
- * then `finish`. The stored action `replace` upgrades a node in place. The reversibility `re-roll` means that a
- * rollback repeats the procedure in reverse, and `free` means that it only cleans up.
- *
- * A `switch` step is unrelated to a switchover. It changes the feature level, which is the cluster-wide version
- * of behavior and formats, such as etcd's cluster version. If `rules.levels` is set, the level rises
- * automatically once every node runs the new release series. An upgrade therefore has its `switch` step before
- * the last node, whereas a downgrade must lower the level before the first node.
+ * Builds the plan steps that several kinds of run share. A step lists its gates (health conditions) and
+ * describes its actions (`effects`) for the operator. To roll back a step, rollgate either repeats it in
+ * reverse (`re-roll`) or only cleans up (`free`).
  */
-
-/** Returns the expected steps of a rolling upgrade, in order. */
-export function upgradeSteps(input: PlanInput): PlanStep[] {
-  return withApprovals(input, [
-    draftPrepare(input),
-    ...input.view.groups.flatMap((g) => groupSteps(input, g)),
-    draftFinish(input),
-  ]);
-}
 
 /** Marks the steps that require approval. */
 export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
@@ -137,35 +108,8 @@ export const cleanupEffects = ({ change }: PlanInput): string[] => [
   'writes the report',
 ];
 
-const targetsOf = ({ change }: PlanInput, group: GroupView): Record<NodeId, string> =>
+export const targetsOf = ({ change }: PlanInput, group: GroupView): Record<NodeId, string> =>
   Object.fromEntries(group.nodes.map((n) => [n.id, change.to]));
-
-/** Returns the steps that upgrade one replication group, with the primary last. */
-function groupSteps(input: PlanInput, group: GroupView): Draft[] {
-  const order = replacementOrder(group, targetsOf(input, group));
-  const level = series(input.change.to, input.rules);
-  const initialChange = input.rules.levels && initialLevelChange(group, level);
-  return [
-    ...(initialChange && order.length > 0 ? [draftInitialLevelChange(input, group, initialChange.how)] : []),
-    ...order.flatMap((id, i) => {
-      const isLast = i === order.length - 1;
-      const levelRises = isLast && raisesLevel(input, group, id);
-      // If the feature level changes, every node must report the new level after the last node is done.
-      const finalLevel = isLast && (levelRises || initialChange !== undefined) ? level : undefined;
-      return [
-        ...(group.primaries.includes(id) ? [draftSwitchover(input, group, id)] : []),
-        ...(levelRises ? [draftLevelRise(input, group, id)] : []),
-        upgradeStep(input, group, id, finalLevel),
-      ];
-    }),
-  ];
-}
-
-/** Whether upgrading the last node raises the feature level, which requires that it runs an older series. */
-const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, lastNode: NodeId): boolean =>
-  rules.levels !== undefined &&
-  // Only this node is given a target, so the others count as upgraded, as they will be by then.
-  levelRiseByLastNode(group, lastNode, { [lastNode]: change.to }, series(change.to, rules)) !== undefined;
 
 /**
  * Returns the feature levels of the oldest running version and of the target, or `undefined` if no level
@@ -186,142 +130,13 @@ export function plannedLevels({ change, rules, view }: PlanInput): Plan['levels'
   return changesLevel && from !== undefined ? { from, to } : undefined;
 }
 
-/**
- * Returns the checks and approval that precede the last node, whose upgrade raises the feature level
- * automatically.
- */
-export function draftLevelRise(input: PlanInput, group: GroupView, lastNode: NodeId): Draft {
-  const { change, rules, capabilities } = input;
-  const from = activeLevel(group) ?? unknownLabel;
-  const to = series(change.to, rules);
-  const isReversible = rules.levels?.lowered === 'by-command';
-  const { burnIn } = change.switch;
-  return {
-    id: switchStepId('by-last-node', group.id),
-    title: `Allow the feature level to rise from ${from} to ${to}`,
-    action: { kind: 'switch', group: group.id, from, to, how: 'by-last-node', last: lastNode },
-    reversibility: isReversible ? 're-roll' : 'none',
-    gates: switchGateNames(input, group, { how: 'by-last-node', from, to, last: lastNode }),
-    effects: [
-      `runs the final checks before ${lastNode}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
-      ...backupEffects(capabilities),
-      ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
-      isReversible
-        ? `can still be rolled back after ${lastNode} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
-        : `cannot be rolled back after ${lastNode} is upgraded`,
-    ],
-  };
-}
-
-/** Returns the step that lowers the feature level or cancels a downgrade before any node changes. */
-export function draftInitialLevelChange(input: PlanInput, group: GroupView, how: SwitchKind): Draft {
-  const { change, rules, capabilities } = input;
-  // Derive the level to lower from the versions, because the reported level may not have risen yet.
-  const from = (how === 'lower' ? plannedLevels(input)?.from : activeLevel(group)) ?? unknownLabel;
-  const to = series(change.to, rules);
-  return {
-    id: switchStepId(how, group.id),
-    title:
-      how === 'cancel'
-        ? `Cancel the downgrade of group ${group.id}`
-        : `Downgrade the feature level from ${from} to ${to}`,
-    action: { kind: 'switch', group: group.id, from, to, how },
-    reversibility: 're-roll',
-    gates: switchGateNames(input, group, { how, from, to, last: undefined }),
-    effects: [
-      ...backupEffects(capabilities),
-      how === 'cancel'
-        ? `cancels the downgrade in progress, so that the feature level can return to ${to}`
-        : `validates and enables the downgrade to ${to}; each node must report that feature level before its binary is downgraded`,
-    ],
-  };
-}
-
-/**
- * Returns the gates of a feature level change. `last` is the node whose upgrade raises the level, and the
- * capabilities (`means`) determine whether the data is compared and backed up first.
- */
-const switchGateNames = (
-  input: PlanInput,
-  group: GroupView,
-  step: Pick<Parameters<typeof switchGates>[0], 'how' | 'from' | 'to' | 'last'>,
-): GateName[] =>
-  gateNames(
-    switchGates(
-      {
-        ...step,
-        group: group.id,
-        versions: targetsOf(input, group),
-        members: group.nodes.map((n) => n.id),
-        burnIn: input.change.switch.burnIn,
-        means: input.capabilities,
-      },
-      input.change,
-    ),
-  );
-
-/**
- * Returns the step that drains a node, upgrades it in place and returns it to service. If `finalLevel` is
- * set, the whole group must reach that feature level afterward.
- */
-function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLevel?: string): Draft {
-  const { change, capabilities } = input;
-  const isExternal = usesExternalUpdater(change);
-  const { to } = change;
-  const observed = group.nodes.find((n) => n.id === node);
-  const from = reportedVersion(observed) ?? unknownLabel;
-  const isDelayed = observed?.aside?.late === true;
-  const level = series(to, input.rules);
-  // An older binary cannot open data at a higher feature level, so the node must lower its level first.
-  const lowersLevel = input.rules.levels !== undefined && mayBeLaterSeries(reportedVersion(observed), level);
-  const gates = replaceGates(
-    {
-      node,
-      group: group.id,
-      to,
-      versions: [to],
-      since: input.view.observedAt,
-      level: lowersLevel ? level : undefined,
-      // If a command sets the feature level, the level must be one that the target version supports.
-      understood: supportedLevels(input, []),
-    },
-    change,
-  );
-  return {
-    id: `replace/${node}`,
-    title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
-    action: { kind: 'replace', node, from, to },
-    reversibility: 're-roll',
-    // An external updater supplies its own installation files (`artifact`), so rollgate does not verify them.
-    gates: gateNames(isExternal ? { ...gates, artifact: [] } : gates, {
-      active: activeGates(group.id, finalLevel),
-    }),
-    effects: [
-      ...riskEffects(input, node),
-      drainEffect(input, node),
-      // With `handsOver`, even a replica can lead additional consensus groups, which it gives up when
-      // drained.
-      ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
-      `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
-      isExternal
-        ? `waits for the external updater to install ${change.to} on ${node} and run \`rollgate rejoin\``
-        : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
-      // With `attaches`, replicas do not find the primary automatically.
-      ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
-      `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${isDelayed ? 'accept connections' : 'catch up and receive a canary write'}`,
-      ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
-      `requires ${node} to stay healthy for ${duration(change.soak)} (soak period)`,
-    ],
-  };
-}
-
 /** Returns the step that moves the primary role away from the node `from`. */
 export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId): Draft {
   const { change, cluster, capabilities } = input;
   const routers = routersOf(cluster).join(', ');
-  // Learners (non-voting members) and special-purpose replicas (`aside`) are never promoted.
+  // Learners (non-voting members) and special-purpose replicas are never promoted.
   const candidates = group.nodes
-    .filter((n) => n.id !== from && valueOf(n.role) !== 'learner' && !n.aside)
+    .filter((n) => n.id !== from && valueOf(n.role) !== 'learner' && !isSpecialReplica(n))
     .map((n) => n.id);
   const how = capabilities.switchover;
   const move = { group: group.id, from, candidates };

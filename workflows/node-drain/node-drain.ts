@@ -1,7 +1,6 @@
 import { markSpecialReplicas } from '../../core/special-replicas.js';
 import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
-import type { Plan } from '../../core/plan/plan.js';
 import type { DrainInput } from '../../core/run/input.js';
 import type { DrainRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
@@ -15,7 +14,12 @@ import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare }
 import { progressOf, recordView, startRollback } from '../engine/record.js';
 import { newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import { withWriteMonitor } from '../engine/writers.js';
-import { handOver, reportNodesInMaintenance, rejoinAfterMaintenance } from '../nodes/external-maintenance.js';
+import {
+  handOver,
+  reportNodesInMaintenance,
+  rejoinAfterMaintenance,
+  isUnderMaintenance,
+} from '../nodes/external-maintenance.js';
 import {
   allowedVersions,
   plannedSpecialReplicas,
@@ -23,7 +27,7 @@ import {
   takeOutOfService,
 } from '../nodes/upgrade-node.js';
 import { sameVersionStep } from '../nodes/restarts.js';
-import { recoverTerminatedRun, reconcileGroups } from '../nodes/reconcile.js';
+import { reconcileGroups, planWithRecovery } from '../nodes/reconcile.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 
 /*
@@ -54,14 +58,9 @@ export async function nodeDrain(input: DrainInput): Promise<RunState> {
 
 async function planRun(run: DrainRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, drain } = run.state.spec;
-  const makePlan = (): Promise<Plan> =>
-    actToPlan('makeDrainPlan', `Plan draining ${drain.node} in ${cluster.name}`, { ...run.target, drain });
-  let result = await makePlan();
-  // `cutOff` lists the groups that a terminated run left in the middle of a change.
-  if (result.cutOff) {
-    await recoverTerminatedRun(run, result, result.cutOff);
-    result = await makePlan();
-  }
+  const result = await planWithRecovery(run, () =>
+    actToPlan('makeDrainPlan', `Plan draining ${drain.node} in ${cluster.name}`, { ...run.target, drain }),
+  );
   // All other nodes start as complete.
   run.state.nodes = result.nodes.map((n) => ({
     ...initialProgress(n, n.id !== drain.node),
@@ -78,8 +77,7 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   if (state.direction === 'back') return 'complete';
   if (needsPrepare(run)) return attemptPrepare(run);
   const step = sameVersionStep(run, node);
-  // `withCaller` is set once the node has been handed over for maintenance.
-  if (progress.withCaller !== undefined) {
+  if (isUnderMaintenance(progress)) {
     const result = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
       rejoinAfterMaintenance(run, step),
     );
@@ -123,7 +121,7 @@ const drainProcedure: Procedure<DrainRunState> = {
   rollBack: (run) =>
     startRollback(run, `Canceled the drain of ${run.state.spec.drain.node}, which remains in service`),
   whyRejected: ({ state }, request) =>
-    request === 'rollback' && state.nodes.some((n) => n.withCaller !== undefined)
+    request === 'rollback' && state.nodes.some(isUnderMaintenance)
       ? `${state.spec.drain.node} is already out of service; use "rejoin" to return it to service, or "abort" to end the run and leave it drained`
       : undefined,
   restoreNodes: (run) => reconcileGroups(run, reportNodesInMaintenance(run)),

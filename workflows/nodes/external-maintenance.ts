@@ -13,6 +13,8 @@ import { awaitRejoinRequest } from '../engine/safe-point.js';
 import { trackChange, isInLedger, routingId, dropUndo } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } from './upgrade-node.js';
+import { drainTransfersLeadership } from './capabilities.js';
+import type { NodeProgress } from '../../core/run/state.js';
 
 /*
  * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
@@ -40,6 +42,8 @@ export function handOver(run: Run, node: NodeId): void {
   progressOf(run, node).withCaller = now();
   for (const { id } of drainChanges(run, node)) dropUndo(run, id);
 }
+
+export const isUnderMaintenance = (node: NodeProgress): boolean => node.withCaller !== undefined;
 
 /** Returns the temporary setting and routing changes that allow the node to be down. */
 const drainChanges = ({ state }: Run, node: NodeId): TemporaryChange[] =>
@@ -99,7 +103,7 @@ async function reapplyChange(run: Run, node: NodeId, change: TemporaryChange): P
 /** Upgrades a node by letting the caller install the software, then verifies the version. */
 export async function upgradeExternally(run: Run, step: NodeStep, view: ClusterView): Promise<void> {
   const { node, to } = step;
-  if (progressOf(run, node).withCaller === undefined) {
+  if (!isUnderMaintenance(progressOf(run, node))) {
     await takeOutOfService(run, step, view);
     // If draining did not affect clients, the handover is the first change that does, so recheck the
     // maintenance window.
@@ -123,12 +127,10 @@ export async function upgradeExternally(run: Run, step: NodeStep, view: ClusterV
  * nodes.
  */
 export function reportNodesInMaintenance(run: Run): NodeId[] {
-  const nodes = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
+  const nodes = run.state.nodes.filter(isUnderMaintenance).map((n) => n.id);
   for (const node of nodes) {
     const isDrained = isInLedger(run, routingId(node));
-    // In a system with `handsOver`, a drained node also gives up the leadership of its consensus groups.
-    const leadershipHint =
-      run.state.plan?.means?.handsOver === true ? ', and make it eligible for leadership again' : '';
+    const leadershipHint = drainTransfersLeadership(run) ? ', and make it eligible for leadership again' : '';
     run.state.leftUndone.push({
       what: `${node} is still out of service for external maintenance${isDrained ? ' and receives no client traffic' : ''}`,
       command: `wait for ${node} to catch up with the primary${isDrained ? ', then re-enable client traffic to it' : ''}${leadershipHint}`,

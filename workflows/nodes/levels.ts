@@ -1,6 +1,6 @@
 import type { Gate } from '../../core/gates/gate.js';
 import { activeLevel } from '../../core/gates/levels.js';
-import { activeGates, switchGates } from '../../core/gates/step-gates.js';
+import { groupLevelGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import type { RunState, SwitchRecord, UpgradeRunState } from '../../core/run/state.js';
 import { duration } from '../../core/format.js';
@@ -13,6 +13,7 @@ import type { Run } from '../engine/run.js';
 import { compareCopies, compareAndBackUp } from '../engine/safeguards.js';
 import { pushUndo, forgetChange } from '../engine/saga.js';
 import { awaitWindow, startChange } from '../engine/windows.js';
+import { levelChangeGates } from '../../core/gates/level-change-gates.js';
 
 /*
  * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
@@ -20,19 +21,19 @@ import { awaitWindow, startChange } from '../engine/windows.js';
  * must be lowered before a downgrade.
  *
  * `how` is `by-last-node` (the automatic rise), `lower` (start a downgrade) or `cancel` (cancel one). Each
- * change has a record in `state.switches` that survives retries:
- *
- *   predicates  clearedAt  at     state
- *   empty       unset      unset  created
- *   filled      unset      unset  the preconditions passed, so a retry skips them
- *   filled      set        unset  the command succeeded, or the last node may be upgraded
- *   filled      set        set    all nodes have reached the level
+ * change has a record in `state.switches` that survives retries.
  *
  * `awaitWindow` and `startChange` throw `Deferred` to postpone the step until a maintenance window, whose
  * deadline is `limit`.
  */
 
-type Switch = Extract<NextStep, { kind: 'switch' }>;
+type LevelChangeStep = Extract<NextStep, { kind: 'switch' }>;
+
+// A level change passes these three milestones in order.
+export const hasPassedPreconditions = (record: SwitchRecord): boolean => record.predicates.length > 0;
+/** Whether the level may have changed, because the command was issued or the last node may be upgraded. */
+export const isInitiated = (record: SwitchRecord): boolean => record.clearedAt !== undefined;
+export const hasReachedAllNodes = (record: SwitchRecord): boolean => record.at !== undefined;
 
 /**
  * Checks the preconditions, waits for approval and the burn-in period, and takes a backup. It then starts or
@@ -41,7 +42,7 @@ type Switch = Extract<NextStep, { kind: 'switch' }>;
  */
 export async function switchLevel(
   run: Run<UpgradeRunState>,
-  step: Switch,
+  step: LevelChangeStep,
   view: ClusterView,
   awaitApproval: () => Promise<void>,
   /** The version that each member must report first. The default is the run's target versions. */
@@ -50,7 +51,7 @@ export async function switchLevel(
   const { group, how, to } = step;
   const record = ensureRecord(run, step, view);
   const { state, settings } = run;
-  const gates = switchGates(
+  const gates = levelChangeGates(
     {
       group,
       how,
@@ -60,15 +61,15 @@ export async function switchLevel(
       versions: Object.fromEntries(Object.entries(targets).filter(([id]) => groupOf(state, id) === group)),
       members: (view.groups.find((g) => g.id === group)?.nodes ?? []).map((n) => n.id),
       burnIn: how === 'by-last-node' ? run.state.spec.upgrade.switch.burnIn : 0,
-      means: state.plan?.means,
+      capabilities: state.plan?.means,
     },
     settings,
   );
-  if (record.predicates.length === 0) await passPreconditions(run, to, record, gates.predicates);
+  if (!hasPassedPreconditions(record)) await passPreconditions(run, to, record, gates.preconditions);
   // Detect diverged data before requesting approval.
   await compareCopies(run);
   await awaitApproval();
-  await burnIn(run, to, gates.burning, run.state.spec.upgrade.switch.burnIn);
+  await burnIn(run, to, gates.burnIn, run.state.spec.upgrade.switch.burnIn);
   // Compare again, because the approval may have taken a day.
   await compareAndBackUp(run, `${how === 'cancel' ? 'before-cancelling' : 'before-level'}-${to}`);
   if (how === 'lower') {
@@ -100,20 +101,17 @@ export const commitDowngrade = (run: Run, group: string): void => forgetChange(r
 
 const levelId = (group: string): string => `feature-level/${group}`;
 
-/**
- * Returns the record of an earlier attempt, or creates one. `other` is the planned level that is not the
- * target.
- */
-function ensureRecord(run: Run, { group, how, to }: Switch, view: ClusterView): SwitchRecord {
+/** Returns the record of an earlier attempt, or creates one. */
+function ensureRecord(run: Run, { group, how, to }: LevelChangeStep, view: ClusterView): SwitchRecord {
   const pending = run.state.switches.find(
-    (s) => s.group === group && s.to === to && s.how === how && s.clearedAt === undefined,
+    (s) => s.group === group && s.to === to && s.how === how && !isInitiated(s),
   );
   if (pending) return pending;
   const active = activeLevel(view.groups.find((g) => g.id === group));
   const { levels } = run.state.plan ?? {};
-  const other = levels?.to === to ? levels.from : levels?.to;
+  const plannedFrom = levels?.to === to ? levels.from : levels?.to;
   // Prefer the planned level when lowering, because the cluster may not have finished raising it.
-  const from = (how === 'lower' ? other : undefined) ?? active ?? other ?? '';
+  const from = (how === 'lower' ? plannedFrom : undefined) ?? active ?? plannedFrom ?? '';
   const record: SwitchRecord = { group, from, to, how, predicates: [], nodesAtLevel: [] };
   run.state.switches.push(record);
   return record;
@@ -178,13 +176,13 @@ export async function awaitLevel(
   level: string | undefined,
   members?: readonly NodeId[],
 ): Promise<void> {
-  const cleared = run.state.switches.some(
-    (s) => s.group === group && s.to === level && s.clearedAt !== undefined && s.at === undefined,
+  const isUnderWay = run.state.switches.some(
+    (s) => s.group === group && s.to === level && isInitiated(s) && !hasReachedAllNodes(s),
   );
-  if (level === undefined || !cleared) return;
+  if (level === undefined || !isUnderWay) return;
   await passGates(run, {
     what: `all nodes in group ${group} reach feature level ${level}`,
-    gates: activeGates(group, level),
+    gates: groupLevelGates(group, level),
   });
   recordLevelReached(run, level, members);
 }
@@ -197,7 +195,7 @@ export function recordLevelReached(
 ): void {
   const { state } = run;
   const at = now();
-  for (const record of state.switches.filter((s) => s.to === level && s.at === undefined)) {
+  for (const record of state.switches.filter((s) => s.to === level && !hasReachedAllNodes(s))) {
     record.at = at;
     record.nodesAtLevel = state.nodes
       .filter((n) => n.group === record.group && members.includes(n.id))
@@ -207,7 +205,12 @@ export function recordLevelReached(
 }
 
 /** Returns the groups whose last node is allowed to raise the feature level to `level`. */
-export const clearedGroups = ({ switches }: RunState, level: string | undefined): GroupId[] =>
-  switches
-    .filter((s) => s.how === 'by-last-node' && s.clearedAt !== undefined && s.to === level)
-    .map((s) => s.group);
+export const groupsApprovedForLevelRise = ({ switches }: RunState, level: string | undefined): GroupId[] =>
+  switches.filter((s) => s.how === 'by-last-node' && isInitiated(s) && s.to === level).map((s) => s.group);
+
+/**
+ * Returns the feature level (cluster-wide protocol version) for the run's direction, or `undefined` if the
+ * plan does not change it.
+ */
+export const targetLevel = (state: RunState): string | undefined =>
+  state.direction === 'forward' ? state.plan?.levels?.to : state.plan?.levels?.from;

@@ -1,7 +1,6 @@
 import { ActivityFailure } from '@temporalio/workflow';
 import { recoveredGates } from '../../core/gates/step-gates.js';
 import { outOfService as outOfServiceStatuses } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { reconcilesPrimary } from '../../core/plan/capabilities.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } from '../../core/view.js';
@@ -13,35 +12,26 @@ import { type Run, shielded } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { forgetChange } from '../engine/saga.js';
 import { plannedSpecialReplicas } from './upgrade-node.js';
-import { confirmSwitchover, reconcilePrimary } from './switchover.js';
+import { confirmSwitchover } from './switchover.js';
+import { managesPrimary, replicasNeedAttaching } from './capabilities.js';
+import { isUnderMaintenance } from './external-maintenance.js';
+import { reconcilePrimary } from './reconcile-primary.js';
 
 /*
  * Reconciles replication groups, so that each has one writable primary from which its replicas replicate.
  * Runs do this before selecting a step, after a failure, and when they end.
- *
- *   capability (`plan.means`)             reconciling
- *   reconcilesPrimary (as in PostgreSQL)  ensures a primary, and restarts and rejoins replicas
- *   only `attaches`                       points running nodes at the existing primary
- *   neither (as in etcd)                  does nothing
- *
- * `reconcilePrimary` does the work, and can start, promote and reconfigure nodes; its `undefined` argument
- * means that no switchover is requested. `shielded` defers operator requests meanwhile. `withCaller` marks a
- * node under external maintenance, and `run.ending` is set during the final cleanup. Special replicas, such
- * as cascading ones, may have an upstream other than the primary.
+ * Operator requests are deferred (`shielded`) while a group is being reconciled.
  */
 
 /**
  * Reconciles every group, if the system leaves that to rollgate.
- * @param leave The stopped nodes that must not be restarted, because a later step or an operator handles
+ * @param outOfService The stopped nodes that must not be restarted, because a later step or an operator handles
  * them.
  */
-export async function reconcileGroups(run: Run, leave = nodesOutOfService(run.state)): Promise<void> {
-  const { nodes, plan } = run.state;
-  for (const group of new Set(nodes.map((n) => n.group))) {
-    // `means` holds the system's capabilities. With `attaches`, replicas must be pointed at their primary.
-    if (reconcilesPrimary(plan?.means))
-      await shielded(run, () => reconcilePrimary(run, group, undefined, leave));
-    else if (plan?.means?.attaches === true) await attachGroup(run, group);
+export async function reconcileGroups(run: Run, outOfService = nodesOutOfService(run.state)): Promise<void> {
+  for (const group of new Set(run.state.nodes.map((n) => n.group))) {
+    if (managesPrimary(run)) await shielded(run, () => reconcilePrimary(run, group, { outOfService }));
+    else if (replicasNeedAttaching(run)) await attachGroup(run, group);
   }
 }
 
@@ -53,10 +43,10 @@ async function attachGroup(run: Run, group: GroupId): Promise<void> {
   const members = run.state.nodes.filter((n) => n.group === group);
   // Attaching a node discards data that only it has, and it may have received writes during external
   // maintenance.
-  if (members.some((n) => n.withCaller !== undefined)) return;
+  if (members.some(isUnderMaintenance)) return;
   const started = nodesOutOfService(run.state).filter((id) => members.some((n) => n.id === id));
   try {
-    await shielded(run, () => reconcilePrimary(run, group, undefined, started));
+    await shielded(run, () => reconcilePrimary(run, group, { outOfService: started }));
   } catch (error) {
     // Tolerate the failure so that a rollback can proceed. The next step attaches the node again or replaces
     // the faulty version.
@@ -104,6 +94,14 @@ export async function recoverTerminatedRun(run: Run, plan: Plan, groups: readonl
   }
 }
 
+/** Makes a plan. If it finds groups that a terminated run left unfinished, recovers them and plans again. */
+export async function planWithRecovery(run: Run, makePlan: () => Promise<Plan>): Promise<Plan> {
+  const plan = await makePlan();
+  if (!plan.cutOff) return plan;
+  await recoverTerminatedRun(run, plan, plan.cutOff);
+  return makePlan();
+}
+
 /** Reconciles the groups, resolves any unfinished switchover, and returns a fresh observation. */
 export async function reconcileAndObserve(run: Run): Promise<ClusterView> {
   await reconcileGroups(run);
@@ -118,7 +116,7 @@ export async function reconcileAndObserve(run: Run): Promise<ClusterView> {
 async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
   for (const node of nodesOutOfService(run.state)) {
     const isPrimary = view.groups.some((g) => g.primaries.includes(node));
-    if (!isPrimary || progressOf(run, node).withCaller !== undefined) continue;
+    if (!isPrimary || isUnderMaintenance(progressOf(run, node))) continue;
     await act('restoreNode', `Restore client routing for ${node}, which is now the primary`, {
       ...run.target,
       node,
@@ -133,7 +131,7 @@ async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
  * own roles.
  */
 export function whyReconcileFirst(run: Run, view: ClusterView | undefined): string | undefined {
-  if (!reconcilesPrimary(run.state.plan?.means)) return undefined;
+  if (!managesPrimary(run)) return undefined;
   const specialReplicas = plannedSpecialReplicas(run);
   for (const { id, primaries, nodes } of view?.groups ?? []) {
     const [primary] = primaries;

@@ -2,30 +2,20 @@ import { withoutDelayed, cascadingReplicas } from '../../core/special-replicas.j
 import type { Gate } from '../../core/gates/gate.js';
 import { promotedGates, switchoverGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { reconcilesPrimary } from '../../core/plan/capabilities.js';
-import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/activities.js';
+import type { ReconcileResult } from '../../core/run/activities.js';
 import type { SwitchoverRecord, UpgradeRunState } from '../../core/run/state.js';
-import { currentFailure } from '../../core/run/status.js';
-import type { Move } from '../../core/switchover/next-step.js';
-import {
-  type ClusterView,
-  findNode,
-  type GroupId,
-  type NodeId,
-  type NodeView,
-  valueOf,
-} from '../../core/view.js';
-import { act, actPersistently, actUrgently } from '../engine/activities.js';
-import { Deferred, failStep, Interrupted, now, StepObsolete } from '../engine/failure.js';
+import { type ClusterView, type NodeId, type NodeView, valueOf } from '../../core/view.js';
+import { act, actUrgently } from '../engine/activities.js';
+import { Deferred, failStep, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { addEvent, recordChanges } from '../engine/record.js';
-import { type Run, shielded, unlessInterrupted, unlessStalled } from '../engine/run.js';
+import { addEvent } from '../engine/record.js';
+import { type Run, shielded } from '../engine/run.js';
 import { ensureProbe } from '../engine/safeguards.js';
 import { overrideSettings, restoreSettings } from '../engine/saga.js';
-import { changeStatus, runningStatus } from '../engine/status.js';
 import { startChange } from '../engine/windows.js';
-import { allowedVersions, plannedSpecialReplicas } from './upgrade-node.js';
-import { withBackupWorkers } from './backup-workers.js';
+import { allowedVersions, plannedSpecialReplicas, overrideSettingsForStop } from './upgrade-node.js';
+import { managesPrimary } from './capabilities.js';
+import { reconcilePrimary } from './reconcile-primary.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
@@ -39,17 +29,6 @@ import { withBackupWorkers } from './backup-workers.js';
  *
  * The record is removed if `startChange` throws `Deferred`, for example because the maintenance window
  * closed.
- *
- * The activity's result combines these fields, plus `refused` if the switchover had to be reverted:
- *
- *   primary  waiting  meaning
- *   any      unset    finished
- *   set      set      writable, but not fully reconciled: the step fails
- *   unset    set      no primary: the run shows as blocked and calls the activity again
- *
- * `reconcilesPrimary` is true if the database relies on rollgate to ensure a primary. `state.stall` is set
- * while writes are blocked, and has `relief` if a setting can unblock them. Special replicas (`asides`), such
- * as delayed ones, are never promoted.
  */
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
@@ -91,32 +70,31 @@ export async function switchOver(
   };
   state.switchovers.push(record);
   addEvent(run, 'switchover', `Preparing the switchover from ${from} to ${candidates.join(' or ')}`);
-  // This result is recorded if the step throws. `restored` means that `from` is still the primary.
-  let result: SwitchoverRecord['result'] = 'restored';
+  let resultOnError: SwitchoverRecord['result'] = 'restored';
   try {
     await prepareSwitchover(run, step, latest);
     // Operator requests are deferred from here on. The switchover completes or reverts within its own
     // timeout.
     await startChange(run, from, (limit) =>
       shielded(run, async () => {
-        result = 'failed';
+        resultOnError = 'failed';
         addEvent(run, 'switchover', `Switching over from ${from}`);
-        const outcome = await reconcilePrimary(run, id, { from, candidates, epoch }, [], limit);
+        const outcome = await reconcilePrimary(run, id, { switchover: { from, candidates, epoch }, limit });
         recordResult(record, outcome);
         // The switchover failed, and the activity has reverted it.
         if (outcome.refused) {
-          result = 'restored';
+          resultOnError = 'restored';
           const { code, message, remedy } = outcome.refused;
           failStep(code, message, remedy, from);
         }
-        await verify(run, record, group.nodes);
+        await verifyNewPrimary(run, record, group.nodes);
       }),
     );
   } catch (error) {
     if (error instanceof Deferred) state.switchovers.pop();
     record.endedAt = now();
     // `failed` means that the outcome is unknown. `confirmSwitchover` resolves it in the next loop iteration.
-    record.result = result;
+    record.result = resultOnError;
     throw error;
   }
 }
@@ -153,12 +131,10 @@ async function prepareSwitchover(
   view: ClusterView,
 ): Promise<void> {
   const { settings, target } = run;
-  // `window` is a period of risk while the node is down, and `borrow` lists the overrides that it requires.
-  const stopCheck = findNode(view, from)?.stop;
-  if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
+  await overrideSettingsForStop(run, from, view);
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
-  if (reconcilesPrimary(run.state.plan?.means)) {
+  if (managesPrimary(run)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {
       ...target,
       from,
@@ -176,112 +152,6 @@ async function prepareSwitchover(
     run.state.borrowed.unshift(...run.state.borrowed.splice(earlier));
   }
   await verifyReplication(run, `switchover/${from}`, from, candidates);
-}
-
-/**
- * Ensures that a group has one primary from which all replicas replicate, and performs a switchover if `move`
- * is given. While the group has no primary, keeps trying until the run is aborted or ends. A pending rollback
- * or abort request is in `run.interrupt`.
- *
- * @param leave The stopped nodes that a later step restarts.
- */
-export async function reconcilePrimary(
-  run: Run,
-  group: GroupId,
-  move?: Move & { readonly epoch: number },
-  leave: readonly NodeId[] = [],
-  limit: NotAfter = {},
-): Promise<ReconcileResult> {
-  const { state, settings } = run;
-  // A run that is ending waits for a primary as long as for a server to start. An aborted run does not wait.
-  const waitMs =
-    run.ending === undefined ? undefined : run.ending === 'aborted' ? 0 : settings.timeouts.start;
-  const previousFailure = currentFailure(state);
-  const summary = move
-    ? `Switch over from ${move.from} in group ${group}`
-    : `Ensure that group ${group} has a primary`;
-  const request: ReconcileRequest = {
-    group,
-    leave,
-    waitMs,
-    move: move && { ...move, timeoutMs: settings.timeouts.switchover },
-  };
-  for (;;) {
-    const scheduledAt = now();
-    // `reported` is the last reason that the group had no primary. Once it is set, any rollback or abort
-    // request cancels the call. Before that, a request cancels it only while writes are stalled.
-    const isBlocked = request.reported !== undefined;
-    const result = await (isBlocked ? unlessInterrupted : unlessStalled)(run, () =>
-      scheduleReconcile(run, summary, request, limit),
-    );
-    // A rollback or abort request canceled the activity.
-    if (!result) {
-      // The primary is up, but its commits are blocked. The run unblocks them at its next safe point.
-      if (state.stall?.relief) throw new Interrupted(run.interrupt ?? '');
-      if (run.interrupt === 'abort') failWithoutPrimary(group, request.reported ?? state.stall?.what);
-      // Dropping the switchover lets the next call restore the previous primary immediately.
-      if (state.stall) request.move = undefined;
-      continue;
-    }
-    recordChanges(run, 'switchover', result.did, scheduledAt);
-    if (result.primary !== undefined) recordRoles(run, group, result.primary);
-    // `waiting` is the reason that the activity could not finish.
-    if (result.waiting === undefined) {
-      if (isBlocked) changeStatus(state, { ...runningStatus(state), failure: previousFailure });
-      // The switchover was dropped above. The group has a primary again, so the request can be applied.
-      if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
-      return result;
-    }
-    reportBlocker(run, request, result, result.waiting);
-  }
-}
-
-/** The activity arguments that {@link reconcilePrimary} carries from one call to the next. */
-type ReconcileRequest = Pick<ReconcileInput, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
-
-function scheduleReconcile(
-  run: Run,
-  summary: string,
-  request: ReconcileRequest,
-  limit: NotAfter,
-): Promise<ReconcileResult> {
-  const { timeouts, poll } = run.settings;
-  // Once a switchover has left the group without a primary, the maintenance window no longer applies.
-  const startsSwitchover = request.move !== undefined && request.reported === undefined;
-  const input = {
-    ...run.target,
-    ...request,
-    ...(startsSwitchover && limit),
-    asides: plannedSpecialReplicas(run),
-    stopMs: timeouts.stop,
-    startMs: timeouts.start,
-    pollMs: Math.min(poll, 20),
-  };
-  // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.
-  if (!reconcilesPrimary(run.state.plan?.means)) return actUrgently('settlePrimary', summary, input);
-  const schedule = (): Promise<ReconcileResult> => actPersistently('settlePrimary', summary, input);
-  return startsSwitchover ? withBackupWorkers(run, input, schedule) : schedule();
-}
-
-/** Blocks the run and updates `request` for the next call. Fails the step if there is a primary or the run is ending. */
-function reportBlocker(run: Run, request: ReconcileRequest, result: ReconcileResult, message: string): void {
-  if (result.refused && !request.refused) {
-    request.refused = result.refused;
-    addEvent(run, 'switchover', `Reverting the failed switchover: ${result.refused.message}`);
-  }
-  if (result.primary !== undefined)
-    failStep('NODE_UNHEALTHY', message, 'Fix the problem, then retry the step.');
-  if (run.interrupt === 'abort' || request.waitMs !== undefined) failWithoutPrimary(request.group, message);
-  request.reported = message;
-  const remedy =
-    'Fix the problem, and the run will continue automatically. Aborting the run leaves the cluster without a primary.';
-  const failure = { code: 'NO_PRIMARY', message, remedy, at: now() };
-  changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
-  addEvent(run, 'failure', `Group ${request.group} has no primary: ${message}`);
-}
-
-function failWithoutPrimary(group: GroupId, message = ''): never {
-  failStep('NO_PRIMARY', message, `Restore a single writable primary in group ${group}.`);
 }
 
 /**
@@ -307,19 +177,16 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
   }
   // If only the verification failed, preserve the recorded promotion time.
   recordResult(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
-  await shielded(run, () => verify(run, record, groupView.nodes));
+  await shielded(run, () => verifyNewPrimary(run, record, groupView.nodes));
   return true;
 }
 
-/** Updates the displayed roles immediately, because a blocked switchover can delay the next observation. */
-function recordRoles({ state }: Run, group: GroupId, primary: NodeId): void {
-  for (const node of state.nodes.filter((n) => n.group === group)) {
-    node.roleAfter = node.id === primary ? 'primary' : 'replica';
-  }
-}
-
 /** Verifies that the new primary is the only one, has a later epoch, and replicates to the other members. */
-async function verify(run: Run, record: SwitchoverRecord, members: readonly NodeView[]): Promise<void> {
+async function verifyNewPrimary(
+  run: Run,
+  record: SwitchoverRecord,
+  members: readonly NodeView[],
+): Promise<void> {
   const { group, to: primary = '', epochBefore: above = 0, epochAfter } = record;
   const replicas = members.map((n) => n.id).filter((id) => id !== primary);
   await passGates(run, {

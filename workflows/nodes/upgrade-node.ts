@@ -1,11 +1,10 @@
 import { type SpecialReplicas, specialReplicasOf } from '../../core/special-replicas.js';
 import { reportedVersion } from '../../core/gates/checks.js';
-import { levelSupportGates, levelGates, replaceGates } from '../../core/gates/step-gates.js';
+import { levelSupportGates, nodeLevelGates, nodeUpgradeGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { mayBeLaterSeries } from '../../core/plan/version-path.js';
 import type { DrainResult, NotAfter } from '../../core/run/activities.js';
 import { duration } from '../../core/format.js';
-import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { requireCanary, sendCanary } from '../engine/canary.js';
@@ -22,7 +21,9 @@ import {
   forgetChange,
 } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { commitDowngrade } from './levels.js';
+import { commitDowngrade, targetLevel } from './levels.js';
+import { stopRiskOf } from '../../core/gates/node-traits.js';
+import { drainTransfersLeadership, replicasNeedAttaching } from './capabilities.js';
 
 /*
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
@@ -30,18 +31,10 @@ import { commitDowngrade } from './levels.js';
  * and storage changes reuse the individual parts.
  *
  * The node's status advances through `pending`, `draining`, `drained`, `upgrading`, `rejoining` (catch up,
- * restore traffic, and stay healthy for the soak period) and `complete`. A resumed step starts from the
- * observed state:
- *
- *   node                                                    drains  reinstalls
- *   reachable, on the target version                        no      no
- *   unreachable                                             no      yes
- *   on another version, with its drain in `state.borrowed`  no      yes
- *   on another version, not drained                         yes     yes
+ * restore traffic, and stay healthy for the soak period) and `complete`.
  *
  * Until the step first affects clients, `run.deferrable` is set, and `startChange` postpones the step if the
- * maintenance window has closed (`limit` is its deadline). If the database has the capability
- * `means.handsOver`, a drain also gives up the node's leaderships.
+ * maintenance window has closed (`limit` is its deadline).
  */
 
 export type NodeStep = Extract<NextStep, { kind: 'replace' }>;
@@ -69,7 +62,7 @@ export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas =>
   specialReplicasOf(state.plan?.nodes);
 
 /** Returns whether an operator or external tool performs the maintenance on drained nodes. */
-export const isByCaller = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
+export const isMaintainedExternally = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
 
 const isDrained = ({ state }: Run, node: NodeId): boolean =>
   state.borrowed.some((b) => b.kind === 'routing' && b.node === node);
@@ -103,11 +96,9 @@ export async function takeOutOfService(
     throw new StepObsolete(`${node} is now the primary`);
   }
   if (preflight) await preflight();
-  else if (!isByCaller(run)) await verifyArtifact(run, node, to);
+  else if (!isMaintainedExternally(run)) await verifyArtifact(run, node, to);
 
-  // `window` is a period of risk while the node is down, and `borrow` lists the overrides that it requires.
-  const stopCheck = findNode(latest ?? view, node)?.stop;
-  if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
+  await overrideSettingsForStop(run, node, latest ?? view);
 
   const { deferrable } = run;
   const result = await startChange(run, node, (limit) => drain(run, node, limit));
@@ -124,13 +115,19 @@ export async function takeOutOfService(
   return drained ?? view;
 }
 
+/** Temporarily overrides the settings, such as synchronous replication, that need the node to be running. */
+export async function overrideSettingsForStop(run: Run, node: NodeId, view: ClusterView): Promise<void> {
+  const { borrow: overrides } = stopRiskOf(findNode(view, node)) ?? {};
+  if (overrides) await overrideSettings(run, overrides);
+}
+
 async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<DrainResult> {
   setNodeStatus(run, node, 'draining');
-  const routing = isByCaller(run) ? await readRouting(run, node) : 'routed';
+  const routing = isMaintainedExternally(run) ? await readRouting(run, node) : 'routed';
   // A node that was drained externally stays drained afterward, but must become eligible for leadership
   // again.
-  if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
-    trackDrain(run, node, routing === 'drained');
+  if (routing === 'routed' || drainTransfersLeadership(run))
+    trackDrain(run, node, { staysDrained: routing === 'drained' });
   return act('drainNode', `Drain ${node}`, {
     ...run.target,
     ...limit,
@@ -169,44 +166,39 @@ async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'drained'
 
 /**
  * Records a drain and its undo action.
- * @param staysOut The node was already drained, so the undo action restores only its eligibility for
+ * If the node was already drained (`staysDrained`), the undo action restores only its eligibility for
  * leadership.
  */
-export function trackDrain(run: Run, node: NodeId, staysOut = false): void {
+export function trackDrain(run: Run, node: NodeId, { staysDrained = false } = {}): void {
   const entry: LedgerEntry = {
     id: routingId(node),
     kind: 'routing',
     node,
     name: 'client routing',
-    formerValue: staysOut ? 'drained' : 'routed',
+    formerValue: staysDrained ? 'drained' : 'routed',
     value: 'drained',
-    giveBack: staysOut ? `make ${node} eligible for leadership again` : `re-enable client traffic to ${node}`,
+    giveBack: staysDrained
+      ? `make ${node} eligible for leadership again`
+      : `re-enable client traffic to ${node}`,
   };
-  trackChange(run, entry, { kind: 'restore-routing', node, ...(staysOut && { staysOut }) });
+  trackChange(run, entry, { kind: 'restore-routing', node, ...(staysDrained && { staysOut: true }) });
 }
 
 /**
  * Returns the gates for each phase of the step. `since` is the time of the drain, which only the `draining`
- * gates need. `understands` lists the feature levels that each version supports.
+ * gates need.
  */
 export const nodeGates = (run: Run, step: NodeStep, since = '') =>
-  replaceGates(
+  nodeUpgradeGates(
     {
       ...step,
       versions: allowedVersions(run),
       level: downgradeLevel(run, step.node),
       since,
-      understood: run.state.plan?.understands,
+      supportedLevels: run.state.plan?.understands,
     },
     run.settings,
   );
-
-/**
- * Returns the feature level (cluster-wide protocol version) for the run's direction, or `undefined` if the
- * plan does not change it.
- */
-export const targetLevel = (state: RunState): string | undefined =>
-  state.direction === 'forward' ? state.plan?.levels?.to : state.plan?.levels?.from;
 
 /**
  * Returns the feature level required before a node is downgraded, or `undefined` if the node is not ahead of
@@ -227,7 +219,7 @@ async function requireCompatibleLevel(
   reachable: boolean,
 ): Promise<void> {
   const gates = [
-    ...(reachable ? levelGates([node], downgradeLevel(run, node)) : []),
+    ...(reachable ? nodeLevelGates([node], downgradeLevel(run, node)) : []),
     ...levelSupportGates(group, to, run.state.plan?.understands),
   ];
   if (gates.length === 0) return;
@@ -289,8 +281,8 @@ export async function startReplica(run: Run, step: NodeStep): Promise<void> {
  * accepted, because the software may have been installed externally.
  */
 export async function attachToPrimary(run: Run, { node, group }: NodeStep, timeoutMs: number): Promise<void> {
-  const { settings, state, target } = run;
-  if (state.plan?.means?.attaches !== true) return;
+  const { settings, target } = run;
+  if (!replicasNeedAttaching(run)) return;
   const gates = [{ gate: 'version-reported', node } as const];
   await passGates(run, { what: `${node} is reachable`, timeoutMs, node, gates });
   const scheduledAt = now();
@@ -319,12 +311,14 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   setNodeStatus(run, node, 'rejoining');
   await catchUp(run, step);
   // After external maintenance, revert only a drain that this run recorded.
-  if (!isByCaller(run) || isDrained(run, node)) {
-    const staysOut = run.state.borrowed.some((b) => b.id === routingId(node) && b.formerValue === 'drained');
+  if (!isMaintainedExternally(run) || isDrained(run, node)) {
+    const staysDrained = run.state.borrowed.some(
+      (b) => b.id === routingId(node) && b.formerValue === 'drained',
+    );
     await act('restoreNode', `Restore client routing for ${node}`, {
       ...run.target,
       node,
-      ...(staysOut && { staysOut }),
+      ...(staysDrained && { staysOut: true }),
     });
     forgetChange(run, routingId(node));
   }
@@ -358,7 +352,8 @@ export async function catchUp(run: Run, step: NodeStep): Promise<void> {
       gates: nodeGates(run, step).caughtUp,
     });
     const primary = latest && primaryOf(latest, group);
-    if (primary === undefined || primary === node || plannedSpecialReplicas(run)[node]?.late) return;
+    const isDelayed = plannedSpecialReplicas(run)[node]?.late === true;
+    if (primary === undefined || primary === node || isDelayed) return;
     const canary = await sendCanary(run, `rejoin/${node}`, primary, [node]);
     if (canary.verdict !== 'pass') {
       // If the primary changed, the missing canary says nothing about this node, so try again.

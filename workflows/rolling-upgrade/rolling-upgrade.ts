@@ -1,9 +1,8 @@
 import { markSpecialReplicas } from '../../core/special-replicas.js';
 import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
-import { usesExternalUpdater as isInstalledByCaller } from '../../core/plan/input.js';
+import { usesExternalUpdater } from '../../core/plan/input.js';
 import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
-import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
@@ -26,18 +25,19 @@ import { withWriteMonitor } from '../engine/writers.js';
 import { reportNodesInMaintenance, upgradeExternally } from '../nodes/external-maintenance.js';
 import {
   awaitLevel,
-  clearedGroups,
+  groupsApprovedForLevelRise,
   recordLevelReached,
   switchLevel,
   targetVersions,
+  targetLevel,
 } from '../nodes/levels.js';
-import { plannedSpecialReplicas, isByCaller, upgradeNode, targetLevel } from '../nodes/upgrade-node.js';
+import { plannedSpecialReplicas, isMaintainedExternally, upgradeNode } from '../nodes/upgrade-node.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import {
   whyReconcileFirst,
-  recoverTerminatedRun,
   reconcileAndObserve,
   reconcileGroups,
+  planWithRecovery,
 } from '../nodes/reconcile.js';
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
@@ -47,10 +47,6 @@ import { prepareStageRollback } from '../nodes/stage-rollback.js';
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
  * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
  * locks the nodes and starts the write probe, a process that detects downtime and lost writes.
- *
- * To reconcile is to ensure that each replication group has a writable primary. "By caller" means that an
- * operator or external tool installs the software on each drained node. The `by-membership` strategy replaces
- * members instead of upgrading them in place.
  */
 
 type UpgradeRun = Run<UpgradeRunState>;
@@ -90,14 +86,9 @@ const runStrategy = (run: UpgradeRun): Promise<Ending> =>
 
 async function planRun(run: UpgradeRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, upgrade } = run.state.spec;
-  const makePlan = (): Promise<Plan> =>
-    actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
-  let result = await makePlan();
-  // `cutOff` lists the groups that a terminated run left in the middle of a change.
-  if (result.cutOff) {
-    await recoverTerminatedRun(run, result, result.cutOff);
-    result = await makePlan();
-  }
+  const result = await planWithRecovery(run, () =>
+    actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade }),
+  );
   run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
   acceptPlan(run, result, expectedHash, 'plan');
 }
@@ -135,8 +126,7 @@ async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
 }
 
 /**
- * Selects a step from the observation. Special replicas, such as delayed ones, are never promoted. `cleared`
- * lists the groups whose last node may be upgraded although that raises the feature level.
+ * Selects a step from the observation. Special replicas, such as delayed ones, are never promoted.
  */
 function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
   const { state } = run;
@@ -147,7 +137,7 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
     skipped: state.skipped,
     preferredPrimaries: state.nodes.filter((n) => n.roleBefore === 'primary').map((n) => n.id),
     level: targetLevel(state),
-    cleared: clearedGroups(state, targetLevel(state)),
+    cleared: groupsApprovedForLevelRise(state, targetLevel(state)),
   });
   if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
   return next;
@@ -186,7 +176,7 @@ async function executeStep(
     const id = `replace/${next.node}`;
     const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;
     return attemptInWindow(run, id, title, next.node, async () => {
-      await (isByCaller(run) ? upgradeExternally : upgradeNode)(run, next, view);
+      await (isMaintainedExternally(run) ? upgradeExternally : upgradeNode)(run, next, view);
       const hasRemaining = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
       if (!hasRemaining) await awaitLevel(run, next.group, levelAtEnd(state));
     });
@@ -242,14 +232,14 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
   reconcile: (run) => reconcileGroups(run),
   restoreNodes: (run) => reconcileGroups(run, reportNodesInMaintenance(run)),
   requiredVersions: ({ state }) =>
-    isInstalledByCaller(state.spec.upgrade)
+    usesExternalUpdater(state.spec.upgrade)
       ? {}
       : Object.fromEntries(state.nodes.flatMap((n) => (n.from === n.to ? [] : [[n.id, [n.from, n.to]]]))),
   // An upgrade by membership removes the old members, so the write probe must also know the new ones.
   probeTarget: ({ state }) => ({ cluster: state.spec.cluster }),
   whyReconcileFirst,
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
-  isByCaller: ({ state }) => isInstalledByCaller(state.spec.upgrade),
+  isByCaller: ({ state }) => usesExternalUpdater(state.spec.upgrade),
 };
 
 function remainingWork({ state }: Run): FollowUp[] {

@@ -1,6 +1,5 @@
 import type { Gate } from '../../core/gates/gate.js';
 import { activeLevel, levelSince } from '../../core/gates/levels.js';
-import { commandGates } from '../../core/gates/step-gates.js';
 import type { NotAfter } from '../../core/run/activities.js';
 import type { SwitchRecord, SwitchRunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
@@ -13,18 +12,14 @@ import { compareCopies, ensureProbe, compareAndBackUp } from '../engine/safeguar
 import { pushUndo, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { burnIn, passPreconditions, recordLevelReached } from '../nodes/levels.js';
+import { levelCommandGates } from '../../core/gates/level-change-gates.js';
+import { hasPassedPreconditions, hasReachedAllNodes, isInitiated } from '../nodes/levels.js';
 
 /*
  * The main step of a version switch, which changes a cluster's feature level (its cluster-wide protocol or
  * data format version) with an explicit command.
  *
- * Each replication group has a record in `state.switches` that survives retries:
- *
- *   predicates  clearedAt  at     state
- *   empty       unset      unset  created
- *   filled      unset      unset  the preconditions passed, and this run has not changed the level
- *   filled      set        unset  the command may have taken effect, so a rollback must revert it
- *   filled      set        set    all nodes have reached the level
+ * Each replication group has a record in `state.switches` that survives retries.
  *
  * The undo action `restore-level` exists only while the outcome of a reversible forward command is unknown.
  * The burn-in is a period for which all nodes must stay healthy first. `startChange` postpones the step if
@@ -65,27 +60,26 @@ export async function switchByCommand(
   const { plan, spec } = state;
   const forward = state.direction === 'forward';
   const burnInMs = forward ? spec.versionSwitch.burnIn : 0;
-  const change = { from: forward ? from : undefined, to, burnIn: burnInMs, means: plan?.means };
+  const change = { from: forward ? from : undefined, to, burnIn: burnInMs, capabilities: plan?.means };
   const steps = view.groups
     .filter((g) => activeLevel(g) !== to)
     .map(({ id: group, nodes }) => ({
       record: ensureRecord(state, { group, from, to }),
-      gates: commandGates({ ...change, group, members: nodes.map((n) => n.id) }, settings),
+      gates: levelCommandGates({ ...change, group, members: nodes.map((n) => n.id) }, settings),
     }));
-  // The gates (health conditions) cover the preconditions, the burn-in period and the result, respectively.
-  const allGates = (phase: 'predicates' | 'burning' | 'reached'): Gate[] =>
+  const allGates = (phase: 'preconditions' | 'burnIn' | 'reached'): Gate[] =>
     steps.flatMap((step): Gate[] => step.gates[phase]);
   for (const { record, gates } of steps) {
-    if (record.predicates.length === 0) await passPreconditions(run, to, record, gates.predicates);
+    if (!hasPassedPreconditions(record)) await passPreconditions(run, to, record, gates.preconditions);
   }
   // Detect diverged data before requesting approval.
   await compareCopies(run);
   await awaitApproval();
-  await burnIn(run, to, allGates('burning'), burnInMs);
+  await burnIn(run, to, allGates('burnIn'), burnInMs);
   await compareAndBackUp(run, `before-level-${to}`);
   // The write probe measures how the change affects clients.
   if (forward && settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
-  await recheck(run, { from, to }, allGates('predicates'));
+  await recheck(run, { from, to }, allGates('preconditions'));
 
   // Apply a pending request now. Once `clearedAt` is set, a rollback must assume that the level has changed.
   checkInterrupt(run);
@@ -113,7 +107,7 @@ function ensureRecord(
   levels: Pick<SwitchRecord, 'group' | 'from' | 'to'>,
 ): SwitchRecord {
   const pending = state.switches.find(
-    (s) => s.group === levels.group && s.to === levels.to && s.clearedAt === undefined && s.at === undefined,
+    (s) => s.group === levels.group && s.to === levels.to && !isInitiated(s) && !hasReachedAllNodes(s),
   );
   if (pending) return pending;
   const record: SwitchRecord = { ...levels, how: 'by-command', predicates: [], nodesAtLevel: [] };
@@ -151,7 +145,7 @@ async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: No
     // Some groups may have changed, so reset only the records of those that did not.
     const unchanged = view.groups.filter((g) => activeLevel(g) === from).map((g) => g.id);
     for (const record of run.state.switches)
-      if (record.to === to && record.at === undefined && unchanged.includes(record.group))
+      if (record.to === to && !hasReachedAllNodes(record) && unchanged.includes(record.group))
         delete record.clearedAt;
     throw error;
   }

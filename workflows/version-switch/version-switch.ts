@@ -1,4 +1,3 @@
-import { commandedGates } from '../../core/gates/step-gates.js';
 import { commandStep } from '../../core/kinds/version-switch/plan.js';
 import { hasSwitched, whyIrreversible } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
@@ -27,6 +26,7 @@ import {
   whyLevelUnexpected,
 } from './command-level.js';
 import { prepareStageRollback } from '../nodes/stage-rollback.js';
+import { healthyAtLevelGates } from '../../core/gates/level-change-gates.js';
 
 /*
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
@@ -115,7 +115,7 @@ const verify = (run: SwitchRun, level: string | undefined): Promise<StepResult |
     await awaitStepApproval(run, 'finish', 'Finish');
     const view = await passGates(run, {
       what: 'the cluster passes its final health checks',
-      gates: groupsOf(run.state).flatMap((group) => commandedGates(group, level)),
+      gates: groupsOf(run.state).flatMap((group) => healthyAtLevelGates(group, level)),
     });
     await compareAtEnd(run);
     if (level !== undefined && view) recordSwitchComplete(run, level, view);

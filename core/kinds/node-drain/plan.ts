@@ -1,4 +1,4 @@
-import { gateNames, rejoinGates, replaceGates } from '../../gates/step-gates.js';
+import { gateNames, rejoinGates, nodeUpgradeGates } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import type { PlanFacts, PlanInput } from '../../plan/input.js';
 import { applicableRisks, planNodes, withSwitchoverPreflight } from '../../plan/input.js';
@@ -20,6 +20,7 @@ import { compareVersions } from '../../plan/version-path.js';
 import type { NodeDrainSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, type NodeId, valueOf } from '../../view.js';
+import { isSpecialReplica } from '../../gates/node-traits.js';
 
 interface DrainPlanInput extends PlanFacts {
   readonly drain: NodeDrainSpec;
@@ -62,13 +63,15 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
 /**
  * Returns the promotion candidates for draining a primary, in-sync replicas first. Only replicas on the
  * lowest version qualify, because an older replica may be unable to replicate from a newer primary.
- * Special-purpose replicas (`aside`), such as delayed ones, are never promoted.
+ * Special-purpose replicas, such as delayed ones, are never promoted.
  */
 export function drainCandidates(
   group: GroupView,
   from: NodeId,
 ): { readonly version: string; readonly candidates: readonly NodeId[] } {
-  const others = group.nodes.filter((n) => n.id !== from && valueOf(n.role) === 'replica' && !n.aside);
+  const others = group.nodes.filter(
+    (n) => n.id !== from && valueOf(n.role) === 'replica' && !isSpecialReplica(n),
+  );
   const [version = ''] = others.flatMap((n) => valueOf(n.version) ?? []).sort(compareVersions);
   const candidates = others
     .filter((n) => valueOf(n.version) === version)
@@ -106,7 +109,7 @@ function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[
   const { change, view } = input;
   const versions = group.nodes.flatMap((n) => valueOf(n.version) ?? []);
   const step = { node, group: group.id, to: change.to, versions, level: undefined, since: view.observedAt };
-  const { before, draining } = replaceGates(step, change);
+  const { before, draining } = nodeUpgradeGates(step, change);
   const { caughtUp, canary } = rejoinGates({ node, to: change.to, soak: 0 });
   const drain: Draft = {
     id: `drain/${node}`,

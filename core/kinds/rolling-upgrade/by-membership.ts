@@ -1,7 +1,7 @@
 import { reportedVersion } from '../../gates/checks.js';
 import { activeLevel } from '../../gates/levels.js';
 import {
-  activeGates,
+  groupLevelGates,
   levelSupportGates,
   gateNames,
   joinGates,
@@ -16,14 +16,7 @@ import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
 import { type Draft, routingEffects } from '../../plan/steps.js';
-import {
-  withApprovals,
-  draftFinish,
-  plannedLevels,
-  draftPrepare,
-  draftLevelRise,
-  draftInitialLevelChange,
-} from '../../plan/steps.js';
+import { withApprovals, draftFinish, plannedLevels, draftPrepare } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
@@ -34,6 +27,7 @@ import { findNode, type GroupId, type GroupView, type NodeId, nodesOf, valueOf }
 import { type Pair, type PairState, pairStates } from './next-replacement.js';
 import { initialLevelChange } from './next-step.js';
 import type { UpgradePlanInput } from './plan.js';
+import { draftLevelRise, draftInitialLevelChange } from './steps.js';
 
 /** The placeholder for the version and role of a node that has not joined yet. */
 const none = 'none';
@@ -206,7 +200,7 @@ const remove = (input: Input, node: NodeId, active?: string): Draft => ({
   reversibility: 're-roll',
   gates: gateNames({
     before: leaveGates(node, input.change),
-    active: activeGates(groupOf(input), active),
+    active: groupLevelGates(groupOf(input), active),
   }),
   effects: [
     ...routingEffects(input, (routers) => `disables ${node} in ${routers}`),

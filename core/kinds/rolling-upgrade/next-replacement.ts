@@ -31,7 +31,7 @@ export function nextReplacement(input: {
   const group = observed.view?.groups[0];
   const members = observed.members && valueOf(observed.members);
   if (!members || group?.primaries.length !== 1) return { kind: 'stuck', ...unreadableMemberList(observed) };
-  const levelChange = level === undefined ? undefined : initialLevelChange(group, level);
+  const levelChange = initialLevelChange(group, level);
   if (levelChange?.how === 'lower') {
     return {
       kind: 'stuck',

@@ -4,6 +4,7 @@ import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress } from '../../run/state.js';
 import type { ClusterView, GroupId, GroupView, NodeId, NodeView } from '../../view.js';
 import { valueOf } from '../../view.js';
+import { isSpecialReplica } from '../../gates/node-traits.js';
 
 /*
  * Selects the next step of an in-place rolling upgrade or its rollback. A node that the run has already taken
@@ -35,7 +36,7 @@ export type NextStep =
     }
   | { readonly kind: 'stuck'; readonly message: string; readonly remedy: string };
 
-type Switch = Extract<NextStep, { kind: 'switch' }>;
+type LevelChangeStep = Extract<NextStep, { kind: 'switch' }>;
 
 /** The statuses of a node that stays out of service until its step is completed or rolled back. */
 export const outOfService: readonly NodeProgress['status'][] = [
@@ -46,11 +47,7 @@ export const outOfService: readonly NodeProgress['status'][] = [
   'failed',
 ];
 
-/**
- * Returns the next safe step. The decision uses a fresh observation instead of the plan, so an unplanned
- * failover needs no special handling.
- */
-export function nextStep(input: {
+interface UpgradeSnapshot {
   readonly view: ClusterView;
   /** The version that each node should run. In a rollback, this is its original version. */
   readonly targets: Readonly<Record<NodeId, string>>;
@@ -63,33 +60,41 @@ export function nextStep(input: {
   readonly level?: string;
   /** The groups that have passed the checks and approval for raising their feature level. */
   readonly cleared?: readonly GroupId[];
-}): NextStep {
-  const { view, targets, progress, skipped } = input;
-  const active = progress.find((p) => outOfService.includes(p.status) && !skipped.includes(p.id));
-  const target = active && targets[active.id];
-  if (active && target !== undefined) {
-    // A node that was handed to an external updater resumes its step even if it has become the primary.
-    const primary =
-      active.withCaller === undefined && view.groups.some((g) => g.primaries.includes(active.id));
-    const group = view.groups.find((g) => g.id === active.group);
-    const change = group && input.level !== undefined ? initialLevelChange(group, input.level) : undefined;
-    // The last node may have raised the feature level. Lower it before starting a binary that does not
-    // support it.
-    if (change?.how === 'lower') return change;
-    // If the node was promoted in the meantime, it needs a switchover before it can be stopped.
-    if (!primary) return { kind: 'replace', node: active.id, group: active.group, to: target, resume: true };
-  }
+}
+
+/**
+ * Returns the next safe step. The decision uses a fresh observation instead of the plan, so an unplanned
+ * failover needs no special handling.
+ */
+export function nextStep(input: UpgradeSnapshot): NextStep {
+  const { view, targets, level, cleared: approvedForLevelRise = [] } = input;
+  const resumed = resumeUnfinishedNode(input);
+  if (resumed) return resumed;
   for (const group of view.groups) {
-    const change = input.level === undefined ? undefined : initialLevelChange(group, input.level);
-    if (change) return change;
-    const step = nextInGroup(group, input);
-    if (step?.kind === 'replace' && input.level !== undefined && !input.cleared?.includes(group.id)) {
-      const raise = levelRiseByLastNode(group, step.node, targets, input.level);
-      if (raise) return raise;
-    }
+    const step = initialLevelChange(group, level) ?? nextInGroup(group, input);
+    if (step?.kind === 'replace' && level !== undefined && !approvedForLevelRise.includes(group.id))
+      return levelRiseByLastNode(group, step.node, targets, level) ?? step;
     if (step) return step;
   }
   return { kind: 'complete' };
+}
+
+/** Returns the step for a node that the run has already taken out of service, if there is one. */
+function resumeUnfinishedNode(input: UpgradeSnapshot): NextStep | undefined {
+  const { view, targets, progress, skipped, level } = input;
+  const node = progress.find((p) => outOfService.includes(p.status) && !skipped.includes(p.id));
+  const to = node && targets[node.id];
+  if (!node || to === undefined) return undefined;
+  const group = view.groups.find((g) => g.id === node.group);
+  const levelChange = group && initialLevelChange(group, level);
+  // The last node may have raised the feature level. Lower it before starting a binary that does not
+  // support it.
+  if (levelChange?.how === 'lower') return levelChange;
+  const isWithExternalUpdater = node.withCaller !== undefined;
+  const wasPromoted = view.groups.some((g) => g.primaries.includes(node.id));
+  // rollgate cannot stop a promoted node without a switchover.
+  if (wasPromoted && !isWithExternalUpdater) return undefined;
+  return { kind: 'replace', node: node.id, group: node.group, to, resume: true };
 }
 
 /**
@@ -106,8 +111,8 @@ export function nextStep(input: {
  *   none         3.6 or unknown  all 3.7        lower
  *   none         3.6 or unknown  some 3.6       none
  */
-export function initialLevelChange(group: GroupView, level: string): Switch | undefined {
-  if (!group.featureLevel) return undefined;
+export function initialLevelChange(group: GroupView, level: string | undefined): LevelChangeStep | undefined {
+  if (level === undefined || !group.featureLevel) return undefined;
   const active = valueOf(group.featureLevel.active);
   const downgrade = valueOf(group.featureLevel.downgrade);
   const step = { kind: 'switch', group: group.id, to: level } as const;
@@ -146,7 +151,7 @@ export function levelRiseByLastNode(
   node: NodeId,
   targets: Readonly<Record<NodeId, string>>,
   level: string,
-): Switch | undefined {
+): LevelChangeStep | undefined {
   // A node without an entry in `targets` counts as upgraded.
   const old = group.nodes.filter((n) => valueOf(n.version) !== (targets[n.id] ?? valueOf(n.version)));
   const [last] = old;
@@ -157,7 +162,7 @@ export function levelRiseByLastNode(
   return { kind: 'switch', group: group.id, how: 'by-last-node', to: level, last: node };
 }
 
-function nextInGroup(group: GroupView, input: Parameters<typeof nextStep>[0]): NextStep | undefined {
+function nextInGroup(group: GroupView, input: UpgradeSnapshot): NextStep | undefined {
   const { targets, skipped, preferredPrimaries: preferred } = input;
   const pending = replacementOrder(group, targets).filter((id) => !skipped.includes(id));
   const first = pending[0];
@@ -166,18 +171,18 @@ function nextInGroup(group: GroupView, input: Parameters<typeof nextStep>[0]): N
   if (!group.primaries.includes(first)) {
     return { kind: 'replace', node: first, group: group.id, to, resume: false };
   }
-  const ready = group.nodes
+  const candidates = group.nodes
     .filter(
       (n) =>
         n.id !== first &&
         !skipped.includes(n.id) &&
-        !n.aside &&
+        !isSpecialReplica(n) &&
         valueOf(n.role) === 'replica' &&
         valueOf(n.version) === targets[n.id],
     )
     .map((n) => n.id)
-    .sort((a, b) => rank(preferred, a) - rank(preferred, b) || (a < b ? -1 : 1));
-  if (ready.length === 0 && group.primaries.length > 1) {
+    .sort((a, b) => preferenceRank(preferred, a) - preferenceRank(preferred, b) || (a < b ? -1 : 1));
+  if (candidates.length === 0 && group.primaries.length > 1) {
     return {
       kind: 'stuck',
       message: `group ${group.id} has more than one primary: ${group.primaries.join(', ')}`,
@@ -185,30 +190,32 @@ function nextInGroup(group: GroupView, input: Parameters<typeof nextStep>[0]): N
         'Determine which node receives client writes, reconfigure the others as its replicas, then retry.',
     };
   }
-  if (ready.length === 0) {
+  if (candidates.length === 0) {
     return {
       kind: 'stuck',
       message: `cannot switch over from ${first}, because no eligible replica in group ${group.id} runs the target version${describeIneligible(group)}`,
       remedy: 'Upgrade a replica to the target version and retry, or roll back.',
     };
   }
-  return { kind: 'switchover', group: group.id, from: first, candidates: ready };
+  return { kind: 'switchover', group: group.id, from: first, candidates };
 }
 
 /** Lists the replicas that cannot be promoted, with their reasons, for an error message. */
 const describeIneligible = ({ nodes, primaries }: GroupView): string =>
   nodes
-    .flatMap(({ id, aside }) => (aside && !primaries.includes(id) ? `; ${id} ${aside.reason}` : []))
+    .flatMap(({ id, aside: special }) =>
+      special && !primaries.includes(id) ? `; ${id} ${special.reason}` : [],
+    )
     .join('');
 
-const rank = (preferred: readonly NodeId[], id: NodeId): number => {
+const preferenceRank = (preferred: readonly NodeId[], id: NodeId): number => {
   const index = preferred.indexOf(id);
   return index < 0 ? preferred.length : index;
 };
 
 /**
- * Returns the nodes to upgrade in order: in-sync replicas, other replicas, special-purpose replicas
- * (`aside`), and the primary. Ties are broken by lag and then by ID. A node is omitted only if it is known to
+ * Returns the nodes to upgrade in order: in-sync replicas, other replicas, special-purpose replicas,
+ * and the primary. Ties are broken by lag and then by ID. A node is omitted only if it is known to
  * run its target version. See R-ROLL 1 in test/RULES.md.
  */
 export function replacementOrder(
@@ -226,7 +233,7 @@ export function replacementOrder(
 
 function upgradeRank(group: GroupView, node: NodeView): number {
   if (group.primaries.includes(node.id) || valueOf(node.role) === 'primary') return 3;
-  if (node.aside) return 2;
+  if (isSpecialReplica(node)) return 2;
   return valueOf(node.inSync) === true ? 0 : 1;
 }
 
@@ -236,4 +243,4 @@ function lag(node: NodeView): number {
 }
 
 /** Compares independently of the locale, because workflow code must sort identically on every worker. */
-const compare = <T extends string | number>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0);
+const compare = <T extends string | number>(a: T, b: T): number => Number(a > b) - Number(a < b);

@@ -13,12 +13,13 @@ import { preconditionRefusals, upToDateRefusals, stateRefusals } from '../../pla
 import { withRestarts } from '../../plan/restarts.js';
 import { severalGroupsRefusals } from '../../plan/refusals.js';
 import { asIrreversible, irreversibleRefusals, rollbackRestriction } from '../../plan/reversibility.js';
-import { plannedLevels, upgradeSteps } from '../../plan/steps.js';
+import { plannedLevels } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { knownBad, series } from '../../plan/version-path.js';
 import type { RollingUpgradeSpec } from '../../spec.js';
 import { findNode, nodesOf, valueOf } from '../../view.js';
+import { upgradeSteps } from './steps.js';
 
 export interface UpgradePlanInput extends PlanFacts {
   readonly upgrade: RollingUpgradeSpec;

@@ -1,7 +1,7 @@
 import { whyUnreachable } from '../../gates/checks.js';
 import { checkLevelActive } from '../../gates/check-gate.js';
 import { activeLevel, whyLevelUnsupported } from '../../gates/levels.js';
-import { commandedGates, commandGates, finalComparisonGates, gateNames } from '../../gates/step-gates.js';
+import { finalComparisonGates, gateNames } from '../../gates/step-gates.js';
 import { comparesAtEnd, backupEffects } from '../../plan/capabilities.js';
 import { completePlan } from '../../plan/hash.js';
 import {
@@ -20,6 +20,7 @@ import type { VersionSwitchSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
 import { planNotes } from '../rolling-upgrade/plan.js';
+import { healthyAtLevelGates, levelCommandGates } from '../../gates/level-change-gates.js';
 
 /** The ID of the step that changes the feature level. */
 export const commandStep = 'switch';
@@ -87,8 +88,8 @@ function command(input: PlanInput, from: string): Draft {
     reversibility: isReversible ? 're-roll' : 'none',
     gates: gateNames(
       ...view.groups.map((g) =>
-        commandGates(
-          { group: g.id, from, to, members: g.nodes.map((n) => n.id), burnIn, means: capabilities },
+        levelCommandGates(
+          { group: g.id, from, to, members: g.nodes.map((n) => n.id), burnIn, capabilities },
           change,
         ),
       ),
@@ -113,7 +114,7 @@ function command(input: PlanInput, from: string): Draft {
 const finish = (input: PlanInput): Draft => ({
   ...finishStep,
   gates: gateNames({
-    end: input.view.groups.flatMap((g) => commandedGates(g.id, input.change.to)),
+    end: input.view.groups.flatMap((g) => healthyAtLevelGates(g.id, input.change.to)),
     ...finalComparisonGates(input.capabilities),
   }),
   effects: [

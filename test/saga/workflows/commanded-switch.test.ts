@@ -369,7 +369,7 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
       if (effect !== 'scratch') return;
       preparations++;
       if (preparations > 1 && preparations <= 1 + failures)
-        throw new RollgateError('HOST_RIGHTS', 'permission denied', 'Grant the permission.');
+        throw new RollgateError('NODE_UNHEALTHY', 'the disk is full', 'Free disk space.');
     };
     return harness.pipe(model, [first, 'level 9'], {
       pipeline: { onFailure: 'rollback' },
