@@ -66,7 +66,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const spec = nodeSpec(cluster, node);
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
-      if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
+      if (state !== 'routed') requireServing(await deps.system(cluster).observe(cluster, ctx), node);
       // The drain transferred the node's leaderships away. Allow it to lead again.
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
       if (state === 'routed' || state === 'not-managed' || staysDrained) return;
@@ -88,13 +88,14 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await settings.write(cluster, node, name, formerValue, ctx);
     },
 
-    stopNode: async ({ cluster, node, accept, timeoutMs, pollMs }, ctx) => {
+    stopNode: async (input, ctx) => {
+      const { cluster, node, timeoutMs, pollMs } = input;
       const spec = nodeSpec(cluster, node);
       const system = deps.system(cluster);
       const launch = system.launch(cluster, node);
       const status = await deps.host(spec).lifecycle.status(launch, ctx);
       if (status.kind === 'stopped') return;
-      await awaitSafeToStop(deps, cluster, node, accept, timeoutMs, ctx);
+      await awaitSafeToStop(system, input, ctx);
       // An operator may have routed clients to the node again while the run was blocked.
       await drain(deps, cluster, node, timeoutMs, ctx);
       const limits = { timeoutMs, pollMs };

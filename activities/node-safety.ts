@@ -1,49 +1,32 @@
 import { whyUnhealthy, notKnown } from '../core/gates/checks.js';
-import type { ClusterSpec, ClusterView, EffectContext, NodeId } from '../core/index.js';
+import type { ChangingActivities, ClusterView, DataSystem, EffectContext, NodeId } from '../core/index.js';
 import { findNode, otherServer, RollgateError, valueOf } from '../core/index.js';
-import type { ActivityDependencies } from './effect.js';
 import { pollInActivity } from './effect.js';
 
 /* The last checks before an activity stops a node or routes clients to it. Each uses a fresh observation. */
 
 /**
- * Retries {@link requireSafeToStop} while it throws `GATE_HELD`. Another node may be briefly unavailable
- * because of a service restart or a dropped connection.
+ * Waits until commits no longer depend on the node. Another node may be briefly unavailable because of a
+ * service restart or a dropped connection.
  */
 export async function awaitSafeToStop(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  accept: readonly string[],
-  timeoutMs: number,
+  system: DataSystem,
+  { cluster, node, accept, timeoutMs }: Parameters<ChangingActivities['stopNode']>[0],
   ctx: EffectContext,
 ): Promise<void> {
-  const check = (): Promise<RollgateError | undefined> =>
-    requireSafeToStop(deps, cluster, node, accept, ctx).then(
-      () => undefined,
-      (error: unknown) => {
-        if (error instanceof RollgateError && error.code === 'GATE_HELD') return error;
-        throw error;
-      },
-    );
-  const details = (error?: RollgateError): object => ({ node, waitingFor: error?.message });
+  const check = async () => findStopBlocker(await system.observe(cluster, ctx), node, accept);
+  const details = (error?: Error): object => ({ node, waitingFor: error?.message });
   const blocker = await pollInActivity(check, (error) => !error, { timeoutMs, pollMs: 500, details }, ctx);
   if (blocker) throw blocker;
 }
 
 /**
- * Throws if the node is or may be the primary, which only a switchover may stop, or if commits depend on its
- * acknowledgment. The gates checked this too, but another node may have failed since.
+ * Returns an error if commits currently depend on the node. The workflow checked this too, but another node
+ * may have failed since.
  * @param accept The acknowledged risks, which may include the risk of stopping this node.
+ * @throws If the node is the wrong server, or is or may be the primary, which only a switchover may stop.
  */
-async function requireSafeToStop(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  accept: readonly string[],
-  ctx: EffectContext,
-): Promise<void> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
+function findStopBlocker(view: ClusterView, node: NodeId, accept: readonly string[]): Error | undefined {
   const wrongServer = view.obstacles.find((o) => o.code === otherServer && o.node === node);
   if (wrongServer) {
     const remedy = `The node was not stopped. ${wrongServer.remedy}`;
@@ -63,7 +46,7 @@ async function requireSafeToStop(
   const mayStop = verdict === 'pass' || (risk !== undefined && accept.includes(risk.name));
   // A node that the worker cannot reach may still be the standby that acknowledges commits.
   if ((role !== undefined || acknowledgesWrites) && !mayStop) {
-    throw new RollgateError(
+    return new RollgateError(
       'GATE_HELD',
       `${node} can no longer be stopped safely: ${evidence ?? 'its status is unavailable'}`,
       'The node was not stopped. Wait until the other nodes are healthy, then retry the step.',
@@ -79,6 +62,7 @@ async function requireSafeToStop(
       'The node was not stopped. Make sure that the worker can reach the cluster, then retry the step.',
     );
   }
+  return undefined;
 }
 
 const groupOf = ({ groups }: ClusterView, node: NodeId): ClusterView['groups'][number] | undefined =>
@@ -102,13 +86,7 @@ function requireSameIdentity(view: ClusterView, node: NodeId): void {
   );
 }
 
-export async function requireServing(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<void> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
+export function requireServing(view: ClusterView, node: NodeId): void {
   const nodeView = findNode(view, node);
   const primaries = groupOf(view, node)?.primaries ?? [];
   // A node that starts standalone is a second primary until it is attached, and writes to it would be lost.

@@ -101,12 +101,8 @@ export async function inspectHosts(
   const hosts = await Promise.all(
     cluster.nodes.map(async (node) => {
       const host = deps.host(node);
-      const launch = valueOf(
-        await observed(
-          () => Promise.resolve().then(() => deps.system(cluster).launch(cluster, node.id)),
-          ctx,
-        ),
-      );
+      const readLaunch = () => Promise.resolve().then(() => deps.system(cluster).launch(cluster, node.id));
+      const launch = valueOf(await observed(readLaunch, ctx));
       const [held, installed, ...artifacts] = await Promise.all([
         lockObstacles(deps, cluster, node, ctx),
         readInstalledVersion(host, ctx),

@@ -218,11 +218,8 @@ export async function requirePreflight(
   scope: CheckScope & { readonly accept?: readonly string[] },
   ctx: EffectContext,
 ): Promise<void> {
-  await requireNoBlockers(
-    () => runChecks(deps, cluster, scope, checksFor(activities), ctx),
-    ctx,
-    scope.accept,
-  );
+  const check = () => runChecks(deps, cluster, scope, checksFor(activities), ctx);
+  await requireNoBlockers(check, ctx, scope.accept);
 }
 
 /**

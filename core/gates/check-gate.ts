@@ -319,7 +319,6 @@ function someNode(
   check: (node: NodeView) => Objection,
   describePass: (ids: readonly NodeId[]) => string,
 ): Finding {
-  if (candidates.length === 0) return hold('there is no promotion candidate');
   const results = candidates.map((id) => {
     const node = group.nodes.find((n) => n.id === id);
     return { id, objection: node ? check(node) : notKnown(`no status is available for ${id}`) };

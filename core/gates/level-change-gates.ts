@@ -31,7 +31,7 @@ export function levelChangeGates(
     how: SwitchKind;
     from: string;
     /** For `by-last-node`, the node whose upgrade raises the feature level. */
-    last: NodeId | undefined;
+    last?: NodeId;
     /** The version that each node must run by this step. */
     versions: Readonly<Record<NodeId, string>>;
   },

@@ -186,8 +186,7 @@ function recordProgress(run: FormationRun, view: FormationView): void {
 /** Rolls back an unfinished conversion, and restarts the seed if it was running before. */
 async function restoreStandalone(run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> {
   const state = run.state.formation;
-  const spec = run.state.spec.formation;
-  const { seed } = spec;
+  const { seed } = run.state.spec.formation;
   return attempt(run, `rollback/${seed}`, `Restore ${seed} as a standalone node`, seed, async () => {
     const mode = valueOf(view.mode)?.mode ?? 'standalone';
     if (view.mode.kind === 'unknown' || (mode !== 'standalone' && mode !== 'preparing')) {

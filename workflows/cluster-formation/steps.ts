@@ -199,12 +199,10 @@ export async function verifyMembers(run: FormationRun, view: FormationView): Pro
   const members = membersOf(view);
   targetNodes(run, members);
   const group = progressOf(run, spec.seed).group;
+  const versions = Object.fromEntries(members.map((id) => [id, spec.version]));
   await passGates(run, {
     what: 'the cluster passes its final health checks',
-    gates: endGates(
-      [{ group, versions: Object.fromEntries(members.map((id) => [id, spec.version])) }],
-      undefined,
-    ),
+    gates: endGates([{ group, versions }], undefined),
   });
   if (comparesCopies(run.state.plan?.means)) {
     const comparison = await act('compareCopies', 'Compare the data on all members', run.target);

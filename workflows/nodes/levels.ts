@@ -51,16 +51,14 @@ export async function switchLevel(
   const { group, how, to } = step;
   const record = ensureRecord(run, step, view);
   const { state, settings } = run;
+  const groupNodes = state.nodes.filter((n) => n.group === group).map((n) => n.id);
   const gates = levelChangeGates(
     {
-      group,
-      how,
-      to,
+      ...step,
       from: record.from,
-      last: step.last,
-      versions: Object.fromEntries(Object.entries(targets).filter(([id]) => groupOf(state, id) === group)),
+      versions: Object.fromEntries(Object.entries(targets).filter(([id]) => groupNodes.includes(id))),
       members: (view.groups.find((g) => g.id === group)?.nodes ?? []).map((n) => n.id),
-      burnIn: how === 'by-last-node' ? run.state.spec.upgrade.switch.burnIn : 0,
+      burnIn: state.spec.upgrade.switch.burnIn,
       capabilities: state.plan?.means,
     },
     settings,
@@ -135,9 +133,6 @@ export async function passPreconditions(
   });
 }
 
-const groupOf = ({ nodes }: Run['state'], id: NodeId): string | undefined =>
-  nodes.find((n) => n.id === id)?.group;
-
 /**
  * Waits until all nodes have been healthy for `forMs`, and then for a maintenance window. The burn-in can be
  * longer than any window, so it is not repeated after that wait.
@@ -205,7 +200,7 @@ export function recordLevelReached(
 }
 
 /** Returns the groups whose last node is allowed to raise the feature level to `level`. */
-export const groupsApprovedForLevelRise = ({ switches }: RunState, level: string | undefined): GroupId[] =>
+export const approvedGroups = ({ switches }: RunState, level: string | undefined): GroupId[] =>
   switches.filter((s) => s.how === 'by-last-node' && isInitiated(s) && s.to === level).map((s) => s.group);
 
 /**

@@ -46,7 +46,7 @@ export async function addMember(
   const members = membersOf(membership);
   const others = members.filter((id) => id !== node);
   const group = progressOf(run, node).group;
-  const upstream = membership.view?.groups[0]?.primaries[0];
+  const leader = membership.view?.groups[0]?.primaries[0];
   const gates = joinGates(
     { node, group, version, learnerLag, level, joined: members.includes(node), members },
     run.settings,
@@ -85,15 +85,12 @@ export async function addMember(
     node,
     gates: gates.member,
   });
-  if (upstream !== undefined) await verifyReplication(run, upstream, node);
+  // A test write (canary) on the leader must reach the new member.
+  if (leader !== undefined)
+    requireCanary(run, await sendCanary(run, `member/${node}`, leader, [node]), leader, node);
   await enableTraffic(run, node);
   progressOf(run, node).roleAfter = 'replica';
   setNodeStatus(run, node, 'complete');
-}
-
-/** Writes a test value (canary) on `from`, and fails the step unless it reaches `node`. */
-async function verifyReplication(run: Run, from: NodeId, node: NodeId): Promise<void> {
-  requireCanary(run, await sendCanary(run, `member/${node}`, from, [node]), from, node);
 }
 
 const learnerId = (node: NodeId): string => `learner/${node}`;

@@ -87,7 +87,7 @@ export async function switchOver(
           const { code, message, remedy } = outcome.refused;
           failStep(code, message, remedy, from);
         }
-        await verifyNewPrimary(run, record, group.nodes);
+        await verifyPrimary(run, record, group.nodes);
       }),
     );
   } catch (error) {
@@ -177,12 +177,12 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
   }
   // If only the verification failed, preserve the recorded promotion time.
   recordResult(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
-  await shielded(run, () => verifyNewPrimary(run, record, groupView.nodes));
+  await shielded(run, () => verifyPrimary(run, record, groupView.nodes));
   return true;
 }
 
 /** Verifies that the new primary is the only one, has a later epoch, and replicates to the other members. */
-async function verifyNewPrimary(
+async function verifyPrimary(
   run: Run,
   record: SwitchoverRecord,
   members: readonly NodeView[],

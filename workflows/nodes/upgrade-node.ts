@@ -64,8 +64,9 @@ export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas =>
 /** Returns whether an operator or external tool performs the maintenance on drained nodes. */
 export const isMaintainedExternally = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
 
-const isDrained = ({ state }: Run, node: NodeId): boolean =>
-  state.borrowed.some((b) => b.kind === 'routing' && b.node === node);
+const drainRecord = ({ state }: Run, node: NodeId) => state.borrowed.find((b) => b.id === routingId(node));
+
+const isDrained = (run: Run, node: NodeId): boolean => drainRecord(run, node) !== undefined;
 
 const isReachable = (view: ClusterView, node: NodeId): boolean =>
   valueOf(findNode(view, node)?.reachable ?? unknown('not observed')) === true;
@@ -312,9 +313,7 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   await catchUp(run, step);
   // After external maintenance, revert only a drain that this run recorded.
   if (!isMaintainedExternally(run) || isDrained(run, node)) {
-    const staysDrained = run.state.borrowed.some(
-      (b) => b.id === routingId(node) && b.formerValue === 'drained',
-    );
+    const staysDrained = drainRecord(run, node)?.formerValue === 'drained';
     await act('restoreNode', `Restore client routing for ${node}`, {
       ...run.target,
       node,

@@ -15,13 +15,7 @@ import { targetNodes, loop, memberTimeoutMs } from '../engine/loop.js';
 import { needsPrepare, attemptPrepare } from '../engine/prepare.js';
 import { progressOf, recordView } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
-import {
-  awaitLevel,
-  groupsApprovedForLevelRise,
-  recordLevelReached,
-  switchLevel,
-  targetLevel,
-} from '../nodes/levels.js';
+import { awaitLevel, approvedGroups, recordLevelReached, switchLevel, targetLevel } from '../nodes/levels.js';
 import { addMember, enableTraffic, moveLeader, requireView, removeMember } from '../nodes/membership.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
@@ -64,12 +58,7 @@ async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complet
     if (await confirmSwitchover(run)) membership = await observe();
     if (membership.view) recordView(run, membership.view);
     const level = targetLevel(state);
-    const next = nextReplacement({
-      seen: membership,
-      pairs,
-      level,
-      cleared: groupsApprovedForLevelRise(state, level),
-    });
+    const next = nextReplacement({ seen: membership, pairs, level, cleared: approvedGroups(state, level) });
     if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
     return { next, membership };
   });

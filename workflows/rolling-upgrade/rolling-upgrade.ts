@@ -25,7 +25,7 @@ import { withWriteMonitor } from '../engine/writers.js';
 import { reportNodesInMaintenance, upgradeExternally } from '../nodes/external-maintenance.js';
 import {
   awaitLevel,
-  groupsApprovedForLevelRise,
+  approvedGroups,
   recordLevelReached,
   switchLevel,
   targetVersions,
@@ -137,7 +137,7 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
     skipped: state.skipped,
     preferredPrimaries: state.nodes.filter((n) => n.roleBefore === 'primary').map((n) => n.id),
     level: targetLevel(state),
-    cleared: groupsApprovedForLevelRise(state, targetLevel(state)),
+    cleared: approvedGroups(state, targetLevel(state)),
   });
   if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
   return next;
@@ -149,7 +149,8 @@ const verify = (run: Run): Promise<StepResult | 'complete'> =>
     await awaitStepApproval(run, 'finish', 'Finish');
     const { state } = run;
     const level = levelAtEnd(state);
-    await verifyFinalState(run, { ...targetVersions(state), ...originalVersions(run, state.skipped) }, level);
+    const skippedVersions = Object.fromEntries(state.skipped.map((id) => [id, progressOf(run, id).from]));
+    await verifyFinalState(run, { ...targetVersions(state), ...skippedVersions }, level);
     if (level !== undefined) recordLevelReached(run, level);
     return 'complete';
   });
@@ -200,10 +201,6 @@ const switchTitles = {
   lower: (to: string) => `Downgrade the feature level to ${to}`,
   cancel: (to: string) => `Cancel the downgrade and return to feature level ${to}`,
 } as const;
-
-function originalVersions(run: Run, nodes: readonly NodeId[]): Record<NodeId, string> {
-  return Object.fromEntries(nodes.map((n) => [n, progressOf(run, n).from]));
-}
 
 /** Resets the progress of upgraded nodes, so that the loop returns them to their previous versions. */
 function rollBack(run: Run): void {

@@ -111,7 +111,7 @@ export function draftInitialLevelChange(input: PlanInput, group: GroupView, how:
         : `Downgrade the feature level from ${from} to ${to}`,
     action: { kind: 'switch', group: group.id, from, to, how },
     reversibility: 're-roll',
-    gates: levelChangeGateNames(input, group, { how, from, to, last: undefined }),
+    gates: levelChangeGateNames(input, group, { how, from, to }),
     effects: [
       ...backupEffects(capabilities),
       how === 'cancel'
