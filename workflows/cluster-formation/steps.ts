@@ -78,8 +78,7 @@ const preparing = { mode: 'preparing', from: ['standalone', 'preparing'], next: 
  */
 export async function initSeed(run: FormationRun): Promise<void> {
   const state = run.state.formation;
-  const spec = run.state.spec.formation;
-  const { seed, version } = spec;
+  const { seed, version } = run.state.spec.formation;
   const { timeouts, poll } = run.settings;
   targetNodes(run, [seed]);
   await startChange(run, seed, (limit) => {
@@ -141,8 +140,7 @@ const cluster = { mode: 'cluster', from: ['cluster'] } as const;
 
 /** Starts the seed as a single-member cluster. */
 export async function serveSeed(run: FormationRun): Promise<void> {
-  const { formation: spec } = run.state.spec;
-  const { seed, version } = spec;
+  const { seed, version } = run.state.spec.formation;
   targetNodes(run, [seed]);
   setNodeStatus(run, seed, 'upgrading');
   await act('installArtifact', `Install ${version} on ${seed}`, { ...run.target, node: seed, version });

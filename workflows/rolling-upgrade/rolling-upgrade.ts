@@ -8,7 +8,7 @@ import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
 import type { RunState, UpgradeRunState } from '../../core/run/state.js';
 import { type Ending, currentFailure } from '../../core/run/status.js';
-import type { ClusterView, NodeId } from '../../core/view.js';
+import type { ClusterView } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
 import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
