@@ -46,12 +46,12 @@
  * - Clients resume before replicas are repaired, except during a failback.
  * - A backup worker only completes a switchover. It never starts or reverts one.
  *
- * ## Known limitations of a failback
+ * ## Failback
  *
- * - If the router also rejects the previous primary, the machine fails back again, in the other direction.
- * - If the previous primary is not responding, the machine can finish without releasing the clients.
- * - If the second fence takes effect but reports an error, `promote` receives the first fence. The adapter rejects
- *   it, and writes stay blocked until the attempt ends.
+ * A failback rejoins `move.from` as a replica and switches over to it. It never has another target, so the primary
+ * cannot alternate between two rejected nodes. While the failback cannot proceed, the machine keeps trying to
+ * release the clients on the new primary. The failback is given up if that succeeds, if the rejoin fails, after a
+ * permanent error, or once writes have been blocked for `move.timeoutMs`.
  */
 import type { RollgateError } from '../errors.js';
 import type { Fence } from '../kinds/major-upgrade/migration.js';
@@ -116,6 +116,7 @@ export function startSwitchover(attempt: Attempt, previous: Partial<SwitchoverPr
     failback: previous.back,
     candidateBlocker: previous.waitedFor,
     hasPromoted: false,
+    primarySeenAt: 0,
     candidateSilence: { checks: 0, since: 0 },
     slowChecks: 0,
     failedPrimaryStarts: 0,
@@ -147,16 +148,18 @@ function observe(state: SwitchoverState): Transition {
   };
 }
 
-/** Stores an observation, and gives up the switchover if the candidates have been unresponsive for too long. */
+/** Stores an observation. Gives up an overdue failback, and a switchover whose candidates remain unresponsive. */
 function recordObservation(previous: SwitchoverState, nodes: readonly NodeState[]): SwitchoverState {
   const fenced = fencedPrimaryIn(nodes);
   const observedFence =
     previous.observedFence ?? (fenced?.guard && { at: fenced.guard.at, position: fenced.position });
-  const state = { ...previous, nodes, observedFence };
+  const { move } = previous.attempt;
+  const primarySeenAt = nodes.some((n) => n.kind === 'primary') ? previous.now : previous.primarySeenAt;
+  const failback = move && previous.now - primarySeenAt < move.timeoutMs ? previous.failback : undefined;
+  const state = { ...previous, nodes, observedFence, primarySeenAt, failback };
   const silent = fenced ? silentCandidates(state, fenced) : [];
   if (silent.length === 0) return { ...state, candidateSilence: { checks: 0, since: state.now } };
 
-  const { move } = state.attempt;
   const { since } = state.candidateSilence;
   const checks = state.candidateSilence.checks + 1;
   const failure =
@@ -182,7 +185,7 @@ function silentCandidates(state: SwitchoverState, fenced: StoppedPrimary): NodeI
 
 function onObserved(state: SwitchoverState, observation: Observation, checkMs: number): Transition {
   const { move, reported, isBackupWorker } = state.attempt;
-  const step = decide(state, observation);
+  const step = selectStepForClients(state, observation);
   // Restoring the original primary means that the switchover has failed.
   if (step.kind === 'resume')
     return announce({ ...state, failure: state.failure ?? failureIfPrimaryIs(step.node, state) }, step);
@@ -209,7 +212,7 @@ function onObserved(state: SwitchoverState, observation: Observation, checkMs: n
 }
 
 /** Selects the step for the nodes, then accounts for the clients and the cluster manager. */
-function decide(state: SwitchoverState, observation: Observation): Step {
+function selectStepForClients(state: SwitchoverState, observation: Observation): Step {
   const { attempt, nodes, ownFence } = state;
   const step = selectStep({
     nodes,
@@ -222,8 +225,9 @@ function decide(state: SwitchoverState, observation: Observation): Step {
     promotionNotRequested: ownFence && !ownFence.promotionRequested,
   });
   const primary = nodes.find((n) => n.kind === 'primary');
+  const advancesFailback = primary?.node === state.failback?.from && ['rejoin', 'fence'].includes(step.kind);
   // Clients resume as soon as a node accepts writes, even after a crash or a promotion outside rollgate.
-  if (primary && step.kind !== 'split' && primary.node !== state.failback?.from) {
+  if (primary && step.kind !== 'split' && !advancesFailback) {
     const needsRelease = step.kind === 'fence' ? observation.clientsPaused : !observation.clientsOnPrimary;
     if (needsRelease) return { kind: 'release', node: primary.node };
   }
@@ -269,11 +273,14 @@ function startStep(state: SwitchoverState, step: Step): Transition {
       const replicas = state.nodes.filter(isRespondingReplica).map((n) => n.node);
       return act(state, step, { kind: 'clean-up', primary: step.primary, replicas });
     }
-    case 'fence':
+    case 'fence': {
+      // A node accepts writes, so any earlier fence is void, even if this one fails.
+      const unfenced = { ...state, ownFence: undefined, hasPromoted: false, cachedNodes: [] };
       return {
-        state: { ...state, phase: { kind: 'preparing', step }, cachedNodes: [] },
+        state: { ...unfenced, phase: { kind: 'preparing', step } },
         command: { kind: 'prepare', node: step.node, candidate: step.heir },
       };
+    }
     case 'promote': {
       const ownFence = state.ownFence && { ...state.ownFence, promotionRequested: true };
       return change({ ...step, fence: ownFence?.fence, timeoutMs: stepTimeoutMs(state) }, { ownFence });
@@ -329,7 +336,8 @@ function onStepSucceeded(state: SwitchoverState, step: Step, fence: Fence | unde
   }
   if (step.kind === 'promote' || step.kind === 'handover')
     return release({ ...state, hasPromoted: true }, step.node);
-  if (step.kind === 'resume') return release(state, step.node);
+  if (step.kind === 'resume') return release(keepPrimary(state, step.node), step.node);
+  if (step.kind === 'release') return observe(keepPrimary(state, step.node));
   return observe(step.kind === 'fence' && fence ? recordFence(state, step, fence) : state);
 }
 
@@ -351,6 +359,16 @@ function recordFence(state: SwitchoverState, step: StepOf<'fence'>, fence: Fence
 
 // Handling failures
 
+/** Gives up the current goal, which is either the switchover or its failback. */
+function giveUp(state: SwitchoverState, error: RollgateError): SwitchoverState {
+  return { ...state, failure: failureFrom(error), failback: undefined };
+}
+
+/** Gives up a failback that would replace `primary`. */
+function keepPrimary(state: SwitchoverState, primary: NodeId): SwitchoverState {
+  return state.failback?.from === primary ? { ...state, failback: undefined } : state;
+}
+
 function onStepFailed(previous: SwitchoverState, step: Step, error: RollgateError): Transition {
   const state = { ...previous, blocker: error.message };
   if (!stopsPrimary(step) || !isRoutingError(error))
@@ -361,21 +379,18 @@ function onStepFailed(previous: SwitchoverState, step: Step, error: RollgateErro
   const backoffMs = retryDelayMs * 2 ** failedClientPauses;
   return remainingMs(state) > backoffMs
     ? sleep({ ...state, failedClientPauses }, backoffMs)
-    : observe({ ...state, failedClientPauses, failure: failureFrom(error) });
+    : observe(giveUp({ ...state, failedClientPauses }, error));
 }
 
 function recordError(state: SwitchoverState, step: Step, error: RollgateError): SwitchoverState {
   if (step.kind === 'resume') return { ...state, failedPrimaryStarts: state.failedPrimaryStarts + 1 };
   if (step.kind === 'release' && error.code === 'ROUTER_REFUSED')
     return considerFailback(state, step.node, error);
+  if (step.kind === 'rejoin') return keepPrimary(state, step.upstream);
   if (step.kind !== 'promote' && !stopsPrimary(step)) return state;
   // A shutdown continues after its timeout, so the fence may still complete.
   const isPermanent = !error.retryable && error.code !== 'HOST_STOP_TIMED_OUT';
-  return {
-    ...state,
-    switchoverError: error.message,
-    failure: isPermanent ? failureFrom(error) : state.failure,
-  };
+  return { ...(isPermanent ? giveUp(state, error) : state), switchoverError: error.message };
 }
 
 /**
@@ -384,18 +399,21 @@ function recordError(state: SwitchoverState, step: Step, error: RollgateError): 
  */
 function considerFailback(state: SwitchoverState, primary: NodeId, error: RollgateError): SwitchoverState {
   const { now, routerRejectedAt = now } = state;
-  const previous = state.nodes.find((n) => n.node !== primary && n.guard?.was === 'primary');
-  if (!previous || !state.attempt.canPauseClients || now - routerRejectedAt < failbackAfterMs)
-    return { ...state, routerRejectedAt, failback: undefined };
-  const message = `${error.message}; the switchover was reverted and ${previous.node} is the primary again`;
+  const { move, canPauseClients, isBackupWorker } = state.attempt;
+  const previous = state.nodes.find((n) => n.node === move?.from && n.guard?.was === 'primary');
+  const canFailBack = previous && previous.node !== primary && canPauseClients && !isBackupWorker;
+  if (!canFailBack || now - routerRejectedAt < failbackAfterMs) return { ...state, routerRejectedAt };
   const failback = { from: primary, candidates: [previous.node] };
-  return { ...state, routerRejectedAt, failback, failure: { ...failureFrom(error), message } };
+  return { ...state, routerRejectedAt, failback, failure: failureFrom(error), stopRequestedAt: undefined };
 }
 
 /** Returns why the switchover failed if `node` is the primary that it should have replaced. */
 function failureIfPrimaryIs(node: NodeId, state: SwitchoverState): SwitchoverFailure | undefined {
   const { move } = state.attempt;
-  return move?.from === node ? (state.failure ?? notSwitchedOver(move, state)) : undefined;
+  if (move?.from !== node) return undefined;
+  const failure = state.failure ?? notSwitchedOver(move, state);
+  const message = `${failure.message}; the switchover was reverted and ${node} is the primary again`;
+  return state.failback ? { ...failure, message } : failure;
 }
 
 /** Ends a round that made no progress. */
@@ -410,10 +428,11 @@ function sleepOrReport(state: SwitchoverState, step: Step): Transition {
   });
 }
 
-function isReportDue({ attempt, now, goal, blocker }: SwitchoverState, primary: NodeId | undefined): boolean {
+function isReportDue(state: SwitchoverState, primary: NodeId | undefined): boolean {
+  const { attempt, now, goal, blocker, failback } = state;
   if (now >= attempt.timeoutMs * usableShareOfAttempt) return true;
   // The switchover is still being pursued and has its own deadline, so do not interrupt it to report.
-  if (goal && (primary === undefined || primary === goal.from)) return false;
+  if (goal && (primary === undefined || (primary === goal.from && !failback))) return false;
   // While a node accepts writes, there is time for the blocker to clear.
   if (primary !== undefined) return now >= attempt.startMs;
   if (now < reportAfterMs) return false;

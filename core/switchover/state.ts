@@ -75,12 +75,14 @@ export interface SwitchoverState {
   /** The switchover back to the previous primary, after the router rejected the new one. */
   readonly failback?: Move;
 
-  /** The latest fence that this attempt established. */
+  /** The result of this attempt's latest `fence` step, if that step succeeded. */
   readonly ownFence?: { readonly fence: Fence; readonly at: number; readonly promotionRequested: boolean };
   /** The first fence that was observed, regardless of which attempt established it. */
   readonly observedFence?: ReconcileResult['fenced'];
   readonly hasPromoted: boolean;
-  /** When this attempt first asked the primary to stop, or found it stopping. */
+  /** When a node was last observed to accept writes, or 0 if none was. */
+  readonly primarySeenAt: number;
+  /** When this attempt first asked the primary to stop, or found it stopping. A failback resets it. */
   readonly stopRequestedAt?: number;
 
   /** The latest error or reason to wait. A successful step clears it. */

@@ -25,7 +25,7 @@ export const NodeStatus = z.looseObject({
 });
 export type NodeStatus = z.infer<typeof NodeStatus>;
 
-const Tag = z.union([z.boolean(), z.string(), z.number()]).optional();
+const Tag = z.union([z.boolean(), z.string(), z.number()]).nullish();
 
 /** The response to `GET /cluster`, which is the cluster state in the DCS. */
 export const ClusterStatus = z.looseObject({
@@ -79,8 +79,7 @@ export const DynamicConfig = z.looseObject({
 export type DynamicConfig = z.infer<typeof DynamicConfig>;
 
 export const isOn = (value: unknown): boolean =>
-  value === true ||
-  (typeof value === 'string' && ['on', 'true', 'yes', '1', 'quorum'].includes(value.toLowerCase()));
+  ['on', 'true', 'yes', '1', 'quorum'].includes(String(value).toLowerCase());
 
 export const isSynchronous = (settings: DynamicConfig): boolean => isOn(settings.synchronous_mode);
 export const isPaused = (shared: {
@@ -90,13 +89,14 @@ export const isPaused = (shared: {
 export const isStrict = (settings: DynamicConfig): boolean => isOn(settings.synchronous_mode_strict);
 
 /**
- * If a tag is absent, a corresponding priority of 0 or less implies it.
+ * Patroni evaluates these tags with Python's `bool`, so any nonzero number or nonempty string sets them, even
+ * `"false"`. If a tag is absent, a corresponding priority of 0 or less implies it.
  * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
  */
 const priorityOf = { nofailover: 'failover_priority', nosync: 'sync_priority' } as const;
 export function hasTag({ tags }: Member, tag: keyof typeof priorityOf): boolean {
-  const [value, priority] = [tags?.[tag], tags?.[priorityOf[tag]]];
-  return value === undefined ? priority !== undefined && Number(priority) <= 0 : isOn(value);
+  const priority = Number(tags?.[priorityOf[tag]] ?? 1);
+  return Boolean(tags?.[tag] ?? priority <= 0);
 }
 
 /** Returns whether a member is the leader. Before Patroni 4.0, some responses call that role `master`. */

@@ -43,8 +43,6 @@ export class ClusterModel {
   readonly usesHandover: boolean;
   /** The node that clients write to. Absent while they are paused. */
   routedTo: string | undefined = 'a';
-  /** Exempts the run from the three checks that the reducer lists as known limitations of a failback. */
-  hasStartedFailback = false;
   private acknowledged = 0;
   private readonly faultRate: number;
   /** A command that fails for as long as faults last. */
@@ -96,14 +94,8 @@ export class ClusterModel {
 
   /** Executes a command. A fault can prevent it, interrupt it, or lose its reply. */
   execute(command: ChangeCommand): CommandResult {
-    if (
-      command.kind === 'promote' &&
-      command.fence &&
-      command.fence.position.offset !== command.old.position.offset
-    ) {
-      assert(this.hasStartedFailback, 'promoted with a stale fence');
-      return failure('FENCE_VOID');
-    }
+    if (command.kind === 'promote' && command.fence)
+      assert.deepEqual(command.fence.position, command.old.position, 'promoted with a stale fence');
     const isBroken = command.kind === this.brokenCommand && this.now < this.faultsEndAt;
     if (!isBroken && !this.injectsFault()) return { kind: 'completed', fence: this.apply(command) };
     if (command.kind === 'release') return failure('ROUTER_REFUSED');

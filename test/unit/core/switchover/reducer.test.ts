@@ -14,6 +14,8 @@ import { ClusterModel } from './cluster-model.js';
 
 const seeds = 1000;
 const attemptTimeoutMs = 30_000;
+/** An upper bound for the time between two observations. */
+const maxRoundMs = 1500;
 const forbiddenForBackups = [
   'prepare',
   'fence',
@@ -39,6 +41,7 @@ function runAttempt(
 ): { outcome?: SwitchoverOutcome; heartbeat?: SwitchoverProgress } {
   const startedAt = cluster.now;
   let hasFenced = false;
+  let writableAt = startedAt;
   let hasFailed = (heartbeat?.refused ?? attempt.refused) !== undefined;
   let transition = startSwitchover(attempt, heartbeat);
   for (;;) {
@@ -46,7 +49,7 @@ function runAttempt(
     commandCounts[command.kind]++;
     // Temporal throttles heartbeats, so the next attempt may receive an old one.
     if (progress && random.chance(0.8)) heartbeat = progress;
-    cluster.hasStartedFailback ||= state.failback !== undefined;
+    if (state.failback) assert.deepEqual(state.failback.candidates, ['a'], 'reversed a failback');
     hasFailed ||= progress?.refused !== undefined;
     assert(cluster.now - startedAt < attempt.timeoutMs, 'the attempt did not finish in time');
     assert(
@@ -59,6 +62,12 @@ function runAttempt(
 
     cluster.now += command.kind === 'sleep' ? command.ms : random.pick([2, 20, 200]);
     const result = execute(cluster, command);
+    if (cluster.writable.length > 0) writableAt = cluster.now;
+    if (state.failback)
+      assert(
+        cluster.now - writableAt < (attempt.move?.timeoutMs ?? 0) + maxRoundMs,
+        'a failback blocked writes past its deadline',
+      );
     hasFenced ||= result.kind === 'completed' && result.fence !== undefined;
     if (cluster.injectsFault(0.1)) return { heartbeat };
     transition = reduceSwitchover(Object.freeze(state), { ...result, now: cluster.now - startedAt });
@@ -136,8 +145,7 @@ describe('the switchover reducer', () => {
       try {
         const { primary, refused } = runToCompletion({ random, cluster, commandCounts });
         assert.deepEqual(cluster.writable, [primary], 'the reported primary is not the writable node');
-        if (!cluster.hasStartedFailback)
-          assert.equal(cluster.routedTo, primary, 'clients are not routed to the primary');
+        assert.equal(cluster.routedTo, primary, 'clients are not routed to the primary');
         assert.equal(refused !== undefined, primary === 'a', 'the outcome is reported incorrectly');
         results.add(refused?.code ?? 'switched');
       } catch (error) {
