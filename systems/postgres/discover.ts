@@ -4,7 +4,7 @@ import type { FindFixedAddress, DiscoveredCluster, DiscoveredNode } from '../../
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
 import { findRepmgr } from './upgrade/repmgr/metadata.js';
 import { senders } from './server/objects.js';
-import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
+import { type Conninfo, endpointOf, formatAddress, parseConninfo, targetsOf } from './server/conninfo.js';
 import { invalidAuthorization, queryRow, sqlState } from './server/query.js';
 import { pidFileSql } from './server/same-server.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
@@ -170,7 +170,7 @@ async function findSeed(sessions: Sessions, conninfo: Conninfo): Promise<SeedSer
   for (const { host, hostaddr, port } of targetsOf(conninfo)) {
     // A path is a Unix socket directory, which only local processes can use.
     const name = (hostaddr || host || process.env['PGHOST'] || 'localhost').replace(/^\/.*/, 'localhost');
-    const address = `${name.includes(':') ? `[${name}]` : name}:${port || process.env['PGPORT'] || defaultPort}`;
+    const address = formatAddress(name, port || process.env['PGPORT'] || defaultPort);
     try {
       const settings = await negotiateTls(sessions, toSettings(conninfo), address, sslModeIn(conninfo));
       return { address, settings, info: await queryServerInfo(sessions, settings, address) };
@@ -238,7 +238,7 @@ const isLoopback = (address: string): boolean => /^(localhost|127\.|\[?::1\b)/.t
 function upstreamOf({ senderHost, senderPort }: ServerInfo, address: string): string {
   const host =
     senderHost === null || senderHost.startsWith('/') || isLoopback(senderHost) ? undefined : senderHost;
-  return `${host ?? hostOf(address)}:${senderPort ?? defaultPort}`;
+  return formatAddress(host ?? hostOf(address), senderPort ?? defaultPort);
 }
 
 export const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
@@ -292,18 +292,17 @@ async function discoverReplica(
   follower: ServerInfo['followers'][number],
 ): Promise<Replica> {
   const { identity } = primary.info;
-  const colon = primary.address.lastIndexOf(':');
   const host =
     follower.address === null || isLoopback(follower.address) ? hostOf(primary.address) : follower.address;
-  const address = `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}${primary.address.slice(colon)}`;
-  const decide: string[] = [];
+  const address = formatAddress(host, endpointOf(primary).port);
+  const reviewNotes: string[] = [];
   let id = follower.name;
   // `walreceiver` is PostgreSQL's default `application_name`, so it does not identify a node.
   const isShared = primary.info.followers.filter((f) => f.name === id).length > 1;
   if (!NodeName.safeParse(id).success || id === 'walreceiver' || isShared) {
     const taken = [nameFrom(primary.address), ...primary.nodes.map((n) => n.id)];
     id = unusedName(address, taken);
-    decide.push(
+    reviewNotes.push(
       `this replica connects to the primary with the application_name "${follower.name}"${isShared ? ', which another replica also uses' : ''}. Set application_name=${id} in its primary_conninfo. ${applicationNameHint(id)}`,
     );
   }
@@ -311,14 +310,16 @@ async function discoverReplica(
     const info = await queryServerInfo(sessions, settings, address);
     if (info.inRecovery && info.identity === identity)
       return {
-        node: { id, decide, ...toDiscoveredNode(address, info) },
+        node: { id, decide: reviewNotes, ...toDiscoveredNode(address, info) },
         upstream: upstreamOf(info, address),
       };
-    decide.push('the server at this address is not a replica of the primary. Correct the address');
+    reviewNotes.push('the server at this address is not a replica of the primary. Correct the address');
   } catch (error) {
-    decide.push(`check the address of this node: ${messageOf(error)}`);
+    reviewNotes.push(`check the address of this node: ${messageOf(error)}`);
   }
-  return { node: { id, address, decide, process: { program: 'postgres', file: 'postmaster.pid' } } };
+  return {
+    node: { id, address, decide: reviewNotes, process: { program: 'postgres', file: 'postmaster.pid' } },
+  };
 }
 
 /** Chooses the primary's node ID, which becomes its `application_name` when it rejoins as a replica. */

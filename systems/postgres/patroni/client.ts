@@ -4,7 +4,7 @@ import type { ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { tryParseJson } from '../../../util/json.js';
-import { endpointOf } from '../server/conninfo.js';
+import { endpointOf, formatAddress } from '../server/conninfo.js';
 import { derivedTimeout, maxResponseTimeoutMs, measureResponse } from '../server/response-times.js';
 import { settingsOf } from '../server/sessions.js';
 import type { PatroniSettings } from '../settings.js';
@@ -146,7 +146,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
 export function addressOf(cluster: ClusterSpec, node: NodeId): string {
   const { addresses, port } = settingsOf(cluster).patroni;
   const { host } = endpointOf(nodeSpec(cluster, node));
-  return addresses[node] ?? `${host.includes(':') ? `[${host}]` : host}:${port}`;
+  return addresses[node] ?? formatAddress(host, port);
 }
 
 async function createAgent(tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> {

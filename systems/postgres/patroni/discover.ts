@@ -2,6 +2,7 @@ import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from 
 import type { DiscoveredCluster, DiscoveredNode } from '../../../core/ports/discovery.js';
 import { ClusterSpec as ClusterSchema, Name } from '../../../core/spec.js';
 import { queryServerInfo, toDiscoveredNode, negotiateTls } from '../discover.js';
+import { formatAddress } from '../server/conninfo.js';
 import { causeMessageOf, createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
@@ -45,7 +46,7 @@ export async function discoverPatroni(
   const login = await detectLogin(client, cluster);
   const sessions = createSessions(secrets);
   const [first] = members;
-  const serverAddress = ({ host, port }: Member): string => `${host ?? url.hostname}:${port ?? 5432}`;
+  const serverAddress = ({ host, port }: Member): string => formatAddress(host ?? url.hostname, port ?? 5432);
   // An unreachable server is queried again below, where the failure is reported.
   // `settings` is the login plus the TLS options that the first server accepts.
   const settings = first

@@ -1,6 +1,6 @@
 import type { ClusterSpec, ClusterView, NodeView, Obstacle, StopSafety } from '../../../core/index.js';
 import { known, nodesOf } from '../../../core/index.js';
-import { endpointOf } from '../server/conninfo.js';
+import { endpointOf, formatAddress } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import { whyNotPromotable } from './non-promotable.js';
 import type { PatroniFacts } from './facts.js';
@@ -123,7 +123,7 @@ function addressObstacles(cluster: ClusterSpec, shared: PatroniFacts['shared']):
     if (member?.host === undefined) return [];
     const { host, port } = endpointOf(spec);
     if (member.host === host && Number(member.port) === port) return [];
-    const address = `${member.host}:${String(member.port)}`;
+    const address = formatAddress(member.host, String(member.port));
     return [
       {
         code: 'PATRONI_ADDRESS',

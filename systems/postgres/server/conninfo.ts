@@ -123,6 +123,10 @@ export function leadsTo(
 /** Matches loopback addresses and Unix sockets (an empty host, a directory or an abstract `@` name). */
 const isLocal = (host: string): boolean => /^($|[/@]|localhost$|127\.0\.0\.1$|::1$)/.test(host);
 
+/** Returns `host:port`, and adds the brackets around an IPv6 address if they are missing. */
+export const formatAddress = (host: string, port: number | string): string =>
+  host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`;
+
 export function endpointOf(node: Pick<NodeSpec, 'address'>): { host: string; port: number } {
   const colon = node.address.lastIndexOf(':');
   return {
