@@ -44,6 +44,14 @@ interface CommandDeps extends SwitchoverDeps {
   readonly resumedAfterMs: number;
 }
 
+/** The result of each command that recovers from a failed or interrupted switchover. */
+const recoveryEvents = {
+  abandon: (node: NodeId) => `Forced ${node} to stop because its clean shutdown did not complete`,
+  revive: (node: NodeId) => `Restarted ${node} to complete its interrupted promotion`,
+  resume: (node: NodeId) => `Restored ${node} as the primary`,
+  restrain: (node: NodeId) => `Stopped ${node} to cancel its pending promotion`,
+};
+
 /** Executes one command of the switchover reducer, and records the changes in the journal. */
 export async function execute(
   deps: CommandDeps,
@@ -104,8 +112,7 @@ async function applyChange(
   command: Exclude<ChangeCommand, { kind: 'fence' }>,
 ): Promise<void> {
   const { switchover, clients, input, ctx, journal } = deps;
-  // `asides` describes the non-promotable replicas. The cascading ones keep their upstream.
-  const { cluster, asides } = input;
+  const { cluster, asides: nonPromotable } = input;
   if (command.kind === 'prepare') {
     const [changes] = await Promise.all([
       // `quicken` applies temporary optimizations, such as TCP quickack.
@@ -119,7 +126,7 @@ async function applyChange(
     await Promise.all(
       // `tidy` removes leftovers such as unused slots. `reconcile` then updates other references to the
       // primary, such as repmgr's metadata.
-      command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(asides))),
+      command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(nonPromotable))),
     );
     journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
   } else if (command.kind === 'release') await releaseClients(deps, command.node);
@@ -141,7 +148,7 @@ async function changeNode(
   { switchover, clients, input, ctx, journal }: CommandDeps,
   command: Exclude<NodeCommand, { kind: 'fence' }>,
 ): Promise<void> {
-  const { cluster, stopMs, pollMs, asides } = input;
+  const { cluster, stopMs, pollMs, asides: nonPromotable } = input;
   const { node, timeoutMs } = command;
   const limits = { timeoutMs, pollMs };
   const record = (text: string): void => recordEvent(journal, node, text);
@@ -157,7 +164,7 @@ async function changeNode(
     case 'promote': {
       // `wasInterrupted` means that an earlier promotion of this node may already have started a new epoch.
       const { old, begun: wasInterrupted } = command;
-      const options = { ...limits, begun: wasInterrupted, staying: cascadingReplicas(asides) };
+      const options = { ...limits, begun: wasInterrupted, staying: cascadingReplicas(nonPromotable) };
       // Fencing is idempotent, so after a crash it returns the existing fence.
       const fence =
         command.fence ??
@@ -168,24 +175,15 @@ async function changeNode(
       break;
     }
     case 'abandon':
-      await switchover.abandon(cluster, node, limits, ctx);
-      record(`Forced ${node} to stop because its clean shutdown did not complete`);
-      break;
     case 'revive':
-      await switchover.revive(cluster, node, limits, ctx);
-      record(`Restarted ${node} to complete its interrupted promotion`);
-      break;
     case 'resume':
-      await switchover.resume(cluster, node, limits, ctx);
-      record(`Restored ${node} as the primary`);
-      break;
     case 'restrain':
-      await switchover.restrain(cluster, node, limits, ctx);
-      record(`Stopped ${node} to cancel its pending promotion`);
+      await switchover[command.kind](cluster, node, limits, ctx);
+      record(recoveryEvents[command.kind](node));
       break;
     case 'rejoin': {
       const { upstream } = command;
-      const options = { ...limits, stopMs, staying: cascadingReplicas(asides) };
+      const options = { ...limits, stopMs, staying: cascadingReplicas(nonPromotable) };
       await switchover.rejoin(cluster, node, upstream, options, ctx);
       record(`Configured ${node} to replicate from ${upstream}`);
       break;

@@ -1,13 +1,9 @@
-# A preflight check, run by patronictl.ts. Exits with 0 if patronictl reaches the DCS and the REST API, as
-# the watchdog requires, and prints the configuration lines that define callbacks.
-#
-# Arguments: $1 is the data directory, $2 the Patroni scope, and $3 the member name. The first included file
-# provides `ctl`.
-#
-# `ctl` runs patronictl with the running Patroni's configuration. The watchdog is a timer on this host that
-# ends Patroni's maintenance mode if the worker crashes during a switchover.
+# A preflight check, run by patronictl.ts. Succeeds if patronictl reaches the DCS and the REST API, which
+# end-maintenance.sh needs after a worker crash. Also prints the configuration lines that define callbacks.
+data_dir=$1 scope=$2 member=$3
 . ./patronictl.sh
-output=$(ctl version "$2" "$3") || exit
+attach_to_patroni "$data_dir"
+versions=$(run_patronictl version "$scope" "$member") || exit
 # The output has a line "MEMBER: Patroni VERSION" only if the member's REST API responded.
-echo "$output" | grep -q ': Patroni' || { echo "$output" >&2; exit 1; }
-. ./print-callbacks.sh
+if ! echo "$versions" | grep -q ': Patroni'; then echo "$versions" >&2; exit 1; fi
+print_patroni_callbacks

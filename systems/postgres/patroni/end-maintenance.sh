@@ -1,49 +1,68 @@
-# The watchdog script that ends the Patroni maintenance mode of an abandoned switchover. It runs on each host
-# when no worker has renewed the timer (see watchdog.ts). A fenced primary may be the only node with every
-# write, so if there is no leader, it is restarted before Patroni may elect one.
+# Ends the Patroni maintenance mode of a switchover whose worker has crashed. A timer on each host runs this script
+# unless a worker renews it (see watchdog.ts).
 #
-# Arguments: $1 is the data directory, $2 the Patroni scope, and $3 the member name. The included file
-# provides `$data` and `ctl`, and exits with 1 if Patroni is not running. The output is not parsed.
-#
-# `ctl` runs patronictl. rollgate marks its own pause with a `rollgate` key in the dynamic configuration, so
-# an operator's pause is left alone. To fence the primary, rollgate writes a guard (a standby.signal file
-# that contains JSON with "was":"primary") and then stops the server.
+# The switchover may already have fenced (stopped) the primary, which may be the only node with every write. If there
+# is no leader, that node is therefore restarted before Patroni may elect one.
+data_dir=$1 scope=$2 member=$3
+standby_signal=$data_dir/standby.signal
 . ./patronictl.sh
-scope=$2 member=$3
-# A failed query counts as paused, so that the watchdog keeps trying.
-paused_by_rollgate() { output=$(ctl show-config) || return 0; echo "$output" | grep -q '^rollgate:'; }
-# Returns 0 if the cluster has a leader, 1 if it has none, and 2 if the query failed.
-has_leader() {
-  output=$(ctl list -f json) || return 2
-  # Put each member of the JSON array on its own line.
-  members=$(echo "$output" | sed 's/}, {/}\n{/g')
-  # With Citus, the list includes every group, and each has its own leader.
-  group=$(echo "$members" | grep -F "\"Member\": \"$member\"," | grep -o '"Group": [0-9]*,')
-  echo "$members" | grep -F -- "$group" | grep -qE '"Role": "(Standby )?Leader"'
+
+# rollgate marks its own pause with a `rollgate` key, so an operator's pause is left alone. A failed query counts
+# as paused, so that the script keeps trying.
+is_paused_by_rollgate() {
+  dynamic_config=$(run_patronictl show-config) || return 0
+  echo "$dynamic_config" | grep -q '^rollgate:'
 }
-if ! paused_by_rollgate; then
+
+# Prints `present`, `absent`, or `unknown` if the query failed.
+leader_state() {
+  if ! member_array=$(run_patronictl list -f json); then echo unknown; return; fi
+  member_lines=$(echo "$member_array" | sed 's/}, {/}\n{/g')
+  # With Citus, the list includes every group, and each has its own leader.
+  own_group=$(echo "$member_lines" | grep -F "\"Member\": \"$member\"," | grep -o '"Group": [0-9]*,')
+  if echo "$member_lines" | grep -F -- "$own_group" | grep -qE '"Role": "(Standby )?Leader"'; then echo present; else echo absent; fi
+}
+
+has_leader() { [ "$(leader_state)" = present ]; }
+is_patroni_responding() { run_patronictl version "$scope" "$member" | grep -q ': Patroni'; }
+# Before rollgate stops a primary, it writes standby.signal with a JSON record of the node's role.
+is_fenced_primary() { grep -q '^{.*"was":"primary"' "$standby_signal" 2>/dev/null; }
+# Line 8 of postmaster.pid is the server's status.
+is_server_ready() { sed -n 8p "$data_dir/postmaster.pid" 2>/dev/null | grep -q ready; }
+
+wait_up_to_30s_until() {
+  condition=$1 seconds=0
+  until "$condition" || [ $seconds -ge 30 ]; do sleep 1; seconds=$((seconds + 1)); done
+}
+
+attach_to_patroni "$data_dir"
+
+if ! is_paused_by_rollgate; then
   # A hung Patroni may still process a pending pause request, so wait for it to respond and check again.
-  tries=0; until ctl version "$scope" "$member" | grep -q ': Patroni' || [ $tries -ge 30 ]; do sleep 1; tries=$((tries + 1)); done
-  sleep 3; paused_by_rollgate || exit 0
+  wait_up_to_30s_until is_patroni_responding
+  sleep 3
+  if ! is_paused_by_rollgate; then exit 0; fi
 fi
-# Only the host of the fenced primary takes this branch.
-if grep -q '^{.*"was":"primary"' "$data/standby.signal" 2>/dev/null; then
-  # If the primary is still running (line 8 of postmaster.pid is its status), remove the guard, which would
-  # make it a replica at its next start.
-  if sed -n 8p "$data/postmaster.pid" 2>/dev/null | grep -q ready; then rm -f "$data/standby.signal"; fi
-  # Repeat the query until it succeeds, because a restart is safe only if there is known to be no leader.
-  while has_leader; leader_status=$?; [ $leader_status = 2 ]; do sleep 1; done
-  if [ $leader_status = 1 ]; then
-    rm -f "$data/standby.signal"
-    ctl restart --force "$scope" "$member"
+
+if is_fenced_primary; then
+  # A primary that was never stopped must not become a replica at its next start.
+  if is_server_ready; then rm -f "$standby_signal"; fi
+  # A restart is safe only if there is known to be no leader.
+  while leader=$(leader_state); [ "$leader" = unknown ]; do sleep 1; done
+  if [ "$leader" = absent ]; then
+    rm -f "$standby_signal"
+    run_patronictl restart --force "$scope" "$member"
   fi
 fi
+
 # Give the fenced primary time to become the leader, but not indefinitely, because its host may be down.
-tries=0; until has_leader || [ $tries -ge 30 ]; do sleep 1; tries=$((tries + 1)); done
+wait_up_to_30s_until has_leader
+
 # Limit the retries, because Patroni or its DCS may be permanently gone.
-tries=0; while paused_by_rollgate && [ $tries -lt 1000 ]; do
-  ctl resume
+tries=0
+while is_paused_by_rollgate && [ $tries -lt 1000 ]; do
+  run_patronictl resume
   # The REST API may reject `resume`. This command writes directly to the DCS, which Patroni polls.
-  ctl edit-config --quiet --force -s pause=null -s rollgate=null
+  run_patronictl edit-config --quiet --force -s pause=null -s rollgate=null
   sleep 1; tries=$((tries + 1))
 done

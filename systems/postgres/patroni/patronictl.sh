@@ -1,31 +1,48 @@
-# Included by the other Patroni scripts. Finds the running Patroni that manages the data directory $1, or
-# exits with 1.
-#
-# Sets `$data` and `$config` (Patroni's configuration path), and defines `ctl`, which runs patronictl with
-# that Patroni's configuration and environment. The worker therefore does not have to send credentials.
+# Functions that run patronictl with the configuration and environment of a running Patroni, so that the worker
+# does not have to send credentials. Call `attach_to_patroni` first.
 # https://patroni.readthedocs.io/en/latest/patronictl.html
-data=$1 config=''
-# Succeeds if the configuration $1 names this data directory. Whole paths are compared, because clusters can
-# share a prefix.
-names_data_dir() {
-  grep -rhs data_dir "$1" | tr -d '[:blank:]\042\047' | sed 's/.*data_dir://; s/[,}#].*//; s,/*$,,' | grep -qxF -- "$data"
+
+# Prints the `data_dir` values in the configuration file or directory $1, without quotes and trailing slashes.
+print_data_dirs() { grep -rhs data_dir "$1" | tr -d '[:blank:]\042\047' | sed 's/.*data_dir://; s/[,}#].*//; s,/*$,,'; }
+
+# Prints one NUL-separated entry of the file $1 per line. A line break within an entry becomes `?`.
+print_proc_entries() { tr '\n\0' '?\n' <"$1"; }
+
+# Quotes and exports each PATRONI_NAME=value line of $1.
+export_settings() { eval "$(printf '%s\n' "$1" | sed "s/'/'\\\\''/g; s/=/='/; s/^P.*/export &'/")"; }
+
+# Finds this user's Patroni process that manages the data directory $1, and adopts its settings. Exits with 1 if
+# there is none.
+attach_to_patroni() {
+  wanted_dir=$1
+  # Use a single grep, because the server has one process per client.
+  # shellcheck disable=SC2013 # These paths have no blanks.
+  for cmdline in $(grep -lsa patroni /proc/[0-9]*/cmdline); do
+    process_dir=${cmdline%/cmdline}
+    [ -O "$cmdline" ] || continue
+    # Skip PostgreSQL processes, whose titles contain client-controlled text that can include line breaks.
+    case $(readlink "$process_dir/exe") in */postgres | */postgres' (deleted)') continue ;; esac
+    arguments=$(print_proc_entries "$cmdline" 2>/dev/null)
+    patroni_binary=$(echo "$arguments" | grep -m 1 -E '(^|/)patroni$') || continue
+    patroni_config=$(echo "$arguments" | tail -n 1)
+    # The systemd unit may pass settings, especially credentials, through Environment= and EnvironmentFile=.
+    settings=$(print_proc_entries "$process_dir/environ" | grep '^PATRONI_[A-Z0-9_]*=')
+    if print_data_dirs "$patroni_config" | grep -qxF -- "$wanted_dir" ||
+      printf '%s\n' "$settings" | grep -qxF -- "PATRONI_POSTGRESQL_DATA_DIR=$wanted_dir"; then
+      export_settings "$settings"
+      return 0
+    fi
+  done
+  echo "no running Patroni process manages $wanted_dir" >&2; exit 1
 }
-# Use a single grep, because the server has one process per client.
-# shellcheck disable=SC2013 # These paths have no blanks.
-for cmdline in $(grep -lsa patroni /proc/[0-9]*/cmdline); do
-  [ -O "$cmdline" ] || continue
-  # Skip PostgreSQL processes, whose titles contain client-controlled text that can include line breaks.
-  case $(readlink "${cmdline%cmdline}exe") in */postgres | */postgres' (deleted)') continue ;; esac
-  arguments=$(tr '\n\0' '?\n' <"$cmdline" 2>/dev/null)
-  executable=$(echo "$arguments" | grep -m 1 -E '(^|/)patroni$') || continue
-  config=$(echo "$arguments" | tail -n 1)
-  # The systemd unit may pass settings, especially credentials, through Environment= and EnvironmentFile=.
-  environment=$(tr '\n\0' '?\n' <"${cmdline%cmdline}environ" | grep '^PATRONI_[A-Z0-9_]*=')
-  if names_data_dir "$config" || printf '%s\n' "$environment" | grep -qxF -- "PATRONI_POSTGRESQL_DATA_DIR=$data"; then break; fi
-  config=
-done
-[ -n "$config" ] || { echo "no running Patroni process manages $data" >&2; exit 1; }
-# Quote each NAME=value line and export it.
-eval "$(printf '%s\n' "$environment" | sed "s/'/'\\\\''/g; s/=/='/; s/^P.*/export &'/")"
-[ -x "${executable}ctl" ] && executable=${executable}ctl || executable=patronictl
-ctl() { "$executable" -c "$config" "$@" </dev/null; }
+
+print_patroni_config_path() { printf '%s\n' "$patroni_config"; }
+
+# Prints the configuration lines that define the on_stop, on_start and on_restart callbacks, if any.
+print_patroni_callbacks() { grep -rhsE '^[^#]*on_(stop|start|restart).*:' "$patroni_config" || true; }
+
+# Prefers the patronictl that is installed next to the running Patroni.
+run_patronictl() {
+  if [ -x "${patroni_binary}ctl" ]; then ctl_binary=${patroni_binary}ctl; else ctl_binary=patronictl; fi
+  "$ctl_binary" -c "$patroni_config" "$@" </dev/null
+}

@@ -1,4 +1,5 @@
-# Prints the configuration lines that define Patroni's on_stop, on_start and on_restart callbacks, which
-# stop-callback.ts parses. It requires `$config` from `patronictl.sh`, takes no arguments, and always succeeds.
-# shellcheck disable=SC2154
-grep -rhsE '^[^#]*on_(stop|start|restart).*:' "$config" || true
+# Prints the configuration lines that define Patroni's callbacks, which stop-callback.ts parses.
+data_dir=$1
+. ./patronictl.sh
+attach_to_patroni "$data_dir"
+print_patroni_callbacks

@@ -22,7 +22,7 @@ import { dataDirOf } from './patronictl.js';
 
 type Deps = Pick<Dependencies, 'host' | 'client'>;
 
-const printCallbacks = `${loadScript(import.meta.url, './patronictl.sh')}\n${loadScript(import.meta.url, './print-callbacks.sh')}`;
+const printCallbacks = loadScript(import.meta.url, './print-callbacks.sh');
 
 /**
  * Parses the `on_stop` callback from configuration lines, or returns `undefined` if there is none. rollgate

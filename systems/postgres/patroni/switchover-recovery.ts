@@ -1,14 +1,7 @@
 // The switchover steps that restore a primary, or return a node to Patroni's control.
 //
 // During a switchover, Patroni is in maintenance mode, and rollgate fences the primary by writing
-// `standby.signal` and stopping it. A state machine selects a step from the observed state of the nodes:
-//
-//   situation                            step        maintenance mode afterward
-//   A promotion was interrupted.         `revive`    ended
-//   A promotion must be canceled.        `restrain`  unchanged
-//   The fenced primary must return.      `resume`    unchanged
-//   The primary has crashed.             `recover`   ended only if the restart fails
-//   A node must stream from the primary. `rejoin`    ended
+// `standby.signal` and stopping it.
 //
 // A watchdog timer on each host also ends the mode if no worker renews it. `requireMaintenance` then throws,
 // so that rollgate and Patroni never act concurrently. `maintenance.wake` triggers a member's HA loop.
@@ -46,7 +39,7 @@ const recoverMs = 15_000;
  * Handles an interrupted promotion by ending maintenance mode, so that Patroni recovers according to the
  * leader lock.
  */
-export const revive =
+export const delegateRecoveryToPatroni =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['revive'] =>
   async (cluster, _node, { timeoutMs }, ctx) => {
     await deps.maintenance.end(cluster, ctx);
@@ -57,14 +50,14 @@ export const revive =
  * Restarts the previous primary before maintenance mode ends. It may have released the leader lock, and a replica
  * that lacks the last writes could otherwise acquire it.
  */
-export const resume =
+export const restorePrimary =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['resume'] =>
   async (cluster, node, options, ctx) => {
     // With the `idle` dependencies, stopping a server leaves its Patroni running.
     const { client, idle } = deps;
     const host = deps.host(nodeSpec(cluster, node));
     if (!(await respondsAs(deps, cluster, node, 'primary'))) {
-      await awaitLock(deps, cluster, node, options.timeoutMs, ctx);
+      await awaitLeaderLockRelease(deps, cluster, node, options.timeoutMs, ctx);
       await requireMaintenance(deps, cluster, node, ctx);
       await requireNoOtherPrimary(idle, cluster, node, ctx);
       // The fenced server may still be exiting, or may have been started as a standby.
@@ -84,7 +77,7 @@ export const resume =
  * Stops a replica, which also cancels a pending promotion. In maintenance mode only the server stops, and its
  * Patroni keeps running.
  */
-export const restrain =
+export const cancelPromotion =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
     if (await isInMaintenance(deps, cluster)) {
@@ -122,7 +115,7 @@ export const rejoin =
   };
 
 /** Like Patroni, tries to restart a crashed primary first, because it has every write. */
-export const recover =
+export const restartCrashedPrimary =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['recover'] =>
   async (cluster, node, { pollMs }, ctx) => {
     const { client, idle, maintenance } = deps;
@@ -161,7 +154,7 @@ function requireNoOtherPrimary(
  * Waits until no other node holds the leader lock. A holder could still be promoted, for example after its
  * `pre_promote` script.
  */
-async function awaitLock(
+async function awaitLeaderLockRelease(
   { maintenance }: Dependencies,
   cluster: ClusterSpec,
   node: NodeId,

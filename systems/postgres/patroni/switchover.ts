@@ -28,7 +28,13 @@ import {
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
-import { recover, rejoin, restrain, resume, revive } from './switchover-recovery.js';
+import {
+  restartCrashedPrimary,
+  rejoin,
+  cancelPromotion,
+  restorePrimary,
+  delegateRecoveryToPatroni,
+} from './switchover-recovery.js';
 
 /** If the last check of maintenance mode is older than this, it is repeated before the primary stops. */
 const recheckAfterMs = 500;
@@ -45,10 +51,8 @@ const reconnectMs = 8000;
  * acquires the lock, promotes its server and runs its callbacks. Because the lock moves first, it agrees with
  * the primary whenever maintenance mode ends.
  *
- * A state machine observes the nodes (`look`) and calls these steps. To fence is to stop the primary cleanly
- * so that it can restart only as a standby, and `heir` is the candidate. A watchdog timer on each host ends
- * maintenance mode unless `maintenance.renew` resets it, and `requireMaintenance` throws once the mode has
- * ended. With a `handover`, Patroni performs the whole switchover instead.
+ * A watchdog timer on each host ends maintenance mode unless `maintenance.renew` resets it, and `requireMaintenance`
+ * throws once the mode has ended. With a `handover`, Patroni performs the whole switchover instead.
  */
 export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
   /** Patroni keeps running while its server is stopped. */
@@ -68,12 +72,10 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     // Patroni manages primary_conninfo and its own metadata.
     reconcile: undefined,
     handover,
-    // `rehearse` runs preflight checks. `makeReady` and `quicken` run shortly before the fence.
     rehearse: (...input) => checkPatroniSwitchover(deps, ...input),
     look: observe(deps),
     prepare: prepare(deps),
-    makeReady: makeReady(deps),
-
+    makeReady: prepareFence(deps),
     quicken: (cluster, ctx) => enableDcsQuickack(deps, cluster, ctx),
     fence: fence(deps),
 
@@ -82,17 +84,14 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
       return postgres.promote(cluster, candidate, fence, options, ctx);
     },
 
-    // The recovery steps handle a hung shutdown (`abandon`), an interrupted promotion (`revive`), a return to
-    // the old primary (`resume`), a crashed primary (`recover`) and a promotion that must be canceled
-    // (`restrain`).
     async abandon(cluster, node, options, ctx) {
       await requireMaintenance(deps, cluster, node, ctx);
       await postgres.abandon(cluster, node, options, ctx);
     },
-    revive: revive(deps),
-    resume: resume(deps),
-    recover: recover(deps),
-    restrain: restrain(deps),
+    revive: delegateRecoveryToPatroni(deps),
+    resume: restorePrimary(deps),
+    recover: restartCrashedPrimary(deps),
+    restrain: cancelPromotion(deps),
     rejoin: rejoin(deps),
 
     tidy: (cluster, _node, ctx) => endMaintenance(deps, cluster, ctx),
@@ -118,12 +117,12 @@ const observe =
     const { maintenance, postgres } = deps;
     const [nodes, status] = await Promise.all([
       postgres.look(cluster, group, options, ctx),
-      maintenance.look(cluster).catch(messageOf),
+      maintenance.look(cluster).catch((error: unknown) => new Error(messageOf(error))),
     ]);
-    if (typeof status === 'string') {
+    if (status instanceof Error) {
       // Without the leader lock and the tags, no node is known to be the primary or a candidate.
       await sleep(wakeEveryMs, ctx.signal);
-      return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: status }));
+      return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: status.message }));
     }
     const hasPrimary = nodes.some((n) => n.kind === 'primary');
     if (status.pause === true) {
@@ -142,10 +141,12 @@ const observe =
     const { members } = status;
     // In synchronous mode, Patroni switches over only to a synchronous standby.
     const needsSyncStandby = usesHandover(cluster) && members.some(isSyncStandby);
-    const barred = members
+    const nonPromotable = members
       .filter((m) => hasTag(m, 'nofailover') || (needsSyncStandby && !isSyncStandby(m)))
       .map((m) => m.name);
-    return applyLeaderLock(nodes, members).map((n) => (barred.includes(n.node) ? withoutPosition(n) : n));
+    return applyLeaderLock(nodes, members).map((n) =>
+      nonPromotable.includes(n.node) ? withoutPosition(n) : n,
+    );
   };
 
 const prepare =
@@ -165,7 +166,7 @@ const prepare =
 /**
  * Runs immediately before clients are paused, after `prepare` and the canary write that tests replication.
  */
-const makeReady =
+const prepareFence =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['makeReady'] =>
   async (cluster, primary, candidate, ctx) => {
     const { maintenance, stopCallbacks } = deps;
@@ -188,6 +189,7 @@ const fence =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['fence'] =>
   async (cluster, primary, options, ctx) => {
     const { idle, postgres } = deps;
+    const { heir: candidate } = options;
     await requireMaintenance(deps, cluster, primary, ctx);
     const checkedAt = performance.now();
     const beforeStop = async (): Promise<void> => {
@@ -203,7 +205,7 @@ const fence =
       logFailure(ctx, `trigger the Patroni HA loop on ${primary}`),
     );
     // Patroni does not wait for its callbacks either.
-    void notifyStopped(deps, cluster, primary, options.heir, ctx).catch(
+    void notifyStopped(deps, cluster, primary, candidate, ctx).catch(
       logFailure(ctx, 'run the on_stop callback'),
     );
     return fence;
@@ -211,7 +213,7 @@ const fence =
 
 /**
  * Runs Patroni's `on_stop` callback, which Patroni skips when it did not stop the server itself. The cache is
- * empty if another worker ran `makeReady`.
+ * empty if another worker ran `prepareFence`.
  */
 const notifyStopped = async (
   deps: PatroniSwitchoverDeps,

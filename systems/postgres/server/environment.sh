@@ -1,9 +1,9 @@
 # Included by the scripts that run a node's `archive_command` or `restore_command`. The `sed` script turns
 # each variable of the postmaster into a quoted `export`.
 #
-# `as_server COMMAND` runs a shell command with the environment of the server in the current directory. Archive tools read their
+# Runs the shell command $1 with the environment of the server in the current directory. Archive tools read their
 # configuration from it.
-as_server() (
+with_server_environment() (
   # The first substitution escapes single quotes, and the second selects valid variable names. `command` keeps
   # a failed `export` from terminating the shell. The function is a subshell, so the caller is unaffected.
   eval "$(tr '\0' '\n' 2>/dev/null <"/proc/$(sed 1q postmaster.pid)/environ" | sed -n "s/'/'\"'\"'/g; s/^[A-Za-z_][A-Za-z0-9_]*=.*/command export '&'/p")"

@@ -1,8 +1,7 @@
 # Usage: job.sh begin|look|end JOB_DIRECTORY JOB_ID [SCRIPT ARGUMENT...]
 #
 # Starts (begin), polls (look) or terminates and removes (end) a background job that outlives the worker.
-# job.ts is the caller. The job's processes hold a lock on the file `alive`, and the file `which` contains
-# its ID. A nonzero exit code means that the operation itself failed. The first output line is one of:
+# job.ts is the caller. A nonzero exit code means that the operation itself failed. The first output line is one of:
 #
 # - runs: The job is running.
 # - none: The job does not exist, or ended without an exit code.
@@ -10,34 +9,35 @@
 # - A number: The job's exit code. Its output follows.
 . ../../../shell/lasts.sh
 operation=$1 job=$2 job_id=$3; shift 3
-[ "$operation" = begin ] || [ -d "$job" ] || { echo none; exit; }
+running_lock=$job/alive id_file=$job/which exit_code_file=$job/code
+if [ "$operation" != begin ] && [ ! -d "$job" ]; then echo none; exit; fi
 # The control lock on the parent directory serializes concurrent calls of this script.
 exec 9<"${job%/*}/"
 flock -w 15 9 || { echo "timed out waiting for the lock on ${job%/*}" >&2; exit 1; }
-# A job is running if its lock cannot be taken and it has not written its exit code to `code`.
-is_running() { [ -e "$job/alive" ] && ! flock -n "$job/alive" true && ! [ -e "$job/code" ]; }
-is_same_job() { [ "$(cat "$job/which" 2>/dev/null)" = "$job_id" ]; }
-remove_job() { [ ! -d "$job" ] || { (cd "$job" && rm -f alive which pid out err code code.new) && rmdir "$job"; }; }
+# A job is running if its lock cannot be taken and it has not written its exit code.
+is_running() { [ -e "$running_lock" ] && ! flock -n "$running_lock" true && ! [ -e "$exit_code_file" ]; }
+is_same_job() { [ "$(cat "$id_file" 2>/dev/null)" = "$job_id" ]; }
+remove_job() { if [ -d "$job" ]; then (cd "$job" && rm -f alive which pid out err code code.new) && rmdir "$job"; fi; }
 
 if [ "$operation" = end ]; then
   # Signal the job's whole process group (the negative PID), and wait up to 5 seconds for its lock each time.
   for signal in TERM KILL; do
-    if is_running; then kill -s "$signal" -- "-$(cat "$job/pid")"; flock -w 5 "$job/alive" true; fi
+    if is_running; then kill -s "$signal" -- "-$(cat "$job/pid")"; flock -w 5 "$running_lock" true; fi
   done
-  if is_running; then echo "could not terminate a process that holds the lock $job/alive" >&2; exit 1; fi
+  if is_running; then echo "could not terminate a process that holds the lock $running_lock" >&2; exit 1; fi
   remove_job && echo none
 elif is_running; then
   if is_same_job; then echo runs; else echo other; cat "/proc/$(cat "$job/pid")/cmdline" || true; fi
-elif is_same_job && [ -s "$job/code" ]; then
-  cat "$job/code" "$job/out"; tail -c 8000 "$job/err" >&2
+elif is_same_job && [ -s "$exit_code_file" ]; then
+  cat "$exit_code_file" "$job/out"; tail -c 8000 "$job/err" >&2
 elif [ "$operation" = look ]; then
   echo none
 else
   # Start the job. `lasts` fails if systemd-logind would kill background processes at logout.
   lasts || { echo 'the background job would be killed when the worker disconnects. Set KillUserProcesses=no in logind.conf on this host' >&2; exit 1; }
-  remove_job && mkdir -m 700 "$job" && echo "$job_id" >"$job/which" && cd / || exit
+  remove_job && mkdir -m 700 "$job" && echo "$job_id" >"$id_file" && cd / || exit
   # The job inherits this descriptor, so the kernel releases the lock when its last process exits.
-  exec 8>"$job/alive"; flock 8
+  exec 8>"$running_lock"; flock 8
   # The wrapper holds the control lock (file descriptor 9) until it has recorded its PID, so other callers
   # can always signal it.
   # shellcheck disable=SC2016

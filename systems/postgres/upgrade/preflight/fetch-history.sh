@@ -1,18 +1,12 @@
-# Prints a timeline history file from the WAL archive, or nothing if the archive lacks it. Run by
-# archived-timelines.ts.
+# Prints a timeline history file from the WAL archive, or nothing if the archive lacks it. archived-timelines.ts
+# uses this to detect a timeline that another server archived, which a restarted standby would follow.
 #
-# $1 is the data directory, RESTORE is the expanded restore_command, and $2 is the path to which that command
-# writes. The included file provides `as_server`. An exit code of 125 or above means that the archive could
-# not be checked.
-#
-# This preflight check detects a timeline that another server archived, which a restarted standby would
-# follow. `as_server` runs a command with the running server's environment.
+# An exit code of 125 or above means that the archive could not be checked.
+data_dir=$1 restored_file=$2 restore_command=$RESTORE
 . ../../server/environment.sh
-cd "$1" || exit 125
-fetched=$2
-trap 'rm -f "$fetched"' EXIT
-as_server "$RESTORE"; status=$?
+cd "$data_dir" || exit 125
+trap 'rm -f "$restored_file"' EXIT
+with_server_environment "$restore_command"; status=$?
 # PostgreSQL also treats an exit status above 125 as a failure, and any other as a missing file.
-[ "$status" -le 125 ] || exit "$status"
-# Print the file only if the command succeeded and created it.
-[ "$status" -ne 0 ] || [ ! -e "$fetched" ] || cat "$fetched"
+if [ "$status" -gt 125 ]; then exit "$status"; fi
+if [ "$status" -eq 0 ] && [ -e "$restored_file" ]; then cat "$restored_file"; fi

@@ -1,22 +1,19 @@
-# Archives a WAL segment that save-unarchived.sh copied, and removes the copy. Run by unarchived.ts.
+# Archives a WAL segment that save-unarchived.sh copied, and removes the copy. Run by unarchived.ts after a
+# switchover, when the previous primary is a standby and no longer archives the WAL that it wrote.
 #
-# $1 is the data directory, $2 the path of the copy, and ARCHIVE the expanded archive_command. The included
-# file provides `as_server`. Prints nothing. Exits with 44 if the segment was not saved, and with 1 if
-# archiving fails.
-#
-# After a switchover, the previous primary is a standby and no longer archives the WAL that it wrote, so its
-# remaining segments were copied aside. `as_server` runs a command with the server's environment. `${2##*/}`
-# is the segment name, and `${2%/*}` the directory of the copies.
+# Exits with 44 if the segment was not saved, and with 1 if archiving fails.
+data_dir=$1 copy=$2 archive_command=$ARCHIVE
+segment=${copy##*/} copies_dir=${copy%/*}
+original_status=pg_wal/archive_status/$segment copy_status=$copies_dir/archive_status/$segment
 . ../../server/environment.sh
-cd "$1" || exit
-status=pg_wal/archive_status/${2##*/}
-if [ ! -e "$status.done" ]; then
+cd "$data_dir" || exit
+if [ ! -e "$original_status.done" ]; then
   # An empty file stands for a segment that could not be copied.
-  [ -s "$2" ] || exit 44
+  if [ ! -s "$copy" ]; then exit 44; fi
   # Asynchronous pgBackRest archives only files that are marked as ready next to the given path.
-  mkdir -p "${2%/*}/archive_status" && : >"${2%/*}/archive_status/${2##*/}.ready" && as_server "$ARCHIVE" || exit 1
+  mkdir -p "$copies_dir/archive_status" && : >"$copy_status.ready" || exit 1
+  with_server_environment "$archive_command" || exit 1
 fi
-# If the original is still marked as ready, mark it as done. Otherwise the server would archive it again
-# after a promotion, which many commands reject.
-[ ! -e "$status.ready" ] || mv "$status.ready" "$status.done"
-rm -f "${2%/*}/archive_status/${2##*/}.ready" "$2" && find "${2%/*}" -type d -empty -delete
+# Keep the server from archiving the segment again after a promotion, which many commands reject.
+if [ -e "$original_status.ready" ]; then mv "$original_status.ready" "$original_status.done"; fi
+rm -f "$copy_status.ready" "$copy" && find "$copies_dir" -type d -empty -delete

@@ -10,16 +10,9 @@ import { requireNoPrimary } from './node-state.js';
  * The steps that recover from a failed or interrupted switchover. `core/switchover/next-step.ts` decides
  * which one applies.
  *
- *   observed state                                  step         result
- *   the old primary's shutdown hangs                `abandon`    stopped, possibly uncleanly
- *   the candidate stopped during its promotion      `revive`     running replica
- *   an unwanted promotion may still take effect     `restrain`   stopped candidate
- *   no replica can replace the stopped primary      `resume`     running primary without a guard
- *   the primary still runs after an aborted fence   `resume`     the same, without a restart
- *
  * The fence shuts the primary down with a guard, a record in `standby.signal` that permits rollgate to
- * restart the node. `resume` must remove that file, so it first writes the guard to one that PostgreSQL
- * ignores. `cleanPrimary` means that `pg_control` shows a primary's shutdown checkpoint.
+ * restart the node. `restorePrimary` must remove that file, so it first writes the guard to one that
+ * PostgreSQL ignores. `cleanPrimary` means that `pg_control` shows a primary's shutdown checkpoint.
  */
 
 /**
@@ -30,7 +23,7 @@ const lingerMs = 1000;
 const never = (): Promise<boolean> => Promise.resolve(false);
 
 /** Restarts a fenced primary as the primary, after verifying that no other node is one. */
-export const resume =
+export const restorePrimary =
   (deps: SwitchoverDependencies): FencedSwitchover['resume'] =>
   async (cluster, primary, options, ctx) => {
     const host = deps.host(nodeSpec(cluster, primary));
@@ -45,11 +38,10 @@ export const resume =
       // An operator may have started the node as a standby. It has written nothing since the fence, so it can
       // still resume.
       await ensureStopped(deps, cluster, primary, { ...options, lingerMs, isNeeded: never }, ctx);
-    }
-    // Keep a guard until the node responds, so that a retry starts it again after a failed start or a worker
-    // crash.
-    if (!isPrimary)
+      // Keep a guard until the node responds, so that a retry starts it again after a failed start or a worker
+      // crash.
       await writeResumeGuard(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
+    }
     await host.files.remove(standbySignal, ctx);
     if (!isPrimary) {
       await host.lifecycle.start(launch, ctx);
@@ -66,7 +58,7 @@ const quitMs = 15_000;
  * is safe because no commits are acknowledged in the meantime, and the server runs crash recovery at its next
  * start. https://www.postgresql.org/docs/17/server-shutdown.html
  */
-export const abandon =
+export const forceStopPrimary =
   ({ host: hostOf, launch: launchOf }: SwitchoverDependencies): FencedSwitchover['abandon'] =>
   async (cluster, node, limits, ctx) => {
     const host = hostOf(nodeSpec(cluster, node));
@@ -83,7 +75,7 @@ export const abandon =
  * Starts a candidate whose promotion was interrupted. It continues as a standby on its own timeline until it
  * is promoted again.
  */
-export const revive =
+export const restartCandidate =
   (deps: SwitchoverDependencies): FencedSwitchover['revive'] =>
   async (cluster, node, limits, ctx) => {
     // This only configures the node. There is no primary, so `undefined` keeps its connection settings.
@@ -97,7 +89,7 @@ export const revive =
  * restart discards the request. The next observation shows whether the node was promoted before it stopped.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL
  */
-export const restrain =
+export const cancelPromotion =
   (deps: SwitchoverDependencies): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
     const host = deps.host(nodeSpec(cluster, node));

@@ -19,7 +19,7 @@ import { fence } from './fence.js';
 import { observeNodes } from './node-state.js';
 import { promote } from './promote.js';
 import { rejoin } from './rejoin.js';
-import { abandon, restrain, resume, revive } from './resume.js';
+import { forceStopPrimary, cancelPromotion, restorePrimary, restartCandidate } from './resume.js';
 
 /**
  * Creates the switchover steps for PostgreSQL without Patroni. The fence is a fast shutdown, in which the
@@ -27,9 +27,7 @@ import { abandon, restrain, resume, revive } from './resume.js';
  * `pg_control` then gives the final LSN, and `standby.signal` ensures that a restart cannot create a second
  * primary. https://www.postgresql.org/docs/17/server-shutdown.html
  *
- * A state machine observes the nodes (`look`) and selects each step. The normal order is `rehearse`
- * (preflight checks), `prepare`, `fence`, `promote`, `rejoin` (as a replica), `tidy` and `reconcile`.
- * `staying` lists the replicas that keep their upstream.
+ * `core/switchover/next-step.ts` selects each step. The normal order is `prepare`, `fence`, `promote` and `rejoin`.
  */
 export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover => ({
   kind: 'fence',
@@ -40,14 +38,13 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   callsBeforeStop: true,
   fence: fence(deps),
   promote: promote(deps),
-  // The recovery steps force a hung shutdown (`abandon`), restart an interrupted candidate (`revive`),
-  // restore the old primary (`resume`) and cancel a pending promotion (`restrain`).
-  abandon: abandon(deps),
-  revive: revive(deps),
-  resume: resume(deps),
-  restrain: restrain(deps),
+  abandon: forceStopPrimary(deps),
+  revive: restartCandidate(deps),
+  resume: restorePrimary(deps),
+  restrain: cancelPromotion(deps),
   rejoin: rejoin(deps),
-  tidy: (cluster, node, _ctx, staying) => cleanUpSlots(deps.sessions, cluster, node, staying),
+  tidy: (cluster, node, _ctx, cascadingReplicas) =>
+    cleanUpSlots(deps.sessions, cluster, node, cascadingReplicas),
   // If the cluster uses repmgr, its daemons are paused during the switchover, and `reconcile` updates its
   // metadata.
   overrides: (cluster, primary) => pauseRequests(deps.sessions, cluster, primary),
@@ -73,7 +70,7 @@ async function prepare(
   from: string,
   candidates: readonly string[],
   ctx: EffectContext,
-  staying: readonly NodeId[] = [],
+  cascadingReplicas: readonly NodeId[] = [],
 ): Promise<void> {
   await Promise.all(
     candidates.map((candidate) => awaitSlotSync(sessions, cluster, { from, candidate }, ctx)),
@@ -82,7 +79,9 @@ async function prepare(
   await bypassVirtualIp(sessions, cluster, from, ctx);
   const externalSlots = await listExternalSlots(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};
-  const members = cluster.nodes.filter((n) => n.group === group && !staying.includes(n.id)).map((n) => n.id);
+  const members = cluster.nodes
+    .filter((n) => n.group === group && !cascadingReplicas.includes(n.id))
+    .map((n) => n.id);
   const configured = await Promise.all(
     members.map(async (id) => ({ id, slot: await sessions.on(cluster, id, primarySlotName) })),
   );

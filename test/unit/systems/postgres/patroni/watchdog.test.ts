@@ -85,6 +85,13 @@ onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async (
   expect(await found()).toBe(`${path}\n`);
 });
 
+onLinux('prints the callbacks that are not commented out', async () => {
+  const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/print-callbacks.sh');
+  await beginPatroni(`${at('data')}\n  callbacks:\n    on_stop: /bin/vip\n    # on_start: /bin/vip`);
+  const { stdout } = await createScripts()(stub.machine).asLogin()(script, [at('data')], ctx);
+  expect(stdout.toString().trim()).toBe('on_stop: /bin/vip');
+});
+
 onLinux('R-PLAN-2: detects a REST API that rejects patronictl', async () => {
   await beginPatroni(at('data'));
   stub.stand('patronictl', 'echo "p1: failed to get version: certificate verify failed"');
