@@ -46,7 +46,9 @@ export class ClusterModel {
   private acknowledged = 0;
   private readonly faultRate: number;
   /** A command that fails for as long as faults last. */
-  private readonly brokenCommand: ChangeCommand['kind'] | undefined;
+  private brokenCommand: ChangeCommand['kind'] | undefined;
+  /** Whether the router accepts only `a` for as long as faults last, which provokes a failback. */
+  private readonly rejectsNewPrimary: boolean;
 
   constructor(private readonly random: Random) {
     this.nodes = ['a', 'b', 'c', 'd'].slice(0, random.pick([2, 3, 3, 4])).map((id) => ({
@@ -58,6 +60,7 @@ export class ClusterModel {
     }));
     this.faultsEndAt = random.pick([1000, 8000, 25_000]);
     this.faultRate = random.pick([0.05, 0.2, 0.5]);
+    this.rejectsNewPrimary = random.chance(0.4);
     this.usesHandover = random.chance(0.1);
     this.brokenCommand = random.chance(0.4)
       ? random.pick(['promote', 'resume', 'release', 'revive'])
@@ -96,6 +99,15 @@ export class ClusterModel {
   execute(command: ChangeCommand): CommandResult {
     if (command.kind === 'promote' && command.fence)
       assert.deepEqual(command.fence.position, command.old.position, 'promoted with a stale fence');
+    if (
+      command.kind === 'release' &&
+      command.node !== 'a' &&
+      this.rejectsNewPrimary &&
+      this.now < this.faultsEndAt
+    ) {
+      this.brokenCommand = this.random.pick(['fence', 'promote', 'rejoin', undefined]);
+      return failure('ROUTER_REFUSED');
+    }
     const isBroken = command.kind === this.brokenCommand && this.now < this.faultsEndAt;
     if (!isBroken && !this.injectsFault()) return { kind: 'completed', fence: this.apply(command) };
     if (command.kind === 'release') return failure('ROUTER_REFUSED');

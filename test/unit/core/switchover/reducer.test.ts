@@ -12,7 +12,7 @@ import type {
 import { createRandom, type Random } from '../random.js';
 import { ClusterModel } from './cluster-model.js';
 
-const seeds = 1000;
+const seeds = 2000;
 const attemptTimeoutMs = 30_000;
 /** An upper bound for the time between two observations. */
 const maxRoundMs = 1500;
