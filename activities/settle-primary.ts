@@ -52,18 +52,8 @@ export async function settlePrimary(
   const options = { ...move, group, pollMs };
   const { node, epoch, at, warning } = await switchover.transfer(cluster, move.from, options, ctx);
   await clients.sendTo(node);
-  return {
-    primary: node,
-    epoch,
-    promotedAt: at,
-    did: [
-      {
-        node,
-        at,
-        isSentence: true,
-        text: `Transferred leadership to ${node} (epoch ${epoch})${warning ? `, although the transfer reported an error: ${warning}` : ''}`,
-      },
-      ...(await attach()),
-    ],
-  };
+  const caveat = warning ? `, although the transfer reported an error: ${warning}` : '';
+  const text = `Transferred leadership to ${node} (epoch ${epoch})${caveat}`;
+  const transferred = { node, at, text, isSentence: true } as const;
+  return { primary: node, epoch, promotedAt: at, did: [transferred, ...(await attach())] };
 }

@@ -162,14 +162,9 @@ function recordObservation(previous: SwitchoverState, nodes: readonly NodeState[
 
   const { since } = state.candidateSilence;
   const checks = state.candidateSilence.checks + 1;
-  const failure =
-    move && checks >= confirmations && state.now - since >= maxSilenceMs
-      ? notSwitchedOver(move, {
-          nodes,
-          observedFence,
-          switchoverError: `${listed(silent)} stopped responding`,
-        })
-      : undefined;
+  const givesUp = move && checks >= confirmations && state.now - since >= maxSilenceMs;
+  const switchoverError = `${listed(silent)} stopped responding`;
+  const failure = givesUp ? notSwitchedOver(move, { nodes, observedFence, switchoverError }) : undefined;
   return { ...state, candidateSilence: { checks, since }, failure: state.failure ?? failure };
 }
 

@@ -86,10 +86,8 @@ export const cancelPromotion =
     }
     const stop = new AbortController();
     // Before a synchronous standby stops, Patroni waits for the leader's HA loop to select another one.
-    const waking = wakeLeader(deps, cluster, {
-      ...ctx,
-      signal: AbortSignal.any([ctx.signal, stop.signal]),
-    });
+    const signal = AbortSignal.any([ctx.signal, stop.signal]);
+    const waking = wakeLeader(deps, cluster, { ...ctx, signal });
     try {
       await deps.host(nodeSpec(cluster, node)).lifecycle.stop(deps.launch(cluster, node), limits, ctx);
     } finally {
@@ -236,10 +234,9 @@ async function wakeLeader(
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<void> {
-  const { signal } = ctx;
   const [first] = cluster.nodes;
-  while (first && !signal.aborted) {
-    await sleepUnlessAborted(1000, signal);
+  while (first && !ctx.signal.aborted) {
+    await sleepUnlessAborted(1000, ctx.signal);
     const status = await client
       .get(cluster, first.id, '/cluster', ClusterStatus)
       .catch(logFailure(ctx, 'query Patroni'));

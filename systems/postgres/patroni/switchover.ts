@@ -28,13 +28,7 @@ import {
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
-import {
-  restartCrashedPrimary,
-  rejoin,
-  cancelPromotion,
-  restorePrimary,
-  delegateRecoveryToPatroni,
-} from './switchover-recovery.js';
+import * as recovery from './switchover-recovery.js';
 
 /** If the last check of maintenance mode is older than this, it is repeated before the primary stops. */
 const recheckAfterMs = 500;
@@ -88,11 +82,11 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
       await requireMaintenance(deps, cluster, node, ctx);
       await postgres.abandon(cluster, node, options, ctx);
     },
-    revive: delegateRecoveryToPatroni(deps),
-    resume: restorePrimary(deps),
-    recover: restartCrashedPrimary(deps),
-    restrain: cancelPromotion(deps),
-    rejoin: rejoin(deps),
+    revive: recovery.delegateRecoveryToPatroni(deps),
+    resume: recovery.restorePrimary(deps),
+    recover: recovery.restartCrashedPrimary(deps),
+    restrain: recovery.cancelPromotion(deps),
+    rejoin: recovery.rejoin(deps),
 
     tidy: (cluster, _node, ctx) => endMaintenance(deps, cluster, ctx),
   };
