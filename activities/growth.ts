@@ -52,23 +52,23 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
 
   ...changing(deps, {
     clearNode: async (input, ctx) => {
-      const { record, reach, retire, requireUnused } = await openJoiner(deps, input, ctx);
+      const { record, advanceTo, retire, requireUnused } = await openJoiner(deps, input, ctx);
       // Ignore the checkpoint of a join that an earlier run completed.
       if (hasReached(record, 'cleared') && (isPartiallyJoined(record) || record?.runId === input.runId))
         return { kept: record?.kept };
       // A new node must already be empty. A rebuild or an interrupted `clearing` has data to move aside.
       const isNew = input.how === 'add' && !isPartiallyJoined(record);
       if (isNew) await requireUnused();
-      const { kept } = isNew ? {} : await retire('replaced', false);
-      await reach('cleared', kept);
+      const { kept } = isNew ? {} : await retire('replaced', { permanently: false });
+      await advanceTo('cleared', kept);
       return { kept };
     },
 
     fillNode: async (input, ctx) => {
-      const { facet, isPast, reach } = await openJoiner(deps, input, ctx);
+      const { facet, isPast, advanceTo } = await openJoiner(deps, input, ctx);
       if (isPast('cleared')) return;
       await facet.fill(input.cluster, input.joining, ctx);
-      await reach('filled');
+      await advanceTo('filled');
     },
 
     startJoiner: async (input, ctx) => {
@@ -82,24 +82,24 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     },
 
     admitNode: async (input, ctx) => {
-      const { facet, record, isPast, reach } = await openJoiner(deps, input, ctx);
+      const { facet, record, isPast, advanceTo } = await openJoiner(deps, input, ctx);
       if (hasReached(record, 'admitted')) return;
       // The workflow calls this activity only after the node has caught up.
-      if (!isPast('filled')) await reach('caught-up');
+      if (!isPast('filled')) await advanceTo('caught-up');
       await facet.admit(input.cluster, input.joining, ctx);
-      await reach('admitted');
+      await advanceTo('admitted');
     },
 
     withdrawNode: async (input, ctx) => {
-      const { record, retire, reach, forget } = await openJoiner(deps, input, ctx);
+      const { record, retire, advanceTo, removeModeFile } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
       // Only an unfinished join, or a node that this run added, is reverted. `isOut` reports whether the
       // node is outside the cluster afterward.
       if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId))
         return { isOut: isAdded };
-      const { kept } = await retire('withdrawn', isAdded);
+      const { kept } = await retire('withdrawn', { permanently: isAdded });
       // A previous member stays in mode `preparing`, because it has no data from which to start.
-      await (isAdded ? forget() : reach('cleared', record?.kept ?? kept));
+      await (isAdded ? removeModeFile() : advanceTo('cleared', record?.kept ?? kept));
       return { isOut: true, kept };
     },
 
@@ -129,22 +129,20 @@ async function openJoiner(
   const host = deps.host(node);
   await host.lock.claim(ctx);
   const record = await host.data.readMode(ctx);
-  // `reach` records a checkpoint, and preserves the location of the previous data during an unfinished join.
-  const reach = (
+  // Records a checkpoint, and preserves the location of the previous data during an unfinished join.
+  const advanceTo = (
     checkpoint: Checkpoint,
     kept = isPartiallyJoined(record) ? record?.kept : undefined,
   ): Promise<void> => {
     const at = new Date().toISOString();
-    return host.data.writeMode(
-      { mode: checkpoints[checkpoint], checkpoint, runId, at, resumeHint, kept },
-      ctx,
-    );
+    const mode = checkpoints[checkpoint];
+    return host.data.writeMode({ mode, checkpoint, runId, at, resumeHint, kept }, ctx);
   };
   return {
     facet,
     record,
-    reach,
-    forget: () => host.data.writeMode(undefined, ctx),
+    advanceTo,
+    removeModeFile: () => host.data.writeMode(undefined, ctx),
 
     /**
      * Returns whether the node is beyond `checkpoint`.
@@ -161,8 +159,8 @@ async function openJoiner(
 
     // Stops the node, detaches it from the cluster, and moves its data to a name that includes `reason`.
     // `permanently` also reverts its admission.
-    retire: async (reason: string, permanently: boolean): Promise<{ readonly kept?: string }> => {
-      await reach('clearing');
+    retire: async (reason: string, { permanently }: { readonly permanently: boolean }) => {
+      await advanceTo('clearing');
       const suffix = `${reason}-${runId.slice(-12)}`;
       try {
         return await facet.retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx);
@@ -173,7 +171,7 @@ async function openJoiner(
           // A crashed attempt may have overwritten the original record. An added node then needs a new
           // record, so that it can still be withdrawn.
           if (record?.checkpoint !== 'clearing') await host.data.writeMode(record, ctx);
-          else await (permanently ? reach('caught-up') : host.data.writeMode(undefined, ctx));
+          else await (permanently ? advanceTo('caught-up') : host.data.writeMode(undefined, ctx));
         }
         throw error;
       }

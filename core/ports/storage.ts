@@ -57,9 +57,12 @@ export interface StorageComparison {
 }
 
 /**
- * Moves one node to new storage while the cluster runs. The sequence is `export`, `make`, `compare`, `feed`,
- * `compare`, `cutOver` and `feed`, followed by `drop` of the old storage at finalization. A rollback calls
- * `feed`, `cutOver` and `drop`. See R-MIG 6 in test/RULES.md.
+ * Moves one node to new storage while the cluster runs. See R-MIG 6 in test/RULES.md.
+ *
+ * 1. Export the node's data (`export`), build a second copy from it (`make`), and validate it (`compare`).
+ * 2. Apply all changes to the new copy too (`feed`), and validate it again.
+ * 3. Switch the node to the new copy (`cutOver`), and keep the old copy up to date (`feed`).
+ * 4. Remove the old copy at finalization (`drop`). A rollback instead switches back and removes the new copy.
  *
  * Until its cutover, the node is a drained replica. Afterward, it may be restarted or promoted. Each method
  * is idempotent, may take time proportional to the data size, and must stop promptly when canceled.

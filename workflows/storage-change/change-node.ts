@@ -25,13 +25,12 @@ import { nodesOutOfService } from '../nodes/reconcile.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
- * finalization. To "feed" the unused copy is to keep applying writes to it, and the "wire" settings are the
- * identity and replication protocol that the node presents to its peers.
+ * finalization.
  *
  *   period                    uses    other copy                  tracked as
- *   buildAndCompare           old     new, built and then fed     new-storage/NODE (dropped on failure)
+ *   buildAndCompare           old     new, built and kept current new-storage/NODE (dropped on failure)
  *   cutOver                   either  may have the latest writes  second-storage/NODE (only reported)
- *   until finalization        new     old, fed                    second-storage/NODE
+ *   until finalization        new     old, kept current           second-storage/NODE
  *   interrupted finalization  new     unusable (`isOldPartial`)   second-storage/NODE
  *
  * `cutsOver` is false if the node already uses the desired copy. The node is drained from `takeOutOfService`
@@ -48,7 +47,7 @@ export const storageInput = (run: StorageRun, node: NodeId) => ({
 });
 
 /**
- * Drains the node, builds the new storage from an export, compares both copies before and after feeding them
+ * Drains the node, builds the new storage from an export, compares both copies before and after applying
  * writes, and cuts over. A failure before the cutover leaves the node unchanged. See R-MIG 6 in
  * test/RULES.md.
  */
@@ -69,8 +68,8 @@ export async function changeNode(
   if (cutsOver) await cutOver(run, node, 'new');
   trackSecondCopy(run, node);
   await startReplica(run, step);
-  if (!storage.isOldPartial) await feed(run, node, 'old');
-  await requireSameWire(run, node);
+  if (!storage.isOldPartial) await keepCopyCurrent(run, node, 'old');
+  await requireSameProtocol(run, node);
   await rejoin(run, step);
   run.state.changed.push(node);
 }
@@ -84,7 +83,7 @@ export async function revertNode(run: StorageRun, pending: PendingNode, view: Cl
   const step = sameVersionStep(run, node);
   if (pending.cutsOver) {
     const isUp = whyUnreachable(pending.node) === undefined;
-    if (isUp) await feed(run, node, 'old');
+    if (isUp) await keepCopyCurrent(run, node, 'old');
     // Skip the restart preflight check, which would test the storage that is being abandoned.
     if (isUp && !nodesOutOfService(run.state).includes(node))
       await takeOutOfService(run, step, view, () => Promise.resolve());
@@ -104,7 +103,7 @@ async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   const step = sameVersionStep(run, node);
   const input = storageInput(run, node);
   setNodeStatus(run, node, 'copying');
-  run.state.wires[node] = await readWire(run, node);
+  run.state.wires[node] = await readProtocol(run, node);
   pushUndo(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
   const position = await interruptible(run, () =>
     actLong('exportStorage', `Export the data on ${node}`, input),
@@ -116,7 +115,7 @@ async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   );
   await compare(run, node, position, 'at');
   addEvent(run, 'step', `Applying writes to both the old and new storage on ${node}`, node);
-  await feed(run, node, 'new');
+  await keepCopyCurrent(run, node, 'new');
   const { fed: feedGates, again: cutoverGates } = storageGates(node, step.group, storageChange);
   await passGates(run, {
     what: `${node} has written to both the old and new storage for the period set in spec.feedFor`,
@@ -163,7 +162,7 @@ async function compare(
 }
 
 /** Keeps the unused copy up to date. `which` names that copy only for display. */
-const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> =>
+const keepCopyCurrent = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> =>
   interruptible(run, () =>
     actLong('feedStorage', `Keep the ${which} storage on ${node} up to date`, storageInput(run, node)),
   );
@@ -215,10 +214,10 @@ export async function dropStorage(run: StorageRun, node: NodeId, which: WhichSto
   addEvent(run, 'step', `Removed the ${which} storage on ${node}`, node);
 }
 
-const readWire = (run: StorageRun, node: NodeId): Promise<string> =>
+const readProtocol = (run: StorageRun, node: NodeId): Promise<string> =>
   act('readWire', `Read the identity and replication protocol settings of ${node}`, { ...run.target, node });
 
-async function requireSameWire(run: StorageRun, node: NodeId): Promise<void> {
+async function requireSameProtocol(run: StorageRun, node: NodeId): Promise<void> {
   const required = run.state.wires[node];
   if (required === undefined) {
     addEvent(
@@ -229,7 +228,7 @@ async function requireSameWire(run: StorageRun, node: NodeId): Promise<void> {
     );
     return;
   }
-  const observed = await readWire(run, node);
+  const observed = await readProtocol(run, node);
   const verdict = observed === required ? 'pass' : 'hold';
   requirePass(
     run,

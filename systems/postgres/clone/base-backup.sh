@@ -3,8 +3,7 @@
 base_backup() {
   bindir=$1 backup=$2; shift 2
   "$bindir/pg_basebackup" --pgdata "$backup" --checkpoint fast --no-password "$@" && touch "$backup/standby.signal" || exit
-  # Verification is skipped if pg_verifybackup is not installed.
-  [ ! -x "$bindir/pg_verifybackup" ] || "$bindir/pg_verifybackup" --quiet "$backup" || exit
+  if [ -x "$bindir/pg_verifybackup" ]; then "$bindir/pg_verifybackup" --quiet "$backup" || exit; fi
   # `flush` calls fsync. If a crash lost `standby.signal`, the copy would start as a second primary.
   rm -f "$backup/backup_manifest" "$backup/recovery.signal" && flush "$backup/standby.signal" "$backup" || exit
 }

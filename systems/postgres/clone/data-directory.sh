@@ -8,5 +8,4 @@ control_value() { LC_ALL=C "$1/pg_controldata" "$2" | sed -n "s/^$3: *//p" | gre
 runs_in() { [ "$(readlink "/proc/$2/cwd")" = "$(readlink -m "$1")" ]; }
 
 # `server_pid DIRECTORY` prints the PID of the postmaster, and fails if none is running.
-# `set --` stores the first line of the PID file in `$2`, because POSIX sh has no local variables.
-server_pid() { set -- "$1" "$(sed 1q "$1/postmaster.pid" 2>/dev/null)"; [ -n "$2" ] && runs_in "$@" && echo "$2"; }
+server_pid() { recorded_pid=$(sed 1q "$1/postmaster.pid" 2>/dev/null); [ -n "$recorded_pid" ] && runs_in "$1" "$recorded_pid" && echo "$recorded_pid"; }

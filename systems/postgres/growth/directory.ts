@@ -5,7 +5,6 @@ import {
   type CloneJob,
   type HostContext,
   hostScriptError,
-  linesOf,
   realPath,
   runChecked,
   runCloneJob,
@@ -16,18 +15,18 @@ import type { CloneDirectory } from '../clone/prerequisites.js';
 
 /*
  * Manages the directories of a new or rebuilt replica. For the data directory /pg, the scripts' working
- * directory `$work` is /pg.rollgate-growth. The steps are, in order:
+ * directory `$work_dir` is /pg.rollgate-growth. The steps are, in order:
  *
- *   `saveConfigFiles`       In a rebuild, copies the configuration files and links from /pg to $work/own.
+ *   `saveConfigFiles`       In a rebuild, copies the configuration files and links from /pg to $work_dir/own.
  *   `moveDirectoriesAside`  In a rebuild, renames /pg with a suffix, and leaves an empty /pg.
- *   `stageBaseBackup`       Fills $work/copy, and `<path>.rollgate-growth` for linked WAL and tablespaces.
- *   `installBaseBackup`     Applies $work/own to the backup, and renames its directories into place.
- *   `removeWorkDir`         Removes $work.
+ *   `stageBaseBackup`       Fills $work_dir/copy, and `<path>.rollgate-growth` for linked WAL and tablespaces.
+ *   `installBaseBackup`     Applies $work_dir/own to the backup, and renames its directories into place.
+ *   `removeWorkDir`         Removes $work_dir.
  *
- * `discardCopy` undoes `stageBaseBackup`, and keeps $work/own.
+ * `discardCopy` undoes `stageBaseBackup`, and keeps $work_dir/own.
  */
 
-const workScript = loadScript(import.meta.url, './work.sh');
+const workScript = `data_dir=$1\n${loadScript(import.meta.url, './work.sh')}`;
 const inspectScript = loadScript(import.meta.url, './inspect-disks.sh');
 const copyScript = loadScript(import.meta.url, './copy.sh');
 const installScript = loadScript(import.meta.url, './install-copy.sh');
@@ -55,8 +54,8 @@ export async function inspectDiskLayout(
   tablespaces: readonly Tablespace[],
 ): Promise<DiskLayout> {
   const args = [hostCtx.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
-  const output = await runChecked(hostCtx, 'inspect the disks', { script: inspectScript, args });
-  const [[, configDir = ''] = [], ...directories] = linesOf(output).map((line) => line.split('\t'));
+  const lines = await runForLines(hostCtx, 'inspect the disks', { script: inspectScript, args });
+  const [[, configDir = ''] = [], ...directories] = lines.map((line) => line.split('\t'));
   return {
     configDir,
     directories: directories.map(
@@ -76,7 +75,7 @@ export async function inspectDiskLayout(
 /** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
 async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
-  const script = `${workScript}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`;
+  const script = `${workScript}\nmkdir -p -m 700 "$work_dir" && printf %s "$work_dir/job"`;
   const create = { script, args: [dataDir] };
   const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
   const result = await runCloneJob(hostCtx, directory, job);
@@ -114,7 +113,10 @@ export function stageBaseBackup(
 }
 
 export const discardCopy = (hostCtx: HostContext): Promise<void> =>
-  runGrowthJob(hostCtx, 'remove the incomplete base backup', { script: `${workScript}\ndiscard`, args: [] });
+  runGrowthJob(hostCtx, 'remove the incomplete base backup', {
+    script: `${workScript}\ndiscard_backup`,
+    args: [],
+  });
 
 /**
  * Makes the base backup the data directory. `autoConf` is passed on standard input because it may contain a
@@ -131,7 +133,7 @@ export async function installBaseBackup(hostCtx: HostContext, autoConf: string):
 /** Removes the working directory after the base backup has been installed or discarded. */
 export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
   await changeHost(hostCtx, 'remove the working directory', {
-    script: `${workScript}\nrm -rf "$work"`,
+    script: `${workScript}\nrm -rf "$work_dir"`,
     args: [hostCtx.dataDir],
   });
 }

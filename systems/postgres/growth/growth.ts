@@ -33,7 +33,7 @@ import {
 /**
  * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`
  * starts the server, and `admit` adds it to `synchronous_standby_names`. `retire` stops a node and moves its
- * data aside, either before a rebuild or permanently (`forGood`) in a rollback.
+ * data aside, either before a rebuild or permanently in a rollback.
  * https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP
  *
  * A rule is a parsed `synchronous_standby_names`. `joining` names the node and carries the baseline, in which
@@ -44,29 +44,29 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
   return {
     inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(failedInspection),
 
-    async retire(cluster, joining, { suffix, forGood, stopMs }, ctx) {
+    async retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx) {
       const { node } = joining;
       const baseline = decodeBaseline(joining);
       const primary = await requireOtherPrimary(deps, cluster, node);
       const streaming = streamingFrom(primary);
       const remaining = streaming.filter((name) => name !== node.toLowerCase());
-      const rule = forGood ? ruleWithout(primary, node, baseline) : ruleOf(primary);
+      const rule = permanently ? ruleWithout(primary, node, baseline) : ruleOf(primary);
       // Reject the stop if commits would block without this node. Stopping a node that is not streaming
       // cannot make that worse.
       if (remaining.length < streaming.length && !isRuleSatisfied(rule, remaining))
         throw standbyRequiredError(node, primary);
-      if (forGood) await withdrawFromRule(primary, node, baseline, ctx);
+      if (permanently) await withdrawFromRule(primary, node, baseline, ctx);
 
       const hostCtx = hostContextFor(deps, cluster, node, ctx);
       const launch = deps.launch(cluster, node);
       await hostCtx.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
       await discardCopy(hostCtx);
       await dropSlot(primary, slotFor(joining), node, ctx);
-      await (forGood ? removeWorkDir(hostCtx) : saveConfigFiles(hostCtx));
+      await (permanently ? removeWorkDir(hostCtx) : saveConfigFiles(hostCtx));
       const kept = await moveDirectoriesAside(deps.host, hostCtx, suffix, launch);
       // Update the replicas last, so that an unreachable replica cannot leave the primary retaining WAL.
       for (const replica of (await queryMembers(sessions, omitNodes(cluster, node))).replicas) {
-        if (forGood) await withdrawFromRule(replica, node, baseline, ctx);
+        if (permanently) await withdrawFromRule(replica, node, baseline, ctx);
         await dropSlot(replica, slotFor(joining), node, ctx);
       }
       return kept;
@@ -118,8 +118,7 @@ export function hostContextFor(
   node: string,
   ctx: EffectContext,
 ): HostContext {
-  const spec = nodeSpec(cluster, node);
-  return createHostContext(host(spec), ctx);
+  return createHostContext(host(nodeSpec(cluster, node)), ctx);
 }
 
 /**

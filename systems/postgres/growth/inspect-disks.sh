@@ -10,20 +10,22 @@
 # into place, which is possible (`free`) only if the parent is writable and the directory is not a mount
 # point. LINK is the symbolic link in the data directory, or `.` for that directory itself. PATH is the node's
 # `own`, or is `new` and taken from the primary.
-# This consumes DATA_DIRECTORY (`$data`). `$config_dir` is that directory, or the saved copy of its
-# configuration files and links if a rebuild has already moved the data aside.
+#
+# `$config_dir` is the data directory, or the saved copy of its configuration files and links if a rebuild has
+# already moved the data aside.
+data_dir=$1; shift
 . ./work.sh
 print_row() { (IFS=$(printf '\t'); printf '%s\n' "$*"); }
 print_row own "$config_dir"
 describe() {
-  real=$(readlink -m "$2"); parent=${real%/*}/
+  link=$1 real=$(readlink -m "$2") origin=$3; parent=${real%/*}/
   if [ ! -w "$parent" ]; then status=unwritable; elif mountpoint -q "$real"; then status=mounted; else status=free; fi
   entries=$(find "$real" -mindepth 1 -maxdepth 1 2>/dev/null | wc -l)
-  print_row place "$1" "$real" "$3" "$status" "$entries" "$(stat -c %d "$parent")" "$(df -B1 --output=avail "$parent" | tail -n 1)"
+  print_row place "$link" "$real" "$origin" "$status" "$entries" "$(stat -c %d "$parent")" "$(df -B1 --output=avail "$parent" | tail -n 1)"
 }
-describe . "$data" own
-[ ! -L "$config_dir/pg_wal" ] || describe pg_wal "$config_dir/pg_wal" own
+describe . "$data_dir" own
+if [ -L "$config_dir/pg_wal" ]; then describe pg_wal "$config_dir/pg_wal" own; fi
 while [ $# -gt 0 ]; do
-  if [ -L "$config_dir/$1" ]; then describe "$1" "$config_dir/$1" own; else describe "$1" "$2" new; fi
-  shift 2
+  link=$1 path_on_primary=$2; shift 2
+  if [ -L "$config_dir/$link" ]; then describe "$link" "$config_dir/$link" own; else describe "$link" "$path_on_primary" new; fi
 done

@@ -2,12 +2,12 @@
 #
 # Kills every pg_basebackup that writes to the data directory, and fails if one cannot be killed.
 # directory.ts runs this after Patroni has stopped, which can leave such processes behind.
-data=$(readlink -m "$1")
+data_dir=$(readlink -m "$1")
 # shellcheck disable=SC2013 # These paths have no blanks.
 for comm_file in $(grep -lsx pg_basebackup /proc/[0-9]*/comm); do
   process=${comm_file%/comm}
   pgdata=$(tr '\0' '\n' <"$process/cmdline" | sed -n 's/^--pgdata=//p')
-  [ -n "$pgdata" ] && [ "$(cd / && readlink -m "$pgdata")" = "$data" ] || continue
+  [ -n "$pgdata" ] && [ "$(cd / && readlink -m "$pgdata")" = "$data_dir" ] || continue
   # The last component of the /proc path is the PID. A process that has already exited is not an error.
   kill -s KILL "${process##*/}" || [ ! -e "$process" ] || exit
 done

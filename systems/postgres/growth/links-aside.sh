@@ -5,14 +5,15 @@
 # prints MOVED_DATA_DIRECTORY if that exists, and is idempotent.
 #
 # This preserves a replica's previous data when the replica is rebuilt or removed.
+moved_data_dir=$1 suffix=$2
 . ../../../shell/flush.sh
-[ -d "$1" ] || exit 0
-for link in "$1/pg_wal" "$1"/pg_tblspc/*; do
+[ -d "$moved_data_dir" ] || exit 0
+for link in "$moved_data_dir/pg_wal" "$moved_data_dir"/pg_tblspc/*; do
   # Skip entries that are not links, and links whose target already has the suffix.
-  [ -L "$link" ] && directory=$(readlink -m "$link") && [ "$directory" = "${directory%".$2"}" ] || continue
+  [ -L "$link" ] && directory=$(readlink -m "$link") && [ "$directory" = "${directory%".$suffix"}" ] || continue
   # Rename the directory, unless an interrupted attempt has done so or the directory is missing.
-  [ -e "$directory.$2" ] || [ ! -e "$directory" ] || mv -T "$directory" "$directory.$2" || exit
+  if [ ! -e "$directory.$suffix" ] && [ -e "$directory" ]; then mv -T "$directory" "$directory.$suffix" || exit; fi
   # Update the link only after the rename is on disk (`flush`), because the link marks this entry as done.
-  (umask 077; mkdir -p "$directory") && flush "${directory%/*}/" && ln -sfn "$directory.$2" "$link" && flush "${link%/*}" || exit
+  (umask 077; mkdir -p "$directory") && flush "${directory%/*}/" && ln -sfn "$directory.$suffix" "$link" && flush "${link%/*}" || exit
 done
-echo "$1"
+echo "$moved_data_dir"

@@ -1,20 +1,18 @@
-# Included by the scripts that add or rebuild a replica. Consumes the first argument, the data directory, and
-# sets `$data` to its resolved path. `$config_dir` contains the node's configuration files. The working
-# directory `$work` contains:
-#
-# - copy: The base backup, which `discard` removes.
-# - whole: A marker that the backup is complete.
-# - staged: A NUL-separated list of the backup's WAL and tablespace directories.
-# - own: The saved configuration of a node that is being rebuilt.
+# Defines the paths for the scripts that add or rebuild a replica. The including script sets `$data_dir`. A base
+# backup is staged next to that directory, and a rebuild first saves the node's configuration files there.
 # shellcheck disable=SC2034
 . ../../../shell/flush.sh
-data=$(readlink -m "$1") && shift && cd / || exit
-work=$data.rollgate-growth
+data_dir=$(readlink -m "$data_dir") && cd / || exit
+work_dir=$data_dir.rollgate-growth
+backup_dir=$work_dir/copy backup_complete_file=$work_dir/whole saved_config_dir=$work_dir/own
+# A NUL-separated list of the backup's WAL and tablespace directories.
+staging_dirs_file=$work_dir/staged
 # Ignore the saved configuration if an operator has since restored the data directory manually.
-if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then config_dir=$work/own; else config_dir=$data; fi
+if [ -d "$saved_config_dir" ] && [ ! -e "$data_dir/PG_VERSION" ]; then config_dir=$saved_config_dir; else config_dir=$data_dir; fi
 . ../clone/config-files.sh
 # Remove the marker durably first (`flush` calls fsync), so that a partially deleted backup never counts as
 # complete. `touch` provides an empty list if no backup was started.
-discard() {
-  rm -f "$work/whole" && touch "$work/staged" && flush "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"
+discard_backup() {
+  rm -f "$backup_complete_file" && touch "$staging_dirs_file" && flush "$work_dir" || return
+  xargs -0 rm -rf "$backup_dir" <"$staging_dirs_file" && rm "$staging_dirs_file"
 }

@@ -6,9 +6,10 @@
 #
 # This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
 # `pg_upgrade` on it. Logical replication then delivers the source's later changes.
-# This consumes the first two arguments, and defines `$new` and the functions below, which exit on failure.
+data_dir=$1 superuser=$2; shift 2
 . ./new.sh
-# Run the new version's `initdb` in the temporary directory `$new`, and `pg_upgrade --check` from the clone to
-# it. Then install the source's configuration files there, and verify that the new version can load them.
-init_cluster "$@"; upgrade --check; configure >/dev/null
-cd / && rm -rf "$new"
+# Each of these steps exits on failure. They work on a temporary cluster in `$upgraded_dir`.
+run_initdb "$superuser" "$@"
+run_pg_upgrade "$superuser" --check
+install_source_config >/dev/null
+cd / && rm -rf "$upgraded_dir"

@@ -19,7 +19,7 @@ import {
 } from './target-node.js';
 import { dropSlots, reserveStandbySlot, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
-import { reserveHost, syncHostState, runStandbyJob } from './work.js';
+import { reserveHost, readHostState, runStandbyJob } from './work.js';
 
 /*
  * The first step of a major upgrade from a physical standby (see standby-start.ts). It reserves the target
@@ -29,9 +29,7 @@ import { reserveHost, syncHostState, runStandbyJob } from './work.js';
  *
  * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
  * `pg_upgrade` on it. Logical replication then delivers the source's later changes. In `pair`, `destination`
- * is the target cluster. `syncHostState` reads the progress that a host has recorded in state files, and
- * `wipe` stops nodes and deletes their clones and data. The step returns the IDs of the nodes that have a
- * standby.
+ * is the target cluster. The step returns the IDs of the nodes that have a standby.
  */
 
 const copyScript = loadScript(import.meta.url, './copy.sh');
@@ -59,19 +57,15 @@ export const createFollow =
     for (const target of targets) await reserveHost(target.hostCtx, pair, { ...target, ...claim });
 
     const states = await Promise.all(
-      targets.map(async (target) => ({ target, ...(await syncHostState(target.hostCtx)) })),
+      targets.map(async (target) => ({ target, ...(await readHostState(target.hostCtx)) })),
     );
-    // The state files of each host show how far an earlier attempt got:
-    //
-    //   none of those below            There is no complete clone.
-    //   only `copied`                  The clone is still a standby, and is reusable as a spare.
-    //   `position`                     Its promotion has started, so it can no longer stream.
-    //   `identity`, or any `data`      The host has reached the new version, and must also start over.
-    const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
-    const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
-    // `attempted` records a promotion attempt and survives `wipe`. Being back at this step means that it
-    // failed.
-    const hasFailed = states.some((n) => n.attempted !== undefined);
+    // A clone can no longer stream from the source once its promotion has started.
+    const usedUp = states.filter(
+      (n) => (n.promotionLsn ?? n.systemId) !== undefined || n.dataOrigin !== 'none',
+    );
+    const spares = states.filter((n) => n.hasCompleteClone && !usedUp.includes(n));
+    // Returning to this step after a promotion means that the attempt failed.
+    const hasFailed = states.some((n) => n.wasPromotionAttempted);
     // The logical replication from the source (`forward`) belongs to the failed attempt, so remove it too.
     if (usedUp.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
     const usedUpHosts = usedUp.map((n) => n.hostCtx);
@@ -113,7 +107,7 @@ async function makeStandby(
   const { hostCtx, login } = target;
   const slot = slotFor(pair.destination, hostCtx.id);
   const { options, env } = backupCommand(login, primary, slot, maxRate);
-  const wasCopiedEarlier = (await syncHostState(hostCtx)).copied !== undefined;
+  const wasCopiedEarlier = (await readHostState(hostCtx)).hasCompleteClone;
   const instance = await identifyPrimary(deps, pair);
   try {
     await reserveStandbySlot(deps, pair, primary, hostCtx);

@@ -40,7 +40,7 @@ import {
   type StandbyDependencies,
 } from './target-node.js';
 import { slotsFor } from './slots.js';
-import { syncHostState } from './work.js';
+import { readHostState } from './work.js';
 
 /**
  * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
@@ -153,13 +153,13 @@ async function inspectTargets(deps: StandbyDependencies, pair: Pair, primary: Me
   for (const hostCtx of hostContextsFor(deps, destination, ctx)) {
     const { id, dataDir, spec } = hostCtx;
     try {
-      const { data, mark } = await syncHostState(hostCtx);
-      if (mark !== undefined) marked.push(`${dataDir}.rollgate-major on ${id}`);
-      else if (data !== 'none' || responding.includes(id)) {
+      const { dataOrigin, reservedBy } = await readHostState(hostCtx);
+      if (reservedBy !== undefined) marked.push(`${dataDir}.rollgate-major on ${id}`);
+      else if (dataOrigin !== 'none' || responding.includes(id)) {
         blockers.push({
           code: 'PG_DESTINATION_NOT_EMPTY',
           node: id,
-          message: `cannot create ${destination.name} as a physical copy of the source: ${data === 'none' ? `a server is already running at ${spec.address}` : `data directory ${dataDir} on ${id} is not empty`}`,
+          message: `cannot create ${destination.name} as a physical copy of the source: ${dataOrigin === 'none' ? `a server is already running at ${spec.address}` : `data directory ${dataDir} on ${id} is not empty`}`,
           remedy: `Stop the service on ${id} and move the contents of ${dataDir} elsewhere (installing the package may have created a default cluster). Do not remove configuration files that are located outside that directory. Alternatively, remove the copy.from setting, so that rollgate copies rows into the existing cluster.`,
         });
       }

@@ -60,14 +60,7 @@ export const readSourceHba = (primary: Member): Promise<string> =>
 
 /**
  * Returns the input of the scripts that create the new cluster (new.sh). `args` has the superuser and the
- * `initdb` options. `env` contains:
- *
- * - `UPGRADING`: The server's settings during the upgrade.
- * - `FILES`: Whether the source's postgresql.conf is used (`carried`), becomes the `base` file that Patroni
- *   includes, or is dropped because the node keeps its configuration `elsewhere`.
- * - `LEFT_OUT`: A pattern for the source's settings to comment out.
- * - `ADDED`: The settings to append to postgresql.auto.conf.
- * - `HOST_RULES`: The text of pg_hba.conf.
+ * `initdb` options.
  */
 export async function newClusterInput(
   primary: Member,
@@ -80,6 +73,8 @@ export async function newClusterInput(
   // `configFile` is the node's own postgresql.conf outside the data directory, and `managed` is its Patroni
   // configuration.
   const inheritsConfig = configFile === undefined && !managed;
+  // Patroni includes the source's postgresql.conf as its base file. An external configuration replaces it.
+  const ownLayout = managed?.hasFilesElsewhere === false ? 'patroni' : 'external';
   return {
     args: [
       owner,
@@ -90,7 +85,7 @@ export async function newClusterInput(
       ...(settings['data_checksums'] === 'on' ? ['--data-checksums'] : withoutChecksums),
     ],
     env: {
-      UPGRADING: settingsText({
+      SETTINGS_DURING_UPGRADE: settingsText({
         shared_preload_libraries: settings['shared_preload_libraries'],
         max_locks_per_transaction: settings['max_locks_per_transaction'],
         max_connections: settings['max_connections'],
@@ -98,15 +93,17 @@ export async function newClusterInput(
         max_worker_processes: '0',
         autovacuum: 'off',
       }),
-      FILES: inheritsConfig ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
-      LEFT_OUT: [...sourceOnlySettings, ...(inheritsConfig ? [] : addressSettings)].join('|'),
-      ADDED: inheritsConfig
+      CONFIG_LAYOUT: inheritsConfig ? 'inherited' : ownLayout,
+      EXCLUDED_SETTINGS_PATTERN: [...sourceOnlySettings, ...(inheritsConfig ? [] : addressSettings)].join(
+        '|',
+      ),
+      ADDED_SETTINGS: inheritsConfig
         ? settingsText({
             ...nodeSpecificSettings(hostCtx, primary),
             port: String(endpointOf(hostCtx.spec).port),
           })
         : '',
-      HOST_RULES: await readSourceHba(primary),
+      PG_HBA_CONF: await readSourceHba(primary),
     },
   };
 }

@@ -12,15 +12,14 @@ import { hostContextsFor, type StandbyDependencies } from './target-node.js';
 import { removeStandbySlots } from './slots.js';
 import { ensureTargetInstalled } from './upgrade.js';
 import { wipe } from './wipe.js';
-import { syncHostState, readHostStates, releaseHost } from './work.js';
+import { recordOnHost, readHostStates, releaseHost } from './work.js';
 
 /*
  * The last steps of a major upgrade from a physical standby: creating the replicas of the target cluster
  * (`destination`), and finalizing it.
  *
- * At this point, one clone of the source has been promoted and upgraded into the target primary. Its host has
- * the state file `promoted`. Another host may have a spare clone, which was kept in case that upgrade failed.
- * `syncHostState` writes a state file on a host, and `wipe` deletes a host's clone. Of the `growth`
+ * At this point, one clone of the source has been promoted and upgraded into the target primary. Another host
+ * may have a spare clone, which was kept in case that upgrade failed. Of the `growth`
  * operations, `fill` takes a base backup, and `admit` adds a replica to `synchronous_standby_names`.
  */
 
@@ -32,21 +31,21 @@ export const createAddReplicas =
     const { destination } = pair;
     const hosts = hostContextsFor(deps, destination, ctx);
     const states = await readHostStates(hosts);
-    const joining = states.filter((n) => n.promoted === undefined);
-    // A host without the target's system identifier (`identity`) has at most a spare clone of the source.
-    const spareHosts = joining.filter((n) => n.identity === undefined).map((n) => n.hostCtx);
+    const joining = states.filter((n) => !n.isPromoted);
+    // A host without the target's system identifier has at most a spare clone of the source.
+    const spareHosts = joining.filter((n) => n.systemId === undefined).map((n) => n.hostCtx);
     await wipe(deps, pair, spareHosts);
     await removeStandbySlots(deps, pair, ctx);
 
     const primary = await queryPrimary(sessions, destination);
     const { identity } = primary;
     if (joining.length > 0) await limitSlots(deps.host, primary, ctx);
-    for (const [i, { hostCtx, identity: recorded }] of joining.entries()) {
+    for (const [i, { hostCtx, systemId: recorded }] of joining.entries()) {
       const { id: node } = hostCtx;
       // Omit the later replicas, which have no server to query yet.
       const cluster = omitNodes(destination, ...joining.slice(i + 1).map((n) => n.hostCtx.id));
       const version = await ensureTargetInstalled(deps, pair, hostCtx);
-      // Check the host only before the first attempt to copy. Recording `identity` then marks the coming data
+      // Check the host only before the first attempt to copy. Recording `systemId` then marks the coming data
       // as this upgrade's, so that a retry keeps it and a rollback may delete it.
       if (recorded === undefined) {
         const members = omitNodes(cluster, node).nodes.map((n) => n.id);
@@ -57,7 +56,7 @@ export const createAddReplicas =
         );
         if (blocker)
           throw new RollgateError('SYSTEM_REFUSED', blocker.message, `${blocker.remedy} Then retry.`);
-        await syncHostState(hostCtx, 'identity', identity);
+        await recordOnHost(hostCtx, 'systemId', identity);
       }
       const joiner = { node, maxRate, before: encodeBaseline({ added: [node], becomesSynchronous: false }) };
       await growth.fill(cluster, joiner, ctx);
@@ -65,9 +64,9 @@ export const createAddReplicas =
       await waitForConnections(deps, destination, hostCtx);
     }
     await removeSlotLimits(sessions, destination);
-    // The state file `whole` marks the target as complete, and stores this mode for the finalization.
+    // Finalization applies the source's mode to the target.
     const commitMode = ruleOf(await queryPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
-    for (const hostCtx of hosts) await syncHostState(hostCtx, 'whole', commitMode);
+    for (const hostCtx of hosts) await recordOnHost(hostCtx, 'targetComplete', commitMode);
     return isManaged(destination) ? bootReminders(hosts) : [];
   };
 
@@ -110,7 +109,7 @@ export const createAccept =
     await deps.migration.accept(pair, options, ctx);
     const hosts = hostContextsFor(deps, destination, ctx);
     const states = await readHostStates(hosts);
-    if (states.every((n) => n.whole === 'synchronous')) {
+    if (states.every((n) => n.wasSourceSynchronous)) {
       const before = encodeBaseline({ added: [], becomesSynchronous: true });
       for (const { id } of hosts) await deps.growth.admit(destination, { node: id, before }, ctx);
     }

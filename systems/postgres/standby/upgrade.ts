@@ -36,7 +36,7 @@ import { catchUp } from './follow.js';
 import { newClusterInput, unknownSettingNotes } from './new-data.js';
 import { requireTargetNode, type StandbyDependencies, findTargetVersion } from './target-node.js';
 import { dropSlots, slotFor } from './slots.js';
-import { syncHostState, runStandbyJob } from './work.js';
+import { readHostState, recordOnHost, runStandbyJob } from './work.js';
 
 /*
  * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
@@ -44,7 +44,7 @@ import { syncHostState, runStandbyJob } from './work.js';
  * twice. It is then upgraded with `pg_upgrade` and started, fenced against clients.
  *
  * In `pair`, `destination` is the target cluster, and `forward` is the logical replication to it. Progress is
- * stored in state files on the target host (`syncHostState`), and as facts, which are rows of a key-value
+ * stored in state files on the target host (`readHostState`), and as facts, which are rows of a key-value
  * table in rollgate's bookkeeping schema. MIGRATION_RESTART means that the run must start over with another
  * clone.
  */
@@ -64,9 +64,9 @@ export const createPromote =
     const { source, destination } = pair;
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const primary = await queryPrimary(deps.sessions, source);
-    // Record the attempt, so that a restart prefers the spare standby. The host has a `position` if an
+    // Record the attempt, so that a restart prefers the spare standby. The host has an LSN if an
     // earlier attempt has started the promotion, in which case only the slot at that LSN is usable.
-    const { position: recordedLsn } = await syncHostState(hostCtx, 'attempted', 'yes');
+    const { promotionLsn: recordedLsn } = await recordOnHost(hostCtx, 'promotionAttempted');
     if (recordedLsn === undefined) {
       // Stop the standby before creating the slot, so that it cannot replay past the slot's LSN.
       await catchUp(deps, pair, await requireTargetNode(deps, pair, primary, hostCtx), 'stop');
@@ -207,9 +207,8 @@ export const createStart =
     const { destination } = pair;
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const { host } = hostCtx;
-    const { data, logins = '' } = await syncHostState(hostCtx);
-    // `ours` means that the data directory has the system identifier that the upgrade recorded.
-    if (data !== 'ours')
+    const { dataOrigin, fencedRolesJson: logins = '' } = await readHostState(hostCtx);
+    if (dataOrigin !== 'this-upgrade')
       throw new RollgateError(
         'MIGRATION_RESTART',
         `the upgraded data directory on ${node} was removed or replaced`,

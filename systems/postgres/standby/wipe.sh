@@ -1,21 +1,27 @@
 # Usage: wipe.sh DATA_DIRECTORY UPGRADE_NAME
 #
-# Removes the clone and the data that a major upgrade created on this target host, for wipe.ts. The host
-# stays reserved. The script fails without changes if the host or the data does not belong to this upgrade,
-# or if a server runs in the data directory. work.sh defines the paths.
-#
-# This happens when the upgrade starts over or is rolled back. server.sh consumes DATA_DIRECTORY (`$data`), so
-# `$1` is UPGRADE_NAME. The working directory `$work` contains the clone of the source (`$old`), the result of
-# pg_upgrade (`$new`), the source's configuration files (`carried`), and state files. `mark` names the upgrade
-# that reserved the host, and `data_origin` compares the data's system identifier with the recorded one.
+# Deletes the data that a major upgrade created on this target host, when the upgrade starts over or is rolled
+# back: the clone of the source, the output of pg_upgrade, and the contents of the data directory. The host
+# stays reserved for the upgrade. The script can be interrupted and repeated.
+data_dir=$1 upgrade_name=$2
 . ./server.sh
-[ "$(read_state mark)" = "$1" ] || fail "$work does not belong to the major upgrade from $1"
-[ "$(data_origin)" != others ] || fail "$data contains data that rollgate did not create"
-! server_pid "$data" >/dev/null || fail "a server is still running in $data"
-stop_server "$old" QUIT; stop_server "$new" QUIT
-# Rename first, so that the service can never start on partially deleted data.
-is_empty "$data" || { rm -rf "$work/gone" && mv -T "$data" "$work/gone" && mkdir -m 700 "$data"; } || exit
-# Durably remove the clone's completion marker first, so that a partially deleted clone is never reused.
-rm -f "$work/copied" && flush "$work" && rm -rf "$work/gone" "$old" "$new" "$work/carried" && clear_tablespaces '*' || exit
-# Reset the progress. `attempted` stays, so that the next attempt prefers a spare clone on another host.
-cd "$work" && rm -f position promoted upgraded identity logins unknown whole password && flush "$work"
+
+if [ "$(read_state "$reserved_by_file")" != "$upgrade_name" ]; then fail "$work_dir does not belong to the major upgrade from $upgrade_name"; fi
+if [ "$(data_origin "$data_dir")" = foreign ]; then fail "$data_dir contains data that rollgate did not create"; fi
+if server_pid "$data_dir" >/dev/null; then fail "a server is still running in $data_dir"; fi
+
+stop_server "$clone_dir" QUIT; stop_server "$upgraded_dir" QUIT
+
+# Rename the data before deleting it, so that the service can never start on partially deleted data.
+trash_dir=$work_dir/gone
+if ! is_empty "$data_dir"; then
+  rm -rf "$trash_dir" && mv -T "$data_dir" "$trash_dir" && mkdir -m 700 "$data_dir" || exit
+fi
+
+# Durably mark the clone as incomplete first, so that a partially deleted clone is never reused.
+rm -f "$backup_complete_file" && flush "$work_dir" || exit
+rm -rf "$trash_dir" "$clone_dir" "$upgraded_dir" "$source_config_dir" && clear_tablespaces '*' || exit
+
+# Reset the recorded progress, so that the next attempt repeats every step.
+rm -f "$promotion_lsn_file" "$promoted_file" "$upgraded_file" "$system_id_file" "$fenced_roles_file" \
+  "$unknown_settings_file" "$target_complete_file" "$work_dir/password" && flush "$work_dir"

@@ -12,25 +12,24 @@ import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.
 import { isManaged } from '../server/sessions.js';
 import { hostContextsFor, type StandbyDependencies } from './target-node.js';
 import { removeStandbySlots } from './slots.js';
-import { upgradeMark, syncHostState, readHostStates, runStandbyJob, releaseHost } from './work.js';
+import {
+  upgradeName,
+  recordOnHost,
+  readHostState,
+  readHostStates,
+  runStandbyJob,
+  releaseHost,
+} from './work.js';
 
 /*
  * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back. The
  * target cluster (`destination`) is created by cloning the source and running `pg_upgrade` on the clone. A
  * fenced cluster rejects application writes.
- *
- * A host is wiped only if its state file `mark` names this upgrade, and its data directory has no foreign
- * data (`others`). Two more state files show what it contains:
- *
- *   identity  promoted  contents
- *   unset     either    At most a clone outside the data directory, so there is no service to stop.
- *   set       unset     A target replica with that system identifier, or its unfinished base backup.
- *   set       set       The target primary.
  */
 
 const script = loadScript(import.meta.url, './wipe.sh');
 
-const stopTimeoutMs = 120_000;
+const stopOptions = { timeoutMs: 120_000, pollMs: 100, wholly: true };
 
 /**
  * Stops the nodes and removes their clones and data. The hosts stay reserved. This is idempotent.
@@ -43,25 +42,22 @@ export async function wipe(
 ): Promise<void> {
   const { destination } = pair;
   const states = await readHostStates(hosts);
-  for (const { hostCtx, data, mark } of states) {
-    if (data !== 'others' && mark === upgradeMark(pair)) continue;
+  for (const { hostCtx, dataOrigin, reservedBy } of states) {
+    if (dataOrigin !== 'foreign' && reservedBy === upgradeName(pair)) continue;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `data directory ${hostCtx.dataDir} on ${hostCtx.id} contains data that this upgrade did not create`,
       'Nothing was removed. Identify the data and move it elsewhere, then retry.',
     );
   }
+  // Only hosts with a system identifier can have a running service.
   // Stop the primary last, or a replica could be promoted.
   const withData = states
-    .filter((n) => n.identity !== undefined)
-    .sort((a, b) => Number(a.promoted !== undefined) - Number(b.promoted !== undefined));
+    .filter((n) => n.systemId !== undefined)
+    .sort((a, b) => Number(a.isPromoted) - Number(b.isPromoted));
   for (const { hostCtx } of withData) {
     const { id, host, ctx } = hostCtx;
-    await host.lifecycle.stop(
-      deps.launch(destination, id),
-      { timeoutMs: stopTimeoutMs, pollMs: 100, wholly: true },
-      ctx,
-    );
+    await host.lifecycle.stop(deps.launch(destination, id), stopOptions, ctx);
     // Terminate any base backup that was creating a replica, whether Patroni or rollgate started it.
     await (isManaged(destination)
       ? killBaseBackups(hostCtx)
@@ -69,42 +65,37 @@ export async function wipe(
   }
   // Remove the cluster from Patroni's DCS, because another attempt will have a different system identifier.
   const last = withData.at(-1);
-  if (last?.identity !== undefined && isManaged(destination))
-    await deps.manager.forget(last.hostCtx, last.identity);
+  if (last?.systemId !== undefined && isManaged(destination))
+    await deps.manager.forget(last.hostCtx, last.systemId);
   for (const { hostCtx } of states)
-    await runStandbyJob(hostCtx, 'remove the copied data', { script, args: [upgradeMark(pair)] });
+    await runStandbyJob(hostCtx, 'remove the copied data', { script, args: [upgradeName(pair)] });
 }
 
 /** Returns the states of the hosts that this upgrade has reserved, and the first failure to query a host. */
 async function findReservedHosts(pair: Pair, hosts: readonly HostContext[]) {
-  const results = await Promise.allSettled(hosts.map((hostCtx) => syncHostState(hostCtx)));
+  const results = await Promise.allSettled(hosts.map(readHostState));
   const states = results.flatMap((result) =>
-    result.status === 'fulfilled' && result.value.mark === upgradeMark(pair) ? [result.value] : [],
+    result.status === 'fulfilled' && result.value.reservedBy === upgradeName(pair) ? [result.value] : [],
   );
   return { states, failure: results.find((result) => result.status === 'rejected') };
 }
 
 /**
  * Rolls back the upgrade. The source is restored first, even if target hosts are unreachable. A complete
- * target (state file `whole`) may have the only copy of some writes, so deletion depends on its state:
- *
- *   no host is `whole`        Delete it, because it has never served clients.
- *   any host is `condemned`   Delete it, because an earlier attempt passed the checks of the next case.
- *   `whole` and fenced        Unfence the source, check for unreplicated rows, write `condemned`, and delete.
- *   `whole`, otherwise        Keep the data.
+ * target may have the only copy of some writes, so it is deleted only if it is fenced and has no unreplicated
+ * rows. The hosts record that result, because a retry cannot check a partially deleted target.
  */
 export const createDiscard =
   (deps: StandbyDependencies): StandbyStart['discard'] =>
   async (pair, ctx) => {
     const { sessions, migration } = deps;
     const { states, failure } = await findReservedHosts(pair, hostContextsFor(deps, pair.destination, ctx));
-    let mayDelete =
-      states.every((n) => n.whole === undefined) || states.some((n) => n.condemned !== undefined);
+    let mayDelete = states.every((n) => !n.isTargetComplete) || states.some((n) => n.isDeletionAllowed);
     if (!mayDelete && (await isTargetFenced(deps, pair))) {
       // Let the source, the sender of the `forward` replication, accept writes again.
       await migration.unfence(pair, 'forward', ctx);
       await requireNoOnlyCopy(deps, pair, ctx);
-      for (const { hostCtx } of states) await syncHostState(hostCtx, 'condemned', 'yes');
+      for (const { hostCtx } of states) await recordOnHost(hostCtx, 'deletionAllowed');
       mayDelete = true;
     }
     if (!((await primaryOrError(sessions, pair.source)) instanceof RollgateError))

@@ -1,30 +1,40 @@
-# Included by the scripts that create a major upgrade's target from a physical standby. Shifts the first
-# argument, the data directory, into `$data`. For /pg, the layout is:
+# Defines the paths on a target host of a major upgrade. The including script sets `$data_dir`.
 #
-#   /pg                          Empty until `$new`, or a replica's base backup, takes its place.
-#   /pg.rollgate-major/old       `$old`: the clone of the source, and the input of pg_upgrade.
-#   /pg.rollgate-major/new       `$new`: the output of pg_upgrade.
-#   /pg.rollgate-major/places    The tablespace directories, one per line.
-#   /pg.rollgate-major/identity  The target's system identifier. It is written before the upgrade puts anything
-#                                into /pg, so data without it has another origin.
-#
-# `read_state NAME` prints the file `$work/NAME`, or nothing if it is missing.
+# The upgrade clones the source primary into `$clone_dir`, promotes the clone, converts it into `$upgraded_dir`
+# with pg_upgrade, and renames the result to the initially empty data directory.
 # shellcheck disable=SC2034
 . ../clone/state.sh
 . ../clone/data-directory.sh
-data=$(readlink -m "$1") && shift && cd / || exit
-work=$data.rollgate-major; old=$work/old new=$work/new
+data_dir=$(readlink -m "$data_dir") && cd / || exit
+work_dir=$data_dir.rollgate-major
+clone_dir=$work_dir/old upgraded_dir=$work_dir/new source_config_dir=$work_dir/carried
+
+# These state files are written when the upgrade reserves the host.
+old_bin_file=$work_dir/former new_bin_file=$work_dir/later role_file=$work_dir/user
+tablespaces_file=$work_dir/places reserved_by_file=$work_dir/mark
+# These record the progress, in this order.
+backup_complete_file=$work_dir/copied promotion_lsn_file=$work_dir/position promoted_file=$work_dir/promoted
+upgraded_file=$work_dir/upgraded fenced_roles_file=$work_dir/logins system_id_file=$work_dir/identity
+unknown_settings_file=$work_dir/unknown target_complete_file=$work_dir/whole
+
 export LC_ALL=C
-# The binary directories of the source's version and the target's version.
-old_bin=$(read_state former) new_bin=$(read_state later)
+old_bin=$(read_state "$old_bin_file") new_bin=$(read_state "$new_bin_file")
+
 is_empty() { [ -z "$(ls -A "$1" 2>/dev/null)" ]; }
-# Prints `none`, `ours` (created by this upgrade) or `others`, based on the system identifier. An unfinished
-# base backup has no control file yet, and counts as created by this upgrade.
+
+# `data_origin DIRECTORY` prints `none`, `this-upgrade` or `foreign`. The upgrade records the target's system
+# identifier before it creates any data. Its unfinished base backup has no control file yet.
 data_origin() {
-  if is_empty "$data"; then echo none
-  elif [ -z "$(read_state identity)" ]; then echo others
-  elif [ ! -e "$data/global/pg_control" ] || [ "$(control_value "$new_bin" "$data" 'Database system identifier')" = "$(read_state identity)" ]; then echo ours
-  else echo others; fi
+  if is_empty "$1"; then echo none
+  elif ! has_state "$system_id_file"; then echo foreign
+  elif [ ! -e "$1/global/pg_control" ]; then echo this-upgrade
+  elif [ "$(control_value "$new_bin" "$1" 'Database system identifier')" = "$(read_state "$system_id_file")" ]; then echo this-upgrade
+  else echo foreign; fi
 }
+
 # `clear_tablespaces PATTERN` removes the matching entries from each tablespace directory.
-clear_tablespaces() { read_state places | while read -r directory; do [ ! -d "$directory" ] || find "$directory/" -mindepth 1 -maxdepth 1 -name "$1" -exec rm -rf {} + || exit; done; }
+clear_tablespaces() {
+  read_state "$tablespaces_file" | while read -r directory; do
+    if [ -d "$directory" ]; then find "$directory/" -mindepth 1 -maxdepth 1 -name "$1" -exec rm -rf {} + || exit; fi
+  done
+}

@@ -4,9 +4,8 @@ import {
   changeHost,
   type CloneJob,
   hostScriptError,
-  linesOf,
   type HostContext,
-  runChecked,
+  runForLines,
   realPath,
   runCloneJob,
   summarizeStderr,
@@ -21,69 +20,73 @@ import {
  * target is fenced, which means that applications cannot use it.
  */
 
-const workScript = loadScript(import.meta.url, './work.sh');
+const workScript = `data_dir=$1\n${loadScript(import.meta.url, './work.sh')}`;
 const statusScript = loadScript(import.meta.url, './status.sh');
 const claimScript = loadScript(import.meta.url, './claim.sh');
 
-/**
- * The progress on a target host. The optional properties are state files, which accumulate in this order:
- *
- *   future primary  mark, copied, attempted, position, promoted, logins, identity, whole
- *   spare clone     mark, copied (removed with the clone, after which the host continues as a replica)
- *   replica         mark, identity, whole
- *
- * `data` can be `ours` only after `identity`. Removing a host's data keeps `mark`, `attempted` and `condemned`.
- */
+/** The progress on a target host, in the order in which it is recorded. Replicas skip the clone and its promotion. */
 interface HostState {
   readonly hostCtx: HostContext;
-  /** Whether the data directory is empty, was filled by this upgrade (`ours`), or contains other data. */
-  readonly data: 'none' | 'ours' | 'others';
+  readonly dataOrigin: 'none' | 'this-upgrade' | 'foreign';
   /** The name of the upgrade that reserved the host while it had no data. */
-  readonly mark?: string;
-  /** Set when the base backup of the source is complete. */
-  readonly copied?: string;
-  /** Set when a promotion was attempted on this host. It remains after the clone is removed. */
-  readonly attempted?: string;
-  /** The promotion LSN. Once it is set, the clone cannot be used for another attempt. */
-  readonly position?: string;
-  readonly promoted?: string;
-  /** The system identifier of the target cluster. */
-  readonly identity?: string;
-  /** A JSON array of the roles that the fence set to NOLOGIN. */
-  readonly logins?: string;
-  /**
-   * Set when the target cluster is complete, after which it may have accepted writes. The value is the
-   * source's replication mode.
-   */
-  readonly whole?: 'synchronous' | 'asynchronous';
-  /**
-   * Set when a rollback has found the target fenced and has unfenced the source, so that the data may be
-   * deleted.
-   */
-  readonly condemned?: string;
+  readonly reservedBy: string | undefined;
+  readonly hasCompleteClone: boolean;
+  /** This remains set after the clone is removed. */
+  readonly wasPromotionAttempted: boolean;
+  /** Once this is set, the clone cannot be used for another attempt. */
+  readonly promotionLsn: string | undefined;
+  readonly isPromoted: boolean;
+  /** The roles that the fence set to NOLOGIN. */
+  readonly fencedRolesJson: string | undefined;
+  /** The system identifier of the target cluster, which is recorded before the data directory is filled. */
+  readonly systemId: string | undefined;
+  /** A complete target cluster may have accepted writes. */
+  readonly isTargetComplete: boolean;
+  readonly wasSourceSynchronous: boolean;
+  /** Set when a rollback has found the target fenced and has unfenced the source. */
+  readonly isDeletionAllowed: boolean;
 }
 
-export const upgradeMark = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
+/** The stored names of the state files that the worker writes. */
+const stateFiles = {
+  promotionAttempted: 'attempted',
+  systemId: 'identity',
+  targetComplete: 'whole',
+  deletionAllowed: 'condemned',
+};
 
-/**
- * Returns the host's state.
- * @param update A state file to write first, if the host is reserved.
- */
-export async function syncHostState(
-  hostCtx: HostContext,
-  ...update: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
-): Promise<HostState> {
-  if (update.length > 0) await hostCtx.host.lock.claim(hostCtx.ctx);
-  const output = await runChecked(hostCtx, 'read the upgrade state files', {
-    script: statusScript,
-    args: [hostCtx.dataDir, ...update],
-  });
-  const entries = linesOf(output).map((line) => /^(\S+) (.*)$/.exec(line)?.slice(1) ?? []);
-  return { ...Object.fromEntries(entries), hostCtx } as HostState;
+export const upgradeName = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
+
+async function runStatusScript(hostCtx: HostContext, update: readonly string[]): Promise<HostState> {
+  const args = [hostCtx.dataDir, ...update];
+  const lines = await runForLines(hostCtx, 'read the upgrade state files', { script: statusScript, args });
+  const stored = new Map(lines.map((line) => /^(\S+) (.*)$/.exec(line)).map((m) => [m?.[1], m?.[2]]));
+  return {
+    hostCtx,
+    dataOrigin: stored.get('data') as HostState['dataOrigin'],
+    reservedBy: stored.get('mark'),
+    hasCompleteClone: stored.has('copied'),
+    wasPromotionAttempted: stored.has(stateFiles.promotionAttempted),
+    promotionLsn: stored.get('position'),
+    isPromoted: stored.has('promoted'),
+    fencedRolesJson: stored.get('logins'),
+    systemId: stored.get(stateFiles.systemId),
+    isTargetComplete: stored.has(stateFiles.targetComplete),
+    wasSourceSynchronous: stored.get(stateFiles.targetComplete) === 'synchronous',
+    isDeletionAllowed: stored.has(stateFiles.deletionAllowed),
+  };
 }
+
+/** Writes a state file if the host is reserved, and returns the resulting state. */
+export async function recordOnHost(hostCtx: HostContext, name: keyof typeof stateFiles, value = 'yes') {
+  await hostCtx.host.lock.claim(hostCtx.ctx);
+  return runStatusScript(hostCtx, [stateFiles[name], value]);
+}
+
+export const readHostState = (hostCtx: HostContext): Promise<HostState> => runStatusScript(hostCtx, []);
 
 export const readHostStates = (hosts: readonly HostContext[]): Promise<HostState[]> =>
-  Promise.all(hosts.map((hostCtx) => syncHostState(hostCtx)));
+  Promise.all(hosts.map(readHostState));
 
 interface Claim {
   readonly oldBin: string;
@@ -96,14 +99,14 @@ interface Claim {
 /** @throws SYSTEM_REFUSED if the host has data or is reserved by another upgrade. */
 export async function reserveHost(hostCtx: HostContext, pair: Pair, claim: Claim): Promise<void> {
   const { oldBin, newBin, user, directories } = claim;
-  const args = [hostCtx.dataDir, upgradeMark(pair), oldBin, newBin, user, ...directories];
+  const args = [hostCtx.dataDir, upgradeName(pair), oldBin, newBin, user, ...directories];
   await changeHost(hostCtx, 'reserve the data directory for the upgrade', { script: claimScript, args });
 }
 
 /** Removes the working directory. Afterward, rollgate no longer deletes data on this host. */
 export async function releaseHost(hostCtx: HostContext): Promise<void> {
-  // Remove the mark last, so that a retry still finds an interrupted removal.
-  const script = `${workScript}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
+  // Remove the reservation (`mark`) last, so that a retry still finds an interrupted removal.
+  const script = `${workScript}\n[ ! -d "$work_dir" ] || { find "$work_dir" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work_dir"; }`;
   await changeHost(hostCtx, "remove the upgrade's working directory", { script, args: [hostCtx.dataDir] });
 }
 

@@ -26,28 +26,17 @@ import type { ReplicaDependencies } from '../upgrade/replica.js';
 
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
-const scripts = {
-  look: loadScript(import.meta.url, './look.sh'),
-  inspect: loadScript(import.meta.url, './inspect.sh'),
-  'log-in': loadScript(import.meta.url, './log-in.sh'),
-  begin: loadScript(import.meta.url, './begin.sh'),
-  copy: loadScript(import.meta.url, './copy.sh'),
-  rest: loadScript(import.meta.url, './rest.sh'),
-  'keep-sums': loadScript(import.meta.url, './keep-sums.sh'),
-  make: loadScript(import.meta.url, './make.sh'),
-  compare: loadScript(import.meta.url, './compare.sh'),
-  feed: loadScript(import.meta.url, './feed.sh'),
-  'cut-over': loadScript(import.meta.url, './cut-over.sh'),
-  drop: loadScript(import.meta.url, './drop.sh'),
-  forget: loadScript(import.meta.url, './forget.sh'),
-};
-type ScriptName = keyof typeof scripts;
+const shortScripts = ['status', 'inspect', 'log-in', 'begin', 'save-checksums', 'remove-state'] as const;
+const jobs = ['copy', 'prepare-copy', 'compare', 'start-shadow', 'stop-shadow', 'cut-over', 'drop'] as const;
+type ScriptName = (typeof shortScripts | typeof jobs)[number];
+const scripts = Object.fromEntries(
+  [...shortScripts, ...jobs].map((name) => [name, loadScript(import.meta.url, `./${name}.sh`)]),
+) as Record<ScriptName, string>;
 type ScriptOptions = Omit<ShortScript, 'script' | 'args'>;
 
 /**
  * A node's database sessions and scripts during one activity. Each script receives the data directory as its
- * first argument. `attempt` returns the raw result, `read` returns the output lines or throws, and `change`
- * also checks the fencing token.
+ * first argument. All methods except `runUnchecked` return the output lines or throw.
  */
 export type StorageServer = ReturnType<typeof storageServerFor>;
 
@@ -62,7 +51,7 @@ export function storageServerFor(
   const hostCtx = createHostContext(host, ctx);
   const data = resolve(hostCtx.dataDir);
   const { user, database } = settingsOf(cluster);
-  const attempt = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
+  const run = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
     runUnchecked(hostCtx, { script: scripts[name], args: [data, ...args], ...options });
   const requireOutput = (name: ScriptName, { code, stdout, stderr }: ToolResult): string[] => {
     if (code === 0) return stdout.split('\n').slice(0, -1);
@@ -72,22 +61,23 @@ export function storageServerFor(
       `Fix the error on the host of ${node}, then retry.`,
     );
   };
-  const read = async (name: ScriptName, args: readonly string[], options?: ScriptOptions) =>
-    requireOutput(name, await attempt(name, args, options));
+  const runChecked = async (name: ScriptName, args: readonly string[], options?: ScriptOptions) =>
+    requireOutput(name, await run(name, args, options));
   return {
     ...serverOf(deps.sessions, cluster, node),
     spec,
     data,
     ctx,
-    attempt,
-    read,
-    async change(name: ScriptName, args: readonly string[], options?: ScriptOptions) {
+    runUnchecked: run,
+    runChecked,
+    /** Checks the fencing token first. */
+    async runChange(name: ScriptName, args: readonly string[], options?: ScriptOptions) {
       ctx.heartbeat({ node, kind: name });
       await host.lock.claim(ctx);
-      return read(name, args, options);
+      return runChecked(name, args, options);
     },
     /** Runs a script as a background job, for work whose duration depends on the amount of data. */
-    async job(name: ScriptName, args: readonly string[]) {
+    async runJob(name: ScriptName, args: readonly string[]) {
       ctx.heartbeat({ node, kind: name });
       const env = { PGUSER: user, PGDATABASE: database };
       // With `isIdentifiedByArgs`, a running backup is awaited even if a worker upgrade has changed the
@@ -126,13 +116,13 @@ interface DiskState {
   readonly view: StorageView;
   readonly isCutOver: boolean;
   /**
-   * The {@link storageChangeId} of the change in progress. Like `run` and `position`, it is empty if there is
+   * The {@link storageChangeId} of the change in progress. Like the next two, it is empty if there is
    * none.
    */
-  readonly wanted: string;
-  readonly run: string;
+  readonly changeId: string;
+  readonly runId: string;
   /** The LSN at which the node's table checksums were last recorded. */
-  readonly position: string;
+  readonly checksumsLsn: string;
 }
 
 /**
@@ -141,8 +131,9 @@ interface DiskState {
  * `checksums` is empty if the control file is unreadable.
  */
 export async function readDisks(server: StorageServer, to: WantedStorage): Promise<DiskState> {
-  const lines = await server.read('look', [requestedDirectory(to)]);
-  const [path = '', checksums = '', location, stage, wanted = '', run = '', position = '', made = ''] = lines;
+  const lines = await server.runChecked('status', [requestedDirectory(to)]);
+  const [path = '', checksums = '', location, stage, ...stateFiles] = lines;
+  const [changeId = '', runId = '', checksumsLsn = '', copiesComplete = ''] = stateFiles;
   const isCutOver = stage === 'cut-over';
   // After the cutover, an unreadable control file must not prevent a rollback from the broken storage.
   if (checksums === '' && !isCutOver) {
@@ -154,15 +145,10 @@ export async function readDisks(server: StorageServer, to: WantedStorage): Promi
   }
   const isWanted = location === 'there' && ['', checksums].includes(requestedChecksums(to));
   const pages = { '': 'not readable', '0': 'without checksums' }[checksums] ?? 'with checksums';
-  const serves = isWanted || (isCutOver && wanted === storageChangeId(to)) ? 'new' : 'old';
+  const serves = isWanted || (isCutOver && changeId === storageChangeId(to)) ? 'new' : 'old';
   const hasOther = stage !== 'none';
-  // drop.sh first removes the state file `made`, which records that both storages are complete.
-  const isOldPartial = serves === 'new' && hasOther && made === '';
-  return {
-    view: { serves, name: `${path}, ${pages}`, hasOther, ...(isOldPartial && { isOldPartial }) },
-    isCutOver,
-    wanted,
-    run,
-    position,
-  };
+  const isOldPartial = serves === 'new' && hasOther && copiesComplete === '';
+  const name = `${path}, ${pages}`;
+  const view: StorageView = { serves, name, hasOther, ...(isOldPartial && { isOldPartial }) };
+  return { view, isCutOver, changeId, runId, checksumsLsn };
 }

@@ -4,26 +4,24 @@
 # changes its data checksums. Finalization removes `old`, and a rollback `new`. The script fails if that copy
 # is active. For a move from /pg to /b/pg:
 #
-#                  `$data`: /pg             `$inactive`: /pg.rollgate-other
+#                  `$data_dir`: /pg         `$inactive_copy`: /pg.rollgate-other
 #   old is active  the original directory   a link to /b/pg
 #   new is active  a link to /b/pg          the original directory
-#
-# The state directory `$work` remains until storage.ts has also dropped the replication slot. shadow.sh shifts
-# DATA_DIRECTORY into `$data` (resolved in `$real_data`), so `$1` is `old` or `new`.
+data_dir=$1 copy_to_remove=$2
 . ./shadow.sh
-# `$pivot`, the path that the cutover swaps, is recorded before a copy is created. Without it, none exists.
-[ -n "$pivot" ] || exit 0
-is_cut_over && active=new || active=old
-storage=$(readlink -m "$inactive")
-[ "$active" != "$1" ] && [ "$storage" != "$real_data" ] || fail "cannot remove the $1 storage because the node is using it"
+if ! is_change_started; then exit 0; fi
+if is_cut_over; then active=new; else active=old; fi
+real_inactive_copy=$(readlink -m "$inactive_copy")
+if [ "$active" = "$copy_to_remove" ] || [ "$real_inactive_copy" = "$real_data_dir" ]; then fail "cannot remove the $copy_to_remove storage because the node is using it"; fi
 # Durably remove the completion markers first, so that no cutover or retry uses a partially deleted copy.
 # Label the active copy, because `is_cut_over` can no longer rely on the label in the other one.
-rm -f "$work/made" "$work/copied" "$work/run" && touch "$data/rollgate-$active" && flush "$work" "$data/" || exit
+rm -f "$copies_complete_file" "$backup_complete_file" "$run_id_file" && touch "$data_dir/rollgate-$active" && flush "$work_dir" "$data_dir/" || exit
 # Stop the temporary standby that kept the copy current, with an immediate shutdown.
-stop_server "$inactive" QUIT
+stop_server "$inactive_copy" QUIT
 # Remove the control file first, so that no server can start on partially deleted data.
-[ ! -d "$storage" ] || { rm -f "$storage/global/pg_control" && find "$storage" -xdev -mindepth 1 -delete; } || exit
-# Keep a directory that existed before the change (`found`), and tolerate a link target that cannot be
-# removed.
-[ ! -d "$storage" ] || [ "$storage" = "$(readlink -m "$(read_state found)/")" ] || rmdir "$storage" || [ -L "$inactive" ] || exit
-rm -f "$inactive"
+if [ -d "$real_inactive_copy" ]; then rm -f "$real_inactive_copy/global/pg_control" && find "$real_inactive_copy" -xdev -mindepth 1 -delete || exit; fi
+if [ -d "$real_inactive_copy" ] && [ "$real_inactive_copy" != "$(readlink -m "$(read_state "$preexisting_dir_file")/")" ]; then
+  # Tolerate a link target that cannot be removed.
+  rmdir "$real_inactive_copy" || [ -L "$inactive_copy" ] || exit
+fi
+rm -f "$inactive_copy"

@@ -1,6 +1,6 @@
 import { isAbsolute } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
-import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
+import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
 import type { ChangingNode, StoragePreflight } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { acceptsAnyStandby, unmetMinimums } from '../clone/settings.js';
@@ -62,12 +62,11 @@ export async function inspect(
     const isShared = nodes.filter((n) => locationKey(n) === locationKey({ node, to })).length > 1;
     const invalid = validateRequest(to, isShared);
     if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
-    const { view, isCutOver, wanted } = await readDisks(server, to);
+    const { view, isCutOver, changeId } = await readDisks(server, to);
     // An interrupted change may have left its base backup running, or replay paused for a validation.
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
-    // `hasOther` means that the node has a second storage, and `wanted` identifies the change that created it.
-    const hasOtherChange = view.hasOther && wanted !== '' && wanted !== storageChangeId(to);
-    if (hasOtherChange && (isCutOver || view.serves === 'new')) return [unfinished(node, wanted)];
+    const hasOtherChange = view.hasOther && changeId !== '' && changeId !== storageChangeId(to);
+    if (hasOtherChange && (isCutOver || view.serves === 'new')) return [unfinished(node, changeId)];
     if (view.serves === 'new') return [];
     const facts = await queryServerFacts(server);
     return [
@@ -106,9 +105,9 @@ function validateRequest({ engine, directory }: WantedStorage, isShared: boolean
     : undefined;
 }
 
-const unfinished = (node: string, wanted: string): Obstacle => ({
+const unfinished = (node: string, changeId: string): Obstacle => ({
   code: 'PG_STORAGE_UNFINISHED',
-  message: `${node} still has both its old and its new storage from an unfinished change to ${wanted}`,
+  message: `${node} still has both its old and its new storage from an unfinished change to ${changeId}`,
   remedy: 'Start the unfinished storage change again, then finalize it or roll it back.',
 });
 
@@ -122,22 +121,22 @@ const wildcardRisk = (node: string): Obstacle => ({
 
 /** Maps each keyword that inspect.sh prints to a blocker. */
 const findings: Readonly<Record<string, (node: string, detail: string) => Obstacle>> = {
-  program: (node, detail) => ({
+  missing_binary: (node, detail) => ({
     code: 'PG_STORAGE_PROGRAMS',
     message: `${detail} is not installed on the host of ${node}`,
     remedy: `Install ${detail} on ${node}.`,
   }),
-  ends: (node) => ({
+  jobs_killed_at_logout: (node) => ({
     code: 'HOST_ENDS_PROCESSES',
     message: `the host of ${node} kills background processes when the worker disconnects (KillUserProcesses)`,
     remedy: 'Set KillUserProcesses=no in logind.conf, then run "systemctl restart systemd-logind".',
   }),
-  apart: (node, detail) => ({
+  external_data: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
     message: `a storage change supports only a single directory, but ${node} also stores data in ${detail}`,
     remedy: 'Move the tablespaces and pg_wal into the data directory first.',
   }),
-  mounted: (node, detail) => ({
+  mount_point: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
     message: `the data directory ${detail} on ${node} is a mount point, which cannot be renamed`,
     remedy: 'Move the data into a subdirectory of the mount point first.',
@@ -147,35 +146,35 @@ const findings: Readonly<Record<string, (node: string, detail: string) => Obstac
     message: `a base backup would fail because the server on ${node} cannot read ${detail}`,
     remedy: `Move ${detail} out of the data directory.`,
   }),
-  left: (node, detail) => ({
+  abandoned_link_target: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
     message: `the configuration of ${node} refers directly to the old location ${detail} instead of the symbolic link that points to it`,
     remedy:
       'Use the data directory path from the cluster file in both the service definition and the PostgreSQL configuration.',
   }),
-  exchange: (node, detail) => ({
+  no_atomic_swap: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
     message: `could not atomically swap two directory entries in ${detail} on ${node}`,
     remedy:
       'Use a file system that supports RENAME_EXCHANGE, such as ext4 or XFS. Also install one of perl, python3, or coreutils 9.5 or later.',
   }),
-  closed: (node, detail) => ({
+  not_writable: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
     message: `the PostgreSQL system user on ${node} cannot create, does not own or cannot write to ${detail}`,
     remedy: `Run as root on ${node}, replacing postgres if the server runs as a different user: install -d -o postgres ${detail}`,
   }),
-  inside: (node, detail) => ({
+  inside_data_dir: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
     message: `${detail} is inside the current data directory of ${node}, which will be removed`,
     remedy: 'Specify a directory outside the current data directory.',
   }),
-  taken: (node, detail) => ({
+  occupied: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
     message: `${detail} on ${node} contains files that this storage change did not create`,
     remedy:
       'Specify a directory that is empty or does not exist. On a new disk, use a subdirectory of the mount point.',
   }),
-  room: (node, detail) => ({
+  insufficient_space: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
     message: `not enough disk space for the new storage of ${node}: ${detail}`,
     remedy: 'Free up disk space, or specify a directory on another disk.',
@@ -206,11 +205,11 @@ async function checkDisks(
   to: WantedStorage,
   { settings }: ServerFacts,
 ): Promise<Obstacle[]> {
-  const lines = await server.read('inspect', [requestedDirectory(to)], { timeoutMs: 600_000 });
+  const lines = await server.runChecked('inspect', [requestedDirectory(to)], { timeoutMs: 600_000 });
   return [...new Set(lines)].flatMap((line) => {
     const [, keyword = '', detail = ''] = /^(\w+) (.*)$/.exec(line) ?? [];
-    // `left` names the old target of a symbolic link, which matters only if a setting refers to it.
-    if (keyword === 'left' && !Object.values(settings).some((v) => `${v}/`.includes(`${detail}/`))) return [];
+    const isInSettings = Object.values(settings).some((value) => `${value}/`.includes(`${detail}/`));
+    if (keyword === 'abandoned_link_target' && !isInSettings) return [];
     const finding = findings[keyword];
     if (!finding) throw new Error(`unexpected output from the storage check on ${server.node}: ${line}`);
     return [finding(server.node, detail)];
@@ -260,11 +259,14 @@ async function checkLogin(
   let upstream = facts.settings['primary_conninfo'];
   for (const { id } of server.cluster.nodes)
     upstream ||= (await queryServerFacts(serverFor(id))).settings['primary_conninfo'];
-  const result = await findLocalConnection(server, facts, 'try', upstream);
-  // A string is a connection string that works.
-  if (typeof result === 'string') return [];
-  // pg_hba.conf allows the connection, and Patroni writes the password file when the node becomes a replica.
-  const isPatroniPrimary = isManaged(server.cluster) && !facts.isReplica;
-  if (isPatroniPrimary && causeMessageOf(result).includes('no password supplied')) return [];
-  return [{ code: 'REPLICATION_LOGIN', message: result.message, remedy: result.remedy }];
+  try {
+    await findLocalConnection(server, facts, 'try', upstream);
+    return [];
+  } catch (error) {
+    if (!(error instanceof RollgateError) || error.code !== 'SYSTEM_REFUSED') throw error;
+    // pg_hba.conf allows the connection, and Patroni writes the password file when the node becomes a replica.
+    const isPatroniPrimary = isManaged(server.cluster) && !facts.isReplica;
+    if (isPatroniPrimary && causeMessageOf(error).includes('no password supplied')) return [];
+    return [{ code: 'REPLICATION_LOGIN', message: error.message, remedy: error.remedy }];
+  }
 }

@@ -2,31 +2,31 @@
 #
 # Finds a replication connection from a node's host to the node itself, for shadow.ts. Prints the zero-based
 # index of the first CONNINFO that works, or exits with 1. Passwords come from `$PGPASSWORD`, the server's
-# environment, and PASSFILE, which defaults to the server's. With `keep`, they are saved in `$work/password`
+# environment, and PASSFILE, which defaults to the server's. With `keep`, they are saved in `$work_dir/password`
 # (see layout.sh).
 #
 # A storage change uses the connection to copy the node's data directory and keep the copy current. `try` is
-# for preflight checks. UPSTREAM_HOST is the host in the node's `primary_conninfo`. layout.sh consumes
-# DATA_DIRECTORY (`$data`), and `server_env NAME` prints a variable from the postmaster's environment.
+# for preflight checks. UPSTREAM_HOST is the host in the node's `primary_conninfo`.
+data_dir=$1 mode=$2 system_id=$3 passfile=$4 upstream_host=$5; shift 5
 . ./layout.sh
-keep=$1 identity=$2 file=${3:-$(server_env PGPASSFILE)} upstream=$4; shift 4
-[ -n "$file" ] || file=$(server_env HOME | grep . || getent passwd "$(id -u)" | cut -d : -f 6)/.pgpass
-cd "$data" && PGPASSFILE=$(mktemp "$data.rollgate-password.XXXXXX") || exit
+[ -n "$passfile" ] || passfile=$(server_env PGPASSFILE)
+[ -n "$passfile" ] || passfile=$(server_env HOME | grep . || getent passwd "$(id -u)" | cut -d : -f 6)/.pgpass
+cd "$data_dir" && PGPASSFILE=$(mktemp "$data_dir.rollgate-password.XXXXXX") || exit
 trap 'rm -f "$PGPASSFILE"' EXIT; export PGPASSFILE
 # Build a temporary password file. An explicit password comes first, escaped, in an entry that matches
 # everything.
 password=${PGPASSWORD:-$(server_env PGPASSWORD)}; unset PGPASSWORD
-[ -z "$password" ] || printf '%s\n' "$password" | sed 's/[\\:]/\\&/g; s/^/*:*:*:*:/' >"$PGPASSFILE"
+if [ -n "$password" ]; then printf '%s\n' "$password" | sed 's/[\\:]/\\&/g; s/^/*:*:*:*:/' >"$PGPASSFILE"; fi
 # Append PASSFILE if it is readable. Patroni stores the password only for the leader's host. It is the same on
 # all nodes, so repeat that entry with wildcards for the host and port.
-[ ! -r "$file" ] || { cat "$file"; echo; grep -F -- "$upstream:" "$file" | sed -nE 's/^([^:#\\]|\\.)*:[^:]*:/*:*:/p'; } >>"$PGPASSFILE"
-number=0
+if [ -r "$passfile" ]; then { cat "$passfile"; echo; grep -F -- "$upstream_host:" "$passfile" | sed -nE 's/^([^:#\\]|\\.)*:[^:]*:/*:*:/p'; } >>"$PGPASSFILE"; fi
+index=0
 for connection; do
   # The system identifier rules out a server of another cluster at this address.
-  if "$bin/psql" -XwAt -d "$connection dbname=replication replication=true" -c IDENTIFY_SYSTEM | grep -q "^$identity|"; then
-    [ "$keep" != keep ] || mv "$PGPASSFILE" "$work/password" || exit
-    echo "$number"; exit
+  if "$bin_dir/psql" -XwAt -d "$connection dbname=replication replication=true" -c IDENTIFY_SYSTEM | grep -q "^$system_id|"; then
+    if [ "$mode" = keep ]; then mv "$PGPASSFILE" "$work_dir/password" || exit; fi
+    echo "$index"; exit
   fi
-  number=$((number + 1))
+  index=$((index + 1))
 done
 exit 1

@@ -36,14 +36,15 @@ export const queryServerFacts = (server: StorageServer): Promise<ServerFacts> =>
  * Finds a replication connection from the node's host to the node itself. It tries the credentials of
  * `primary_conninfo`, and the system user on the Unix socket. With `keep`, the password is saved in the
  * working directory.
- * @returns A connection string without a password, or an error if no connection works.
+ * @returns A connection string without a password.
+ * @throws SYSTEM_REFUSED if no connection works.
  */
 export async function findLocalConnection(
   server: StorageServer,
   { settings, identity }: ServerFacts,
   mode: 'keep' | 'try',
   upstream = settings['primary_conninfo'] ?? '',
-): Promise<string | RollgateError> {
+): Promise<string> {
   const conninfo = parseConninfo(upstream);
   const options = [...conninfo].filter(([key]) =>
     /^(user$|ssl(?!password)|gss|krb|channel_binding$)/.test(key),
@@ -58,19 +59,18 @@ export async function findLocalConnection(
   ];
   // The script tries the connections on the host, and prints the index of the first that reaches a server
   // with this system identifier (`identity`).
-  const { code, stdout, stderr } = await server.attempt(
+  const { code, stdout, stderr } = await server.runUnchecked(
     'log-in',
     [mode, identity, conninfo.get('passfile') ?? '', targetsOf(conninfo)[0]?.host ?? '', ...connections],
     { env: { PGPASSWORD: conninfo.get('password') ?? '' } },
   );
-  return (
-    (code === 0 ? connections[Number(stdout)] : undefined) ??
-    new RollgateError(
-      'SYSTEM_REFUSED',
-      `could not open a local replication connection on ${server.node}: ${stderr.trim().replaceAll(/\s*\n\s*/g, '; ') || 'the connection reached a different server'}`,
-      `Add this line to pg_hba.conf on ${server.node} and reload: host replication ${conninfo.get('user') ?? 'all'} 127.0.0.1/32 scram-sha-256`,
-      { cause: new Error(stderr) },
-    )
+  const connection = code === 0 ? connections[Number(stdout)] : undefined;
+  if (connection !== undefined) return connection;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `could not open a local replication connection on ${server.node}: ${stderr.trim().replaceAll(/\s*\n\s*/g, '; ') || 'the connection reached a different server'}`,
+    `Add this line to pg_hba.conf on ${server.node} and reload: host replication ${conninfo.get('user') ?? 'all'} 127.0.0.1/32 scram-sha-256`,
+    { cause: new Error(stderr) },
   );
 }
 

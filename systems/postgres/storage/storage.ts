@@ -26,27 +26,15 @@ import { compareChecksums, saveChecksums } from './sums.js';
 import { readWireFingerprint } from './wire.js';
 
 /**
- * Moves a replica to another directory, changes its data checksums, or both, as `to` requests. The host gets
- * a second copy (a storage) of the data directory. The node runs on the copy that `serves` names. The shadow,
- * a private standby that streams from the node through the slot `shadowName`, runs on the other one.
+ * Moves a replica to another directory, changes its data checksums, or both, as `to` requests.
  *
- *   after      serves  other copy (`hasOther`)                           shadow
- *   (nothing)  old     none
- *   `export`   old     new: a base backup of the node                    not started
- *   `make`     old     new: at the export's LSN, after `pg_checksums`    stopped
- *   `compare`  old     new: validated at that LSN                        stopped
- *   `feed`     old     new: kept current                                 streaming
- *   `cutOver`  new     old: swapped out while the node was stopped       stopped
- *   `feed`     new     old: kept current for a rollback                  streaming
- *   `drop`     new     none
+ * 1. `takeBaseBackup` creates a second copy of the data directory on the same host.
+ * 2. `prepareCopy` replays that copy to a known LSN, and runs `pg_checksums` on it.
+ * 3. `compareCopies` verifies that each table has the same checksum (a hash of its rows) in both copies.
+ * 4. `keepInactiveCopyCurrent` runs the shadow, a private standby that streams from the node, on the copy.
+ * 5. `switchToCopy` swaps the copies while the node is stopped. Step 4 then applies to the old copy.
+ * 6. `removeCopy` deletes the old copy. A rollback instead switches back and deletes the new one.
  *
- * A rollback is `cutOver` to `old`, and then `drop` of `new`.
- *
- * Only `requestedChecksums` refers to PostgreSQL's data checksums. All other checksums here are hashes of each
- * table's rows, which must be equal in both copies at the same LSN.
- *
- * `server.change(name, args)` runs the short script `name.sh` on the host. `server.job` runs a long one in the
- * background, where it survives a worker crash. Both wait for the script, and return its output lines.
  * @param isStrict Whether Patroni may let any standby acknowledge commits, regardless of the current
  * settings.
  */
@@ -64,13 +52,14 @@ export function createStorage(
     // A promotion starts a new timeline, so a shadow that is pinned to this one can never acknowledge the
     // node's commits.
     const timeline = (await mayBeSynchronous(server, facts)) ? await receivedTimeline(server) : 'latest';
-    return shadowSettings(facts, { connection: await requireConnection(server, facts), timeline, until });
+    const connection = await findLocalConnection(server, facts, 'keep');
+    return shadowSettings(facts, { connection, timeline, until });
   };
-  const feed = async (server: StorageServer): Promise<void> => {
+  const startShadow = async (server: StorageServer): Promise<void> => {
     const shadow = await shadowOptions(server);
     await retainWal(deps, server);
     // Start the shadow, and wait until it reaches the node's current replay LSN.
-    await server.job('feed', [(await queryServerFacts(server)).replayed ?? '', ...shadow]);
+    await server.runJob('start-shadow', [(await queryServerFacts(server)).replayed ?? '', ...shadow]);
     if (await waitUntil(() => server.on((client) => yieldsRows(client, activeSlot)), pollOptions, server.ctx))
       return;
     throw new RollgateError(
@@ -79,70 +68,71 @@ export function createStorage(
       `Check ${server.data}.rollgate-storage/log on ${server.node}, then retry.`,
     );
   };
+  const prepareCopy = async (server: StorageServer, to: WantedStorage, lsn: Position): Promise<void> => {
+    const options = await shadowOptions(server, lsn);
+    await server.runJob('prepare-copy', [lsn.text, requestedChecksums(to), ...options]);
+  };
+  const compareCopies = async (server: StorageServer, lsn: Position | undefined) => {
+    // The first validation uses the checksums from `takeBaseBackup`. Without an LSN, record new ones, which stops
+    // the shadow, and restart the shadow afterward.
+    if (lsn) return compareChecksums(server, lsn, await shadowOptions(server, lsn));
+    await requireReplica(server);
+    const { position, reason } = await recordChecksums(server);
+    const comparison =
+      reason === undefined
+        ? await compareChecksums(server, position, await shadowOptions(server, position))
+        : ({ verdict: 'unknown', position, observed: reason } as const);
+    await startShadow(server);
+    return comparison;
+  };
+  const keepInactiveCopyCurrent = async (server: StorageServer, to: WantedStorage): Promise<void> => {
+    // A later run may find that a node has become the primary since its cutover. The slot retains the WAL,
+    // and a rollback switches over first.
+    const { isCutOver } = await readDisks(server, to);
+    if (isCutOver && !(await queryServerFacts(await whenReady(server))).isReplica) {
+      if (await retainsWal(server, shadowName)) return;
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `${server.node} no longer retains the WAL needed to bring its old storage up to date, because replication slot ${shadowName} was dropped or invalidated`,
+        'Switch over to another node, then retry.',
+      );
+    }
+    await startShadow(server);
+    // After the coming switchovers, a pinned shadow would reconnect endlessly at the end of its timeline.
+    // Stop it, and let the slot retain its WAL.
+    if ((await mayBeSynchronous(server, await queryServerFacts(server))) && isCutOver)
+      await server.runJob('stop-shadow', []);
+  };
+  const serverFor = storageServerFor.bind(undefined, deps);
   return {
     inspect: async (cluster, nodes, ctx) =>
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
-    look: async (cluster, { node, to }, ctx) =>
-      (await readDisks(storageServerFor(deps, cluster, node, ctx), to)).view,
+    look: async (cluster, { node, to }, ctx) => (await readDisks(serverFor(cluster, node, ctx), to)).view,
     // The properties that the node's peers see, which the change must preserve.
-    wire: async (cluster, node, ctx) =>
-      readWireFingerprint(await whenReady(storageServerFor(deps, cluster, node, ctx))),
-    export: (cluster, { node, to }, ctx) => exportNode(deps, storageServerFor(deps, cluster, node, ctx), to),
-    async make(cluster, { node, to }, lsn, ctx) {
-      const server = storageServerFor(deps, cluster, node, ctx);
-      await server.job('make', [lsn.text, requestedChecksums(to), ...(await shadowOptions(server, lsn))]);
-    },
-    async compare(cluster, { node }, lsn, ctx) {
-      const server = storageServerFor(deps, cluster, node, ctx);
-      // The first validation uses the checksums from `export`. Without an LSN, record new ones, which stops
-      // the shadow, and restart the shadow afterward.
-      if (lsn) return compareChecksums(server, lsn, await shadowOptions(server, lsn));
-      await requireReplica(server);
-      const { position, reason } = await recordChecksums(server);
-      const comparison =
-        reason === undefined
-          ? await compareChecksums(server, position, await shadowOptions(server, position))
-          : ({ verdict: 'unknown', position, observed: reason } as const);
-      await feed(server);
-      return comparison;
-    },
-    async feed(cluster, { node, to }, ctx) {
-      const server = storageServerFor(deps, cluster, node, ctx);
-      // A later run may find that a node has become the primary since its cutover. The slot retains the WAL,
-      // and a rollback switches over first.
-      const { isCutOver } = await readDisks(server, to);
-      if (isCutOver && !(await queryServerFacts(await whenReady(server))).isReplica) {
-        if (await retainsWal(server, shadowName)) return;
-        throw new RollgateError(
-          'SYSTEM_REFUSED',
-          `${node} no longer retains the WAL needed to bring its old storage up to date, because replication slot ${shadowName} was dropped or invalidated`,
-          'Switch over to another node, then retry.',
-        );
-      }
-      await feed(server);
-      // After the coming switchovers, a pinned shadow would reconnect endlessly at the end of its timeline.
-      // Stop it, and let the slot retain its WAL.
-      if ((await mayBeSynchronous(server, await queryServerFacts(server))) && isCutOver)
-        await server.job('rest', []);
-    },
-    async cutOver(cluster, { node, to }, use, ctx) {
-      const server = storageServerFor(deps, cluster, node, ctx);
-      if ((await readDisks(server, to)).view.hasOther) await server.job('cut-over', [use]);
-      const { serves, name } = (await readDisks(server, to)).view;
-      if (serves === use) return;
-      throw new RollgateError(
-        'SYSTEM_REFUSED',
-        `${node} has no ${use} storage to switch to (current storage: ${name})`,
-        'Start a new storage change with the settings that you want the node to have.',
-      );
-    },
+    wire: async (cluster, node, ctx) => readWireFingerprint(await whenReady(serverFor(cluster, node, ctx))),
+    export: (cluster, { node, to }, ctx) => takeBaseBackup(deps, serverFor(cluster, node, ctx), to),
+    make: (cluster, { node, to }, lsn, ctx) => prepareCopy(serverFor(cluster, node, ctx), to, lsn),
+    compare: (cluster, { node }, lsn, ctx) => compareCopies(serverFor(cluster, node, ctx), lsn),
+    feed: (cluster, { node, to }, ctx) => keepInactiveCopyCurrent(serverFor(cluster, node, ctx), to),
+    cutOver: (cluster, { node, to }, use, ctx) => switchToCopy(serverFor(cluster, node, ctx), to, use),
     async drop(cluster, { node, to }, which, ctx) {
-      const server = storageServerFor(deps, cluster, node, ctx);
+      const server = serverFor(cluster, node, ctx);
       const { serves, hasOther } = (await readDisks(server, to)).view;
       if (serves === which) throw inUseError(node, which);
-      if (hasOther) await drop(server, which);
+      if (hasOther) await removeCopy(server, which);
     },
   };
+}
+
+async function switchToCopy(server: StorageServer, to: WantedStorage, use: WhichStorage): Promise<void> {
+  if ((await readDisks(server, to)).view.hasOther) await server.runJob('cut-over', [use]);
+  const { serves, name } = (await readDisks(server, to)).view;
+  if (serves === use) return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${server.node} has no ${use} storage to switch to (current storage: ${name})`,
+    'Start a new storage change with the settings that you want the node to have.',
+  );
 }
 
 const activeSlot = `SELECT FROM pg_replication_slots WHERE slot_name = '${shadowName}' AND active`;
@@ -179,13 +169,6 @@ async function receivedTimeline(server: StorageServer): Promise<string> {
   return (await poll(received, (timeline) => timeline !== undefined, pollOptions, server.ctx)) ?? 'current';
 }
 
-async function requireConnection(server: StorageServer, facts: ServerFacts): Promise<string> {
-  // `keep` saves the password on the host, for the base backup and the shadow.
-  const connection = await findLocalConnection(server, facts, 'keep');
-  if (typeof connection === 'string') return connection;
-  throw connection;
-}
-
 /** Unlike `reserveSlot`, this keeps an invalidated slot, which shows that the inactive storage cannot catch up. */
 async function retainWal({ host }: StorageDependencies, server: StorageServer): Promise<void> {
   await server.on((client) => ensureSlot(client, shadowName));
@@ -196,30 +179,26 @@ async function retainWal({ host }: StorageDependencies, server: StorageServer): 
  * Takes the base backup, retains the subsequent WAL in a slot, and records the table checksums. Returns their
  * LSN.
  */
-async function exportNode(
+async function takeBaseBackup(
   deps: StorageDependencies,
   server: StorageServer,
   to: WantedStorage,
 ): Promise<Position> {
-  const { view, run, wanted, position } = await readDisks(server, to);
+  const { ctx } = server;
+  const { view, runId, changeId, checksumsLsn } = await readDisks(server, to);
   if (view.serves === 'new') throw inUseError(server.node, 'new');
-  // The host records which run started which change (`wanted`), and the LSN (`position`) once the export is
-  // complete. A copy from another run or change is discarded.
-  const isResumed = run === server.ctx.runId && wanted === storageChangeId(to);
-  if (isResumed && position !== '') return parseLsn(position);
+  // A copy from another run or change is discarded.
+  const isResumed = runId === ctx.runId && changeId === storageChangeId(to);
+  if (isResumed && checksumsLsn !== '') return parseLsn(checksumsLsn);
   const facts = await requireReplica(server);
   if (!isResumed) {
-    if (view.hasOther) await drop(server, 'new');
-    await server.change('begin', [
-      requestedDirectory(to),
-      storageChangeId(to),
-      server.ctx.runId,
-      facts.settings['config_file'] ?? '',
-    ]);
+    if (view.hasOther) await removeCopy(server, 'new');
+    const configFile = facts.settings['config_file'] ?? '';
+    await server.runChange('begin', [requestedDirectory(to), storageChangeId(to), ctx.runId, configFile]);
   }
   await retainWal(deps, server);
   // Take the base backup over a local connection, through the shadow's slot.
-  await server.job('copy', [await requireConnection(server, facts), shadowName]);
+  await server.runJob('copy', [await findLocalConnection(server, facts, 'keep'), shadowName]);
   const recorded = await recordChecksums(server);
   if (recorded.reason === undefined) return recorded.position;
   throw new RollgateError(
@@ -236,8 +215,8 @@ async function exportNode(
 async function recordChecksums(
   server: StorageServer,
 ): Promise<{ readonly position: Position; readonly reason?: string }> {
-  // `rest` stops the shadow, and prints the earliest LSN at which its copy is consistent.
-  const [minLsn = ''] = await server.job('rest', []);
+  // The script prints the earliest LSN at which its copy is consistent.
+  const [minLsn = ''] = await server.runJob('stop-shadow', []);
   const reading = await readTableChecksums(server, parseLsn(minLsn));
   const { position } = reading;
   if (reading.kind === 'unread')
@@ -246,8 +225,8 @@ async function recordChecksums(
   return { position };
 }
 
-async function drop(server: StorageServer, which: WhichStorage): Promise<void> {
-  await server.job('drop', [which]);
+async function removeCopy(server: StorageServer, which: WhichStorage): Promise<void> {
+  await server.runJob('drop', [which]);
   await whenReady(server);
   // In a rollback, an interrupted validation may have left WAL replay paused on the node.
   if (which === 'new') await server.on((client) => restoreReplay(server, client));
@@ -255,5 +234,5 @@ async function drop(server: StorageServer, which: WhichStorage): Promise<void> {
   await dropSlot(server, shadowName, shadowName, server.ctx);
   await server.on(removeSlotLimit);
   // Remove the state files last, so that `hasOther` stays true for a retry.
-  await server.change('forget', []);
+  await server.runChange('remove-state', []);
 }

@@ -66,7 +66,9 @@ export async function saveChecksums(
   for (let from = 0; from < sums.length; from += batchSize) {
     const input = `${sums.slice(from, from + batchSize).join('\n')}\n`;
     const isLast = from + batchSize >= sums.length;
-    await server.change('keep-sums', [String(from / batchSize), isLast ? position.text : ''], { input });
+    await server.runChange('save-checksums', [String(from / batchSize), isLast ? position.text : ''], {
+      input,
+    });
   }
 }
 
@@ -90,7 +92,7 @@ export async function compareChecksums(
   position: Position,
   shadow: readonly string[],
 ): Promise<StorageComparison> {
-  const lines = await server.job('compare', [position.text, databaseUrisSql, checksumScript, ...shadow]);
+  const lines = await server.runJob('compare', [position.text, databaseUrisSql, checksumScript, ...shadow]);
   // The script prints the numbers of relations and rows, the SQLSTATEs of any errors, the number of differing
   // relations, and up to ten of their names as JSON strings.
   const [totals = '', failed = '', differing = '', ...examples] = lines;

@@ -8,7 +8,7 @@ import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createHostContext } from '../../../../systems/postgres/clone/host-context.js';
 import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { syncHostState } from '../../../../systems/postgres/standby/work.js';
+import { readHostState } from '../../../../systems/postgres/standby/work.js';
 import { readDisks, storageServerFor } from '../../../../systems/postgres/storage/disks.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { ofRelease } from '../../../releases/release.js';
@@ -43,10 +43,11 @@ describe('R-KEEP-2: PostgreSQL records of 7f9897c1', () => {
 
   it('the checkpoints of a standby start', async () => {
     const machine = restore('standby-start/nodes/destination/new-1', 'rollgate-major');
-    expect(await syncHostState(machine)).toMatchObject({
-      position: '0/503CAA8',
-      promoted: 'yes',
-      whole: 'asynchronous',
+    expect(await readHostState(machine)).toMatchObject({
+      promotionLsn: '0/503CAA8',
+      isPromoted: true,
+      isTargetComplete: true,
+      wasSourceSynchronous: false,
     });
   });
 

@@ -16,11 +16,11 @@ const given = {
   LOGINS_SQL: 'logins',
   FENCE_SQL: 'close',
   JOBS: '2',
-  UPGRADING: 'b = 2',
-  FILES: 'base',
-  LEFT_OUT: 'archive_(mode|command)',
-  ADDED: 'port = 1\n',
-  HOST_RULES: 'rules',
+  SETTINGS_DURING_UPGRADE: 'b = 2',
+  CONFIG_LAYOUT: 'patroni',
+  EXCLUDED_SETTINGS_PATTERN: 'archive_(mode|command)',
+  ADDED_SETTINGS: 'port = 1\n',
+  PG_HBA_CONF: 'rules',
 };
 
 /** Runs a standby script. Returns its stdout, or its exit code and stderr if it fails. */
@@ -116,7 +116,7 @@ describe.runIf(process.platform === 'linux')(
       ]);
       stub.write('data/theirs', '');
       expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
-      expect(run('status', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
+      expect(run('status', ['identity', '2'])).toBe('data this-upgrade\nmark a to b\nidentity 2\n');
       stub.write('data/global/pg_control', 'Database system identifier: 1\n');
       expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
       expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
@@ -149,7 +149,11 @@ describe.runIf(process.platform === 'linux')(
     });
 
     it('report pg_upgrade --check findings and clean up', () => {
-      expect([claim(), run('copy'), run('check', ['owner'], { FILES: 'elsewhere' })]).toEqual(['', '', '']);
+      expect([claim(), run('copy'), run('check', ['owner'], { CONFIG_LAYOUT: 'external' })]).toEqual([
+        '',
+        '',
+        '',
+      ]);
       expect(existsSync(at(work('new')))).toBe(false);
       stub.write('refuses', '');
       expect(run('check', ['owner'])).toMatch(/^failed with 1: Checking {2}fatal\na table\n/);
@@ -170,7 +174,7 @@ describe.runIf(process.platform === 'linux')(
         'rules',
       ]);
       expect([stub.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
-      expect(run('status')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
+      expect(run('status')).toMatch(/^data this-upgrade\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
       expect([run('wipe', ['a to b']), readdirSync(at('data'))]).toEqual(['', []]);
     });
   },

@@ -44,7 +44,7 @@ const records = (number: number): number =>
 function buildStorage(): void {
   expect(run('begin', at('new'), 'wanted', 'run', at('data/postgresql.conf'))).toBe('');
   expect(run('copy', 'host=here', 'slot')).toBe('');
-  expect(run('make', '0/5', '1')).toBe('');
+  expect(run('prepare-copy', '0/5', '1')).toBe('');
 }
 
 describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change scripts', () => {
@@ -85,7 +85,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
   it('report blockers and leave nonempty directories unchanged', () => {
     expect(run('inspect', at('new/below'))).toBe('');
     stub.write('data.rollgate-other/theirs', '');
-    expect(run('inspect', at('new'))).toBe(`taken ${at('data.rollgate-other')}\n`);
+    expect(run('inspect', at('new'))).toBe(`occupied ${at('data.rollgate-other')}\n`);
     rmSync(at('data.rollgate-other'), { recursive: true });
     stub.write('new/theirs', '');
     expect(run('begin', at('new'))).toMatch(/is not empty/);
@@ -93,9 +93,11 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(readdirSync(at('new'))).toEqual(['theirs']);
     for (const name of ['mv', 'perl', 'python3']) stub.stand(name, 'exit 1');
     stub.stand('df', 'echo 1024');
-    expect(run('inspect', at('new'))).toMatch(/^exchange .*\ntaken .*\nroom 1 MiB free/);
+    expect(run('inspect', at('new'))).toMatch(
+      /^no_atomic_swap .*\noccupied .*\ninsufficient_space 1 MiB free/,
+    );
     stub.stand('mktemp', 'exit 1');
-    expect(run('inspect', '')).toMatch(/^closed /);
+    expect(run('inspect', '')).toMatch(/^not_writable /);
   });
 
   it('log in to the node with its replication password and leave no copy of it', () => {
@@ -107,14 +109,14 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
 
   it('compare only at the LSN of the recorded checksums, and report a server exit', () => {
     buildStorage();
-    expect(run('keep-sums', '0', '0/5')).toBe('');
+    expect(run('save-checksums', '0', '0/5')).toBe('');
     stub.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
     expect(run('compare', '0/5', 'databases', 'sums')).toBe('2 5\n\n2\nb\nc\n');
     expect(run('compare', '0/4', 'databases', 'sums')).toMatch(/recorded at LSN 0\/4/);
-    expect(run('feed', '0/5')).toBe('');
-    expect(run('rest')).toBe('0/4\n');
+    expect(run('start-shadow', '0/5')).toBe('');
+    expect(run('stop-shadow')).toBe('0/4\n');
     stub.stand('postgres', 'echo "FATAL:  no memory"');
-    expect(run('feed', '0/5')).toMatch(/exited: FATAL: {2}no memory/);
+    expect(run('start-shadow', '0/5')).toMatch(/exited: FATAL: {2}no memory/);
   });
 
   it.each([
@@ -125,8 +127,8 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     stub.stand('psql', `until [ -s "$desk/new/postmaster.pid" ]; do sleep 0.05; done; echo '${row}'`);
     // Each call advances the clock by 100 seconds.
     stub.stand('date', 'echo "$(grep -c ^date "$desk/calls")00"');
-    expect(run('feed', '0/5')).toMatch(error);
-    expect(run('rest')).toBe('0/4\n');
+    expect(run('start-shadow', '0/5')).toMatch(error);
+    expect(run('stop-shadow')).toBe('0/4\n');
   });
 
   it('cut over only with complete WAL, and copy nothing corrupt back in a rollback', () => {
@@ -140,7 +142,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(realpathSync(at('data'))).toBe(at('data'));
     segment('data', 2, 1);
     expect([run('cut-over', 'new'), run('cut-over', 'new')]).toEqual(['', '']);
-    expect(run('look', at('new'))).toBe(`${at('new')}\n1\nthere\ncut-over\nwanted\nrun\n\nyes\n`);
+    expect(run('status', at('new'))).toBe(`${at('new')}\n1\nthere\ncut-over\nwanted\nrun\n\nyes\n`);
     expect([records(1), records(3), existsSync(at(`data/${wal(4)}`))]).toEqual([5, 2, false]);
     expect(readdirSync(at('new/pg_wal/archive_status'))).toEqual(['x.ready']);
     expect(run('drop', 'new')).toMatch(/cannot remove the new storage/);
@@ -151,7 +153,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     stub.write('new/postgresql.conf', 'broken');
     expect(run('cut-over', 'old')).toBe('');
     expect([records(1), records(3), stub.read('data/postgresql.conf')]).toEqual([5, 4, 'good']);
-    expect([run('drop', 'new'), run('drop', 'new'), run('forget')]).toEqual(['', '', '']);
+    expect([run('drop', 'new'), run('drop', 'new'), run('remove-state')]).toEqual(['', '', '']);
     expect(readdirSync(stub.directory).sort()).toEqual(['bin', 'calls', 'data', 'home']);
   });
 });

@@ -107,7 +107,10 @@ describe("R-MIG-8: a standby is promoted exactly at the logical slot's LSN", () 
   it('control: an inclusive recovery target makes replication fail on a duplicate commit', async () => {
     const { standby, migration, pair } = stage;
     expect(await standby.follow(pair, {}, ctx)).toEqual(['new-1', 'new-2']);
-    await promoteAtCommit(stage.altered({ ...included, '[ "$left" = "$1" ]': 'true' }), 'new-1');
+    await promoteAtCommit(
+      stage.altered({ ...included, '[ "$promoted_at" = "$slot_lsn" ]': 'true' }),
+      'new-1',
+    );
     await stage.serve('new-1');
     const starting = migration
       .startStream(pair, 'forward', { synchronous: false }, ctx)

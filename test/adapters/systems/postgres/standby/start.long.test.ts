@@ -146,7 +146,7 @@ describe('R-MIG-8: building the target from a standby of an idle source', () => 
     const position = await standby.promote(pair, 'new-1', ctx);
     expect(await standby.promote(pair, 'new-1', ctx)).toEqual(position);
     // Crash after the files are linked but before that step is recorded.
-    const cutOff = stage.altered({ 'write_state upgraded yes': 'exit 137' });
+    const cutOff = stage.altered({ 'write_state "$upgraded_file" yes': 'exit 137' });
     await expect(cutOff.upgrade(pair, 'new-1', { jobs: 1 }, ctx)).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
     });
