@@ -53,14 +53,11 @@ export async function runChecked(
 
 /**
  * Like {@link runChecked}, but first checks the fencing token, so that a superseded attempt changes nothing.
+ * The script receives the data directory as its first argument.
  */
-export async function changeHost(
-  hostCtx: HostContext,
-  purpose: string,
-  script: ShortScript,
-): Promise<string> {
+export async function changeHost(hostCtx: HostContext, purpose: string, script: ShortScript) {
   await hostCtx.host.lock.claim(hostCtx.ctx);
-  return runChecked(hostCtx, purpose, script);
+  return runChecked(hostCtx, purpose, { ...script, args: [hostCtx.dataDir, ...script.args] });
 }
 
 /** Runs a script whose exit code the caller interprets. */

@@ -225,14 +225,13 @@ export async function findMatchingBinDir(
 ): Promise<string | Obstacle> {
   const major = Math.floor(Number(primary.settings['server_version_num']) / 10_000);
   const bin = await findBinDir(hostCtx, major, directories);
-  return (
-    bin ?? {
-      code: 'PG_JOINER_SOFTWARE',
-      node: hostCtx.id,
-      message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${hostCtx.id} (${directories.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(directories)].map((p) => p || 'PATH'))}`})`,
-      remedy: `Install the same PostgreSQL server and client packages on ${hostCtx.id} as on ${primary.node}.`,
-    }
-  );
+  if (bin !== undefined) return bin;
+  return {
+    code: 'PG_JOINER_SOFTWARE',
+    node: hostCtx.id,
+    message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${hostCtx.id} (${directories.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(directories)].map((p) => p || 'PATH'))}`})`,
+    remedy: `Install the same PostgreSQL server and client packages on ${hostCtx.id} as on ${primary.node}.`,
+  };
 }
 
 /**

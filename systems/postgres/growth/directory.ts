@@ -55,28 +55,21 @@ export async function inspectDiskLayout(
 ): Promise<DiskLayout> {
   const args = [hostCtx.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
   const lines = await runForLines(hostCtx, 'inspect the disks', { script: inspectScript, args });
-  const [[, configDir = ''] = [], ...directories] = lines.map((line) => line.split('\t'));
-  return {
-    configDir,
-    directories: directories.map(
-      ([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
-        link,
-        path,
-        status,
-        device,
-        wasInUse: origin === 'own',
-        entries: Number(entries),
-        freeBytes: Number(free),
-      }),
-    ),
-  };
+  const [[, configDir = ''] = [], ...rows] = lines.map((line) => line.split('\t'));
+  const directories = rows.map(
+    ([, link = '', path = '', origin, status = '', entries, device = '', free]) => {
+      const wasInUse = origin === 'own';
+      return { link, path, status, device, wasInUse, entries: Number(entries), freeBytes: Number(free) };
+    },
+  );
+  return { configDir, directories };
 }
 
 /** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
 async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
   const script = `${workScript}\nmkdir -p -m 700 "$work_dir" && printf %s "$work_dir/job"`;
-  const create = { script, args: [dataDir] };
+  const create = { script, args: [] };
   const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
   const result = await runCloneJob(hostCtx, directory, job);
   if (result.code !== 0) throw hostScriptError(id, purpose, result);
@@ -123,19 +116,14 @@ export const discardCopy = (hostCtx: HostContext): Promise<void> =>
  * password.
  */
 export async function installBaseBackup(hostCtx: HostContext, autoConf: string): Promise<void> {
-  await changeHost(hostCtx, 'move the base backup into place', {
-    script: installScript,
-    args: [hostCtx.dataDir],
-    input: autoConf,
-  });
+  const install = { script: installScript, args: [], input: autoConf };
+  await changeHost(hostCtx, 'move the base backup into place', install);
 }
 
 /** Removes the working directory after the base backup has been installed or discarded. */
 export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
-  await changeHost(hostCtx, 'remove the working directory', {
-    script: `${workScript}\nrm -rf "$work_dir"`,
-    args: [hostCtx.dataDir],
-  });
+  const script = `${workScript}\nrm -rf "$work_dir"`;
+  await changeHost(hostCtx, 'remove the working directory', { script, args: [] });
 }
 
 /**
@@ -149,7 +137,7 @@ export const saveConfigFiles = (hostCtx: HostContext): Promise<void> =>
  * indefinitely.
  */
 export async function killBaseBackups(hostCtx: HostContext): Promise<void> {
-  await changeHost(hostCtx, 'stop the base backup', { script: killBackupsScript, args: [hostCtx.dataDir] });
+  await changeHost(hostCtx, 'stop the base backup', { script: killBackupsScript, args: [] });
 }
 
 /**

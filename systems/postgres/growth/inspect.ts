@@ -89,9 +89,8 @@ export async function inspect(
 
   const rule = ruleOf(primary);
   // Count the replicas that could acknowledge commits after the run. Only promotable ones qualify.
-  const eligibleCount =
-    eligibleStandbys(members).length +
-    joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
+  const eligibleJoiners = joining.filter((id) => nodeSpec(cluster, id).promote !== 'never');
+  const eligibleCount = eligibleStandbys(members).length + eligibleJoiners.length;
   // Unless the request says otherwise, a single server that gains replicas becomes synchronous, while a
   // cluster that already has replicas keeps its replication mode.
   const wasSingleServer = request.members.length + request.rebuild.length === 1;

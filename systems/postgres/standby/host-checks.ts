@@ -236,11 +236,8 @@ export function targetSettingObstacles(
   settings: Settings,
   primary: Member,
 ): Obstacle[] {
-  const {
-    synchronous_standby_names: rule = '',
-    archive_mode: mode = 'off',
-    archive_command: command,
-  } = settings;
+  const { synchronous_standby_names: rule = '', archive_mode: mode = 'off' } = settings;
+  const command = settings['archive_command'];
   const obstacles: Obstacle[] = [];
   if (rule !== '') {
     obstacles.push({

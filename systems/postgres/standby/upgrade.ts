@@ -1,7 +1,12 @@
 import { escapeIdentifier, escapeLiteral } from 'pg';
 import { z } from 'zod';
-import type { EffectContext, Pair, Position } from '../../../core/index.js';
-import { messageOf, RollgateError } from '../../../core/index.js';
+import {
+  type EffectContext,
+  messageOf,
+  type Pair,
+  type Position,
+  RollgateError,
+} from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { waitUntil } from '../../../util/poll.js';

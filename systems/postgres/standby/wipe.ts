@@ -29,7 +29,7 @@ import {
 
 const script = loadScript(import.meta.url, './wipe.sh');
 
-const stopOptions = { timeoutMs: 120_000, pollMs: 100, wholly: true };
+const stopOptions = { timeoutMs: 120_000, pollMs: 100, wholly: true } as const;
 
 /**
  * Stops the nodes and removes their clones and data. The hosts stay reserved. This is idempotent.

@@ -25,27 +25,7 @@ const statusScript = loadScript(import.meta.url, './status.sh');
 const claimScript = loadScript(import.meta.url, './claim.sh');
 
 /** The progress on a target host, in the order in which it is recorded. Replicas skip the clone and its promotion. */
-interface HostState {
-  readonly hostCtx: HostContext;
-  readonly dataOrigin: 'none' | 'this-upgrade' | 'foreign';
-  /** The name of the upgrade that reserved the host while it had no data. */
-  readonly reservedBy: string | undefined;
-  readonly hasCompleteClone: boolean;
-  /** This remains set after the clone is removed. */
-  readonly wasPromotionAttempted: boolean;
-  /** Once this is set, the clone cannot be used for another attempt. */
-  readonly promotionLsn: string | undefined;
-  readonly isPromoted: boolean;
-  /** The roles that the fence set to NOLOGIN. */
-  readonly fencedRolesJson: string | undefined;
-  /** The system identifier of the target cluster, which is recorded before the data directory is filled. */
-  readonly systemId: string | undefined;
-  /** A complete target cluster may have accepted writes. */
-  readonly isTargetComplete: boolean;
-  readonly wasSourceSynchronous: boolean;
-  /** Set when a rollback has found the target fenced and has unfenced the source. */
-  readonly isDeletionAllowed: boolean;
-}
+type HostState = Awaited<ReturnType<typeof runStatusScript>>;
 
 /** The stored names of the state files that the worker writes. */
 const stateFiles = {
@@ -57,22 +37,29 @@ const stateFiles = {
 
 export const upgradeName = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
 
-async function runStatusScript(hostCtx: HostContext, update: readonly string[]): Promise<HostState> {
+async function runStatusScript(hostCtx: HostContext, update: readonly string[]) {
   const args = [hostCtx.dataDir, ...update];
   const lines = await runForLines(hostCtx, 'read the upgrade state files', { script: statusScript, args });
   const stored = new Map(lines.map((line) => /^(\S+) (.*)$/.exec(line)).map((m) => [m?.[1], m?.[2]]));
   return {
     hostCtx,
-    dataOrigin: stored.get('data') as HostState['dataOrigin'],
+    dataOrigin: stored.get('data') as 'none' | 'this-upgrade' | 'foreign',
+    /** The name of the upgrade that reserved the host while it had no data. */
     reservedBy: stored.get('mark'),
     hasCompleteClone: stored.has('copied'),
+    /** This remains set after the clone is removed. */
     wasPromotionAttempted: stored.has(stateFiles.promotionAttempted),
+    /** Once this is set, the clone cannot be used for another attempt. */
     promotionLsn: stored.get('position'),
     isPromoted: stored.has('promoted'),
+    /** The roles that the fence set to NOLOGIN. */
     fencedRolesJson: stored.get('logins'),
+    /** The system identifier of the target cluster, which is recorded before the data directory is filled. */
     systemId: stored.get(stateFiles.systemId),
+    /** A complete target cluster may have accepted writes. */
     isTargetComplete: stored.has(stateFiles.targetComplete),
     wasSourceSynchronous: stored.get(stateFiles.targetComplete) === 'synchronous',
+    /** Set when a rollback has found the target fenced and has unfenced the source. */
     isDeletionAllowed: stored.has(stateFiles.deletionAllowed),
   };
 }
@@ -99,7 +86,7 @@ interface Claim {
 /** @throws SYSTEM_REFUSED if the host has data or is reserved by another upgrade. */
 export async function reserveHost(hostCtx: HostContext, pair: Pair, claim: Claim): Promise<void> {
   const { oldBin, newBin, user, directories } = claim;
-  const args = [hostCtx.dataDir, upgradeName(pair), oldBin, newBin, user, ...directories];
+  const args = [upgradeName(pair), oldBin, newBin, user, ...directories];
   await changeHost(hostCtx, 'reserve the data directory for the upgrade', { script: claimScript, args });
 }
 
@@ -107,7 +94,7 @@ export async function reserveHost(hostCtx: HostContext, pair: Pair, claim: Claim
 export async function releaseHost(hostCtx: HostContext): Promise<void> {
   // Remove the reservation (`mark`) last, so that a retry still finds an interrupted removal.
   const script = `${workScript}\n[ ! -d "$work_dir" ] || { find "$work_dir" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work_dir"; }`;
-  await changeHost(hostCtx, "remove the upgrade's working directory", { script, args: [hostCtx.dataDir] });
+  await changeHost(hostCtx, "remove the upgrade's working directory", { script, args: [] });
 }
 
 /** The exit codes of `fail_with_log` in server.sh. */

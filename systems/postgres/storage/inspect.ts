@@ -97,12 +97,11 @@ function validateRequest({ engine, directory }: WantedStorage, isShared: boolean
       message: `${directory} is not an absolute path`,
       remedy: 'Specify a directory that starts with a slash.',
     };
-  return isShared
-    ? {
-        message: `several nodes on the same host would use the directory ${directory}`,
-        remedy: 'Include the {node} placeholder in the path.',
-      }
-    : undefined;
+  if (!isShared) return undefined;
+  return {
+    message: `several nodes on the same host would use the directory ${directory}`,
+    remedy: 'Include the {node} placeholder in the path.',
+  };
 }
 
 const unfinished = (node: string, changeId: string): Obstacle => ({

@@ -212,9 +212,7 @@ async function takeBaseBackup(
  * Records the node's table checksums, or returns the `reason` for a failure. The shadow is stopped first, so
  * that it cannot replay past their LSN.
  */
-async function recordChecksums(
-  server: StorageServer,
-): Promise<{ readonly position: Position; readonly reason?: string }> {
+async function recordChecksums(server: StorageServer): Promise<{ position: Position; reason?: string }> {
   // The script prints the earliest LSN at which its copy is consistent.
   const [minLsn = ''] = await server.runJob('stop-shadow', []);
   const reading = await readTableChecksums(server, parseLsn(minLsn));

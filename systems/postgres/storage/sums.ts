@@ -66,9 +66,8 @@ export async function saveChecksums(
   for (let from = 0; from < sums.length; from += batchSize) {
     const input = `${sums.slice(from, from + batchSize).join('\n')}\n`;
     const isLast = from + batchSize >= sums.length;
-    await server.runChange('save-checksums', [String(from / batchSize), isLast ? position.text : ''], {
-      input,
-    });
+    const args = [String(from / batchSize), isLast ? position.text : ''];
+    await server.runChange('save-checksums', args, { input });
   }
 }
 
