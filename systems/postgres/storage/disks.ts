@@ -47,8 +47,7 @@ export function storageServerFor(
   ctx: EffectContext,
 ) {
   const spec = nodeSpec(cluster, node);
-  const host = deps.host(spec);
-  const hostCtx = createHostContext(host, ctx);
+  const hostCtx = createHostContext(deps.host(spec), ctx);
   const data = resolve(hostCtx.dataDir);
   const { user, database } = settingsOf(cluster);
   const run = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
@@ -73,7 +72,7 @@ export function storageServerFor(
     /** Checks the fencing token first. */
     async runChange(name: ScriptName, args: readonly string[], options?: ScriptOptions) {
       ctx.heartbeat({ node, kind: name });
-      await host.lock.claim(ctx);
+      await hostCtx.host.lock.claim(ctx);
       return runChecked(name, args, options);
     },
     /** Runs a script as a background job, for work whose duration depends on the amount of data. */
