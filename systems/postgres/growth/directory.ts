@@ -68,10 +68,8 @@ export async function inspectDiskLayout(
 /** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
 async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
-  const create = {
-    script: `${workScript}\nmkdir -p -m 700 "$work_dir" && printf %s "$work_dir/job"`,
-    args: [],
-  };
+  const script = `${workScript}\nmkdir -p -m 700 "$work_dir" && printf %s "$work_dir/job"`;
+  const create = { script, args: [] };
   const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
   const result = await runCloneJob(hostCtx, directory, job);
   if (result.code !== 0) throw hostScriptError(id, purpose, result);

@@ -46,8 +46,7 @@ export function storageServerFor(
   node: string,
   ctx: EffectContext,
 ) {
-  const spec = nodeSpec(cluster, node);
-  const hostCtx = createHostContext(deps.host(spec), ctx);
+  const hostCtx = createHostContext(deps.host(nodeSpec(cluster, node)), ctx);
   const data = resolve(hostCtx.dataDir);
   const { user, database } = settingsOf(cluster);
   const run = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
@@ -64,7 +63,7 @@ export function storageServerFor(
     requireOutput(name, await run(name, args, options));
   return {
     ...serverOf(deps.sessions, cluster, node),
-    spec,
+    spec: nodeSpec(cluster, node),
     data,
     ctx,
     runUnchecked: run,
