@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { replicaGates } from '../../core/gates/step-gates.js';
 import {
   type Direction,
@@ -237,7 +238,7 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
  * cutover so that it can be rolled back normally. Otherwise, unfences the source.
  */
 export async function resolveCutover(run: MigrationRun): Promise<void> {
-  const { pair } = migrationParts(run);
+  const { pair, state } = migrationParts(run);
   const { destination } = await observeSides(run);
   if (destination.kind === 'unknown') {
     failStep(
@@ -248,6 +249,9 @@ export async function resolveCutover(run: MigrationRun): Promise<void> {
   }
   if (destination.value) {
     await switchClusters(run, toTarget, validationFor(run, toTarget));
+    // The observation period of an earlier cutover does not count for this one.
+    if (state.observedSince !== undefined && patched('resolved-cutover-is-observed'))
+      state.observedSince = state.observedUntil = undefined;
     return enterPhase(run, 'observing');
   }
   await unfenceSender(run, toTarget);

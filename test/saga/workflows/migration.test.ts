@@ -397,7 +397,10 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
   });
 
   /** Makes the target unreachable from the moment it opens until the run blocks. */
-  const cutOff = async (model: MigrationModel): Promise<TestRun> => {
+  const cutOff = async (
+    model: MigrationModel,
+    start = () => harness.migrate(model, { observe: { for: '0ms', acceptance: true } }),
+  ): Promise<TestRun> => {
     const gone = new RollgateError('SYSTEM_REFUSED', 'b1 cannot be reached', 'Look again.');
     model.afterEffect = (e) => {
       if (e !== 'open destination') return;
@@ -407,7 +410,7 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
     model.onCall = (call) => {
       if (model.lost && /^(cutOver|unfence)/.test(call)) throw gone;
     };
-    const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
+    const run = await start();
     expect(migrationIn(await blocked(run))?.authority).toBe('source');
     model.lost = false;
     return run;
@@ -429,6 +432,29 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
     await run.update('rollback');
     expectDiscarded(model, await run.result());
     expect(model.effects).toContain('fence destination');
+  });
+
+  it('validates and observes a second cutover that a rollback completed, if the failback is abandoned', async () => {
+    const model = new MigrationModel();
+    const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
+    const awaiting = (step: string) => run.until(step, (s) => awaitedApproval(s)?.step === step);
+    const first = await awaiting('accept');
+    await run.update('rollback');
+    await awaiting('cutover/2');
+    await cutOff(model, () => approve(run, 'cutover/2').then(() => run));
+    model.onCall = (call) => {
+      if (call === 'fence back') throw new RollgateError('GATE_HELD', 'a2 has become the primary', 'Skip.');
+    };
+    await run.update('rollback');
+    await run.until(
+      'the failback fails',
+      (s) => s.status.kind === 'blocked' && s.status.failure.code === 'GATE_HELD',
+    );
+    await run.update('skip');
+    expect(migrationIn(await approve(run, 'accept'))?.observedSince).not.toBe(
+      migrationIn(first)?.observedSince,
+    );
+    expectAccepted(model, await run.result());
   });
 
   it('opens the source once if a failback reply is lost, and replicates its later writes', async () => {
