@@ -6,13 +6,12 @@
 # cancels it in time. The timer polls a file that holds the deadline in milliseconds of uptime.
 name=$1 delay_ms=$2 timer_script=$3; shift 3
 . ./lock-watchdog.sh
-. ./lasts.sh
+. ./survives-logout.sh
 set_watchdog_dir; deadline_file=$watchdog_dir/$name; lock_watchdog "$deadline_file"
 echo $(($(uptime_ms) + delay_ms)) >"$deadline_file.new" && mv "$deadline_file.new" "$deadline_file" || exit 1
 # If a timer process already holds this lock, it picks up the new deadline.
 exec 8>"$deadline_file.alive"; flock -n 8 || exit 0
-# `lasts` succeeds if a background process would survive the end of this login session.
-if ! lasts; then
+if ! survives_logout; then
   rm -f "$deadline_file" "$deadline_file.alive"
   echo 'the watchdog process would be killed at SSH logout (set KillUserProcesses=no in logind.conf on this host)' >&2; exit 1
 fi

@@ -16,7 +16,7 @@ const armScript = loadScript(import.meta.url, './arm-watchdog.sh');
 const timerScript = loadScript(import.meta.url, './run-watchdog.sh');
 const cancelScript = loadScript(import.meta.url, './cancel-watchdog.sh');
 /** Defines the shell function `lasts`, which succeeds if background processes survive a logout. */
-export const logoutCheckScript = loadScript(import.meta.url, './lasts.sh');
+export const logoutCheckScript = loadScript(import.meta.url, './survives-logout.sh');
 
 /**
  * Arms a watchdog. If it is already armed, only its deadline changes.

@@ -186,7 +186,7 @@ function nameTargetNodes(
  * halved, because even when empty it can be slightly larger than a new application database.
  */
 function queryUsage(sessions: Sessions, settings: DiscoveredCluster['settings'], address: string) {
-  return sessions.on(
+  return sessions.withClient(
     singleNode(settings, address),
     'node',
     async (client) => ({

@@ -260,7 +260,7 @@ export function queryServerInfo(
   address: string,
 ): Promise<ServerInfo> {
   return sessions
-    .on(singleNode(settings, address), 'node', (client) => queryRow<ServerInfo>(client, statement))
+    .withClient(singleNode(settings, address), 'node', (client) => queryRow<ServerInfo>(client, statement))
     .catch((error: unknown): never => {
       if (error instanceof RollgateError) throw error;
       throw new RollgateError(

@@ -59,7 +59,9 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     async identify(cluster: ClusterSpec, id: string, ctx: EffectContext) {
       const node = nodeSpec(cluster, id);
       try {
-        return await sessions.on(cluster, id, (client) => identifyServer(client, deps.host(node), ctx));
+        return await sessions.withClient(cluster, id, (client) =>
+          identifyServer(client, deps.host(node), ctx),
+        );
       } catch (error) {
         if (isUnreachable(error)) return undefined;
         throw error;
@@ -193,13 +195,13 @@ const overridable: readonly string[] = ['synchronous_standby_names'];
 function createSettings(sessions: Sessions): SettingsFacet {
   return {
     read: (cluster, node, setting) =>
-      sessions.on(cluster, node, async (client) => {
+      sessions.withClient(cluster, node, async (client) => {
         requireOverridable(setting);
         return queryAutoSetting(client, setting);
       }),
 
     write: (cluster, node, setting, value, ctx) =>
-      sessions.on(cluster, node, async (client) => {
+      sessions.withClient(cluster, node, async (client) => {
         requireOverridable(setting);
         await requireSyncStandbys(client, node, value, ctx);
         await writeSettings(client, node, { [setting]: value }, ctx);

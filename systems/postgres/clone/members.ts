@@ -87,7 +87,9 @@ export const omitNodes = (cluster: ClusterSpec, ...ids: readonly string[]): Clus
 
 async function queryMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeSpec): Promise<Member> {
   const server = serverOf(sessions, cluster, spec.id);
-  const { rows } = await server.on((client) => client.query<Omit<Member, keyof Server | 'spec'>>(statement));
+  const { rows } = await server.withClient((client) =>
+    client.query<Omit<Member, keyof Server | 'spec'>>(statement),
+  );
   if (!rows[0])
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
@@ -117,4 +119,4 @@ export const parseListSetting = (value = ''): string[] =>
 
 /** Tests a connection. A starting server rejects it until it has replayed enough WAL to be consistent. */
 export const acceptsConnections = async (server: Server): Promise<boolean> =>
-  (await ifReachable(server.on((client) => yieldsRows(client, 'SELECT')))) ?? false;
+  (await ifReachable(server.withClient((client) => yieldsRows(client, 'SELECT')))) ?? false;

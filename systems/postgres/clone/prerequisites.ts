@@ -123,9 +123,12 @@ export async function queryDirectorySizes(primary: Member): Promise<ReadonlyMap<
     SELECT CASE WHEN pg_tablespace_location(oid) LIKE '/%' THEN 'pg_tblspc/' || oid ELSE '.' END AS link,
            sum(pg_tablespace_size(oid))::float8 AS bytes FROM pg_tablespace GROUP BY 1
     UNION ALL SELECT 'pg_wal', pg_size_bytes(current_setting('min_wal_size'))`;
-  const { rows } = await primary.on((client) => client.query<{ link: string; bytes: number }>(statement), {
-    statementTimeoutMs: 120_000,
-  });
+  const { rows } = await primary.withClient(
+    (client) => client.query<{ link: string; bytes: number }>(statement),
+    {
+      statementTimeoutMs: 120_000,
+    },
+  );
   return new Map(rows.map(({ link, bytes }) => [link, bytes]));
 }
 
@@ -213,7 +216,7 @@ export async function findBinDir(
 /** @throws SYSTEM_REFUSED if the host cannot run jobs that outlive the worker's connection. */
 export async function requireBackgroundJobs(hostCtx: HostContext): Promise<void> {
   const script = `${logoutCheckScript}
-flock -V && setsid -V && { lasts || ! echo 'set KillUserProcesses=no in logind.conf' >&2; }`;
+flock -V && setsid -V && { survives_logout || ! echo 'set KillUserProcesses=no in logind.conf' >&2; }`;
   await runChecked(hostCtx, 'run background jobs that survive a worker disconnect', { script, args: [] });
 }
 

@@ -25,13 +25,13 @@ const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physica
 
 /** Whether the slot exists and has not been invalidated. */
 export const retainsWal = (server: Server, name: string): Promise<boolean> =>
-  server.on((client) => yieldsRows(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
+  server.withClient((client) => yieldsRows(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
 
 /** Creates the slot unless it retains WAL. `discard` first removes an invalidated slot and whatever depended on it. */
 export async function reserveSlot(server: Server, name: string, discard: () => Promise<void>): Promise<void> {
   if (await retainsWal(server, name)) return;
   await discard();
-  await server.on((client) => ensureSlot(client, name));
+  await server.withClient((client) => ensureSlot(client, name));
 }
 
 /**
@@ -46,7 +46,7 @@ export async function dropSlot(
   ctx: EffectContext,
 ): Promise<void> {
   const tryDrop = (): Promise<boolean> =>
-    server.on(async (client) => {
+    server.withClient(async (client) => {
       await client.query(
         `SELECT pg_terminate_backend(pid) FROM pg_stat_replication
           WHERE pid IN (SELECT active_pid FROM ${slot}) AND lower(application_name) IN (lower($2), $3)`,

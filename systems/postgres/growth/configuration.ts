@@ -77,7 +77,7 @@ interface Installation {
 
 /** Reads up to 16 MiB of a file through SQL. Returns an empty string if the file does not exist. */
 export const readServerFile = async (member: Member, path: string): Promise<string> =>
-  (await member.on((client) =>
+  (await member.withClient((client) =>
     scalar<string | null>(client, 'SELECT pg_read_file($1, 0, 16777216, true)', [path]),
   )) ?? '';
 
@@ -174,7 +174,7 @@ for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/nu
 async function readCopiedSettings(primary: Member, auto: string): Promise<Settings> {
   const settings = { ...primary.settings };
   for (const name of Object.keys(recoveryTargets)) {
-    const baseValue = await primary.on((client) => queryBaseSetting(client, name));
+    const baseValue = await primary.withClient((client) => queryBaseSetting(client, name));
     settings[name] = readSetting(auto, name) ?? baseValue ?? settings[name] ?? '';
   }
   return settings;
@@ -352,7 +352,7 @@ async function findWrongDataDir(
 ): Promise<string | undefined> {
   const written =
     file === undefined
-      ? await primary.on((client) => queryBaseSetting(client, 'data_directory'))
+      ? await primary.withClient((client) => queryBaseSetting(client, 'data_directory'))
       : settings['data_directory'];
   // If `data_directory` is not set, `postgres -C` prints the directory of the configuration file.
   const isNamed = written !== undefined && (file === undefined || written !== resolve(file, '..'));

@@ -104,7 +104,7 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
       if (!(await waitUntil(isReady, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
       // The primary may have changed since the base backup.
       const primary = await locatePrimary(sessions, cluster);
-      await primary.on((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
+      await primary.withClient((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
     },
 
     admit: async (cluster, joining, ctx) =>

@@ -168,7 +168,7 @@ export async function hostRuleObstacles(
     ...replicas.map((from) => ({ user: replicator, database: 'replication', from, isEncrypted: hasTls })),
   ];
   const nodeAddress = await resolveNode(spec);
-  const clients = (isPromotable ? await primary.on(clientRules) : [])
+  const clients = (isPromotable ? await primary.withClient(clientRules) : [])
     .filter((rule) => rule.address !== nodeAddress)
     .flatMap((rule) => {
       const from = rule.netmask === null ? rule.address : `${rule.address}/${prefixLength(rule.netmask)}`;

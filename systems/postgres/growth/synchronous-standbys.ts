@@ -36,7 +36,7 @@ export const isRuleSatisfied = (rule: StandbyRule | undefined, streaming: readon
 
 export async function readStandbyRules({ primary, replicas }: Members): Promise<GrowthBaseline['rules']> {
   const entries = [primary, ...replicas].map(async (member) => {
-    const written = await member.on((client) => queryAutoSetting(client, setting));
+    const written = await member.withClient((client) => queryAutoSetting(client, setting));
     return [member.node, { value: ruleText(member), written }] as const;
   });
   return Object.fromEntries(await Promise.all(entries));
@@ -55,7 +55,7 @@ export const eligibleStandbys = ({ primary, replicas }: Members): string[] =>
     .map((r) => r.node);
 
 const write = (member: Member, value: string | undefined, ctx: EffectContext): Promise<void> =>
-  member.on((client) => writeSettings(client, member.node, { [setting]: value }, ctx));
+  member.withClient((client) => writeSettings(client, member.node, { [setting]: value }, ctx));
 
 /**
  * Adds a caught-up replica to the rule of every member, so that it counts under any future primary. The

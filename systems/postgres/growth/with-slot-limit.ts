@@ -28,7 +28,7 @@ export const withSlotLimit = (
   async admit(cluster, joining, ctx) {
     await growth.admit(cluster, joining, ctx);
     // The base backup has copied the primary's limit.
-    await sessions.on(cluster, joining.node, removeSlotLimit);
+    await sessions.withClient(cluster, joining.node, removeSlotLimit);
     await removeSlotLimits(sessions, omitNodes(cluster, joining.node));
   },
   async retire(cluster, joining, ...input) {

@@ -167,12 +167,12 @@ async function withCopyRole(
   owner: string,
   body: (login: Login) => Promise<void>,
 ): Promise<void> {
-  const login = await server.on((client) => createCopyRole(client, owner));
+  const login = await server.withClient((client) => createCopyRole(client, owner));
   try {
     await body(login);
   } finally {
     // If the server is unreachable, `finishSchema` drops the role after the copy.
-    await ifReachable(server.on((client) => dropCopyRoles(client, login.user)));
+    await ifReachable(server.withClient((client) => dropCopyRoles(client, login.user)));
   }
 }
 
@@ -190,7 +190,7 @@ export async function resetTargetFor(
   ctx: EffectContext,
 ): Promise<void> {
   const server = await locatePrimary(sessions, destination);
-  if (await server.on((client) => isLoadedFrom(client, cut))) return;
+  if (await server.withClient((client) => isLoadedFrom(client, cut))) return;
   const reset = (client: Client) => async (): Promise<void> => {
     await requireOnlyCopiedData(client, server.node);
     // Running copies from the previous snapshot lock this row, so the write waits for them. Later ones see
@@ -234,8 +234,8 @@ export async function lockCopySnapshot(client: ClientBase, cut: ExportCut): Prom
  * @throws SYSTEM_REFUSED
  */
 export async function requireResettable(sessions: Sessions, destination: ClusterSpec): Promise<void> {
-  const { node, on } = await locatePrimary(sessions, destination);
-  await on((client) => requireOnlyCopiedData(client, node));
+  const { node, withClient } = await locatePrimary(sessions, destination);
+  await withClient((client) => requireOnlyCopiedData(client, node));
 }
 
 /**

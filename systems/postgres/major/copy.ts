@@ -74,7 +74,7 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
     await requireExport(servers.source, cut);
     const moved = { rows: 0, bytes: 0 };
     const progress = () => ({ table: range.table, from: range.from, ...moved });
-    const owner = await servers.destination.on((client) => unprivilegedOwner(client, range.table));
+    const owner = await servers.destination.withClient((client) => unprivilegedOwner(client, range.table));
     return inLane(servers, owner, ctx, progress, async ({ source, destination }) => {
       await beginLoad(destination, cut);
       const targetTable = await requireTable(destination, range.table, servers.destination.node);

@@ -53,7 +53,7 @@ export const createDiscard =
         await removeUpgradeObjects(sessions, source, ctx);
         return requireClean(sessions, [pair.source], undefined);
       }
-      const { open } = await destination.on((client) => readSideState(client, 'destination'));
+      const { open } = await destination.withClient((client) => readSideState(client, 'destination'));
       if (open) {
         throw new RollgateError(
           'PRIMARY_MOVED',
@@ -79,18 +79,18 @@ export const createDiscard =
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
     await emptyDestination(destination, ctx);
-    await destination.on(endReadOnlySessions);
+    await destination.withClient(endReadOnlySessions);
     await removeUpgradeObjects(sessions, destination, ctx);
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
 
 /** Returns whether the upgrade was finalized on the target while the source was unreachable. */
 async function wasFinalizedWithout(source: Server, destination: Server): Promise<boolean> {
-  const { fence } = await source.on((client) => readSideState(client, 'source'));
+  const { fence } = await source.withClient((client) => readSideState(client, 'source'));
   // A fence without a recorded LSN never permitted the target to accept writes.
   if (fence?.position === undefined) return false;
   // `ended` means that the target no longer has the bookkeeping schema of this upgrade.
-  return (await destination.on((client) => compareWithReceiver(client, fence))) === 'ended';
+  return (await destination.withClient((client) => compareWithReceiver(client, fence))) === 'ended';
 }
 
 /** The facts that the copy of the roles and the schema records. */

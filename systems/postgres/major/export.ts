@@ -54,19 +54,19 @@ export const createExport =
       // Before dropping the slot, verify that the target holds nothing but copied rows and may be emptied.
       await requireResettable(sessions, destination);
       // Delete the record first, so that an interruption cannot leave it pointing to a different slot.
-      await server.on(async (client) => {
+      await server.withClient(async (client) => {
         await dropFacts(client, [exportName, tablesFact]);
         await dropSlot(client, streamName('forward'), ctx);
       });
       await releaseSnapshot(server, exportName);
       return withSlotSnapshot(server, streamName('forward'), timeoutMs, ctx, async (created) => {
         const id = await holdSnapshot(server, exportName, ctx, { import: created.snapshot });
-        const tables = await server.on(replicatedTables);
+        const tables = await server.withClient(replicatedTables);
         const cut = { position: created.position, snapshot: { id }, at: new Date().toISOString() };
         // Reset the target first, so that a recorded export implies that the target has no rows from an
         // earlier one.
         await resetTargetFor(sessions, destination, cut, ctx);
-        await server.on(async (client) => {
+        await server.withClient(async (client) => {
           await writeFact(client, tablesFact, tables);
           await writeFact(client, exportName, cut);
         });
@@ -80,7 +80,7 @@ export const createExport =
 /** Returns the recorded export, or `undefined` if there is none or its slot or snapshot is gone. */
 async function readExport(source: Server): Promise<ExportCut | undefined> {
   const snapshotId = await findHeldSnapshot(source, exportName);
-  return source.on(async (client) => {
+  return source.withClient(async (client) => {
     const cut = await readFact<ExportCut>(client, exportName);
     const slot = await readSlot(client, streamName('forward'));
     return cut && slot && !slot.lost && snapshotId === cut.snapshot.id ? cut : undefined;
@@ -92,7 +92,7 @@ async function readExport(source: Server): Promise<ExportCut | undefined> {
  * @throws MIGRATION_RESTART
  */
 export async function exportedTables(source: Server): Promise<readonly TableSize[]> {
-  const tables = await source.on((client) => readFact<readonly TableSize[]>(client, tablesFact));
+  const tables = await source.withClient((client) => readFact<readonly TableSize[]>(client, tablesFact));
   if (tables === undefined) throw exportLostError(source.node);
   return tables;
 }
@@ -160,7 +160,7 @@ export async function withSlotSnapshot<T>(
       blockers = await listBlockers(server, pid);
       if (Date.now() < deadline || timedOut) return;
       timedOut = true;
-      await server.on((other) => other.query('SELECT pg_cancel_backend($1)', [pid]));
+      await server.withClient((other) => other.query('SELECT pg_cancel_backend($1)', [pid]));
     };
     const row = await whileWatched(
       // All supported versions accept this older syntax.
@@ -203,7 +203,7 @@ async function whileWatched<T>(work: Promise<T>, watch: () => Promise<void>): Pr
 
 /** Describes the sessions and prepared transactions that block a backend. */
 const listBlockers = (server: Server, pid: number): Promise<string[]> =>
-  server.on((client) =>
+  server.withClient((client) =>
     queryValues(
       client,
       `SELECT format('pid %s (%s, open for %s s, %s)', a.pid,

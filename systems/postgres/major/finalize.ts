@@ -50,7 +50,7 @@ export const createAccept =
   (sessions: Sessions): MigrationFacet['accept'] =>
   async (pair, { without, compared }, ctx) => {
     const destination = await locatePrimary(sessions, pair.destination);
-    const isActive = await destination.on(async (client) => {
+    const isActive = await destination.withClient(async (client) => {
       // The schema is dropped last, so its absence means that an earlier attempt passed this check.
       if (!(await hasBookkeeping(client))) return true;
       return (await readSideState(client, 'destination')).open;
@@ -94,10 +94,10 @@ export async function requireLost(sessions: Sessions, cluster: ClusterSpec, reme
 }
 
 /** Terminates every session that holds a snapshot or runs a WAL watchdog in the database. Idempotent. */
-async function releaseAllHeld({ on }: Server): Promise<void> {
+async function releaseAllHeld({ withClient }: Server): Promise<void> {
   const isHolder =
     'usename = current_user AND datname = current_database() AND starts_with(application_name, $1)';
-  await on((client) => terminateBackends(client, isHolder, [holdPrefix], 10_000));
+  await withClient((client) => terminateBackends(client, isHolder, [holdPrefix], 10_000));
 }
 
 /**
@@ -109,9 +109,9 @@ export async function removeUpgradeObjects(
   server: Server,
   ctx: EffectContext,
 ): Promise<void> {
-  await server.on((client) => transaction(client, () => restoreForcedRls(client)));
+  await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
   // A retired source keeps its fence.
-  if (!(await server.on((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))
+  if (!(await server.withClient((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))
     await dropFenceTriggers(server, ctx);
   await removeDdlGuard(sessions, server.cluster, ctx);
   await releaseAllHeld(server);

@@ -55,7 +55,7 @@ export async function holdSnapshot(
  * @throws SYSTEM_UNREACHABLE
  */
 export const findHeldSnapshot = (server: Server, name: string): Promise<string | undefined> =>
-  server.on((client) =>
+  server.withClient((client) =>
     scalar(
       client,
       `SELECT substr(application_name, length($1) + 1) FROM pg_stat_activity
@@ -74,7 +74,9 @@ export async function releaseSnapshot(server: Server, name: string): Promise<voi
   const sessionName = holderName(name);
   const isHolder = `usename = current_user AND datname = current_database()
     AND (application_name = $1 OR starts_with(application_name, $1 || ' '))`;
-  const survivors = await server.on((client) => terminateBackends(client, isHolder, [sessionName], 10_000));
+  const survivors = await server.withClient((client) =>
+    terminateBackends(client, isHolder, [sessionName], 10_000),
+  );
   if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

@@ -81,7 +81,7 @@ async function watchBackend(server: Server, pid: number, ended: AbortSignal): Pr
   for (;;) {
     await sleep(pollMs, ended);
     const exists = await server
-      .on((client) => backendExists(client, pid), { statementTimeoutMs: maxSilenceMs / 2 })
+      .withClient((client) => backendExists(client, pid), { statementTimeoutMs: maxSilenceMs / 2 })
       .catch((error: unknown) => {
         if (!isUnreachable(error) || Date.now() - lastSeenAt >= maxSilenceMs) throw error;
         return undefined;

@@ -85,9 +85,11 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     },
     obstacles: createRecheck(sessions),
     async prepare(pair, ctx) {
-      const { cluster, node, on } = await locatePrimary(sessions, pair.destination);
+      const { cluster, node, withClient } = await locatePrimary(sessions, pair.destination);
       // Check again, because the plan may have waited a long time for approval.
-      await on(async (client) => (await isSchemaCopied(client)) || requireEmpty({ client, cluster, node }));
+      await withClient(
+        async (client) => (await isSchemaCopied(client)) || requireEmpty({ client, cluster, node }),
+      );
       // Create the write probe's role before the DDL guard, which would reject its grants.
       await createProbeRole(sessions, pair.source);
       await prepareClusters(sessions, pair, ctx);
@@ -108,9 +110,9 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
-      const { node, on } = await locatePrimary(sessions, pair[senderOf(direction)]);
+      const { node, withClient } = await locatePrimary(sessions, pair[senderOf(direction)]);
       const setting = 'synchronous_standby_names';
-      const [current = '', self = ''] = await on((client) =>
+      const [current = '', self = ''] = await withClient((client) =>
         currentSettings(client, setting, 'cluster_name'),
       );
       ctx.signal.throwIfAborted();

@@ -135,8 +135,8 @@ async function requireVersion(
 ): Promise<void> {
   const output = (await execute(binary, ['--version'], env, ctx)).trim();
   const major = /\(PostgreSQL\) (\d+)/.exec(output)?.[1];
-  const min = Math.max(15, await source.on(majorVersion));
-  const max = await destination.on(majorVersion);
+  const min = Math.max(15, await source.withClient(majorVersion));
+  const max = await destination.withClient(majorVersion);
   if (major !== undefined && Number(major) >= min && Number(major) <= max) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

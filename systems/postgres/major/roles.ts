@@ -61,7 +61,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     database: await readDatabase(client),
     grants: await readServerGrants(client),
   }));
-  const { node, on } = await locatePrimary(sessions, pair.destination);
+  const { node, withClient } = await locatePrimary(sessions, pair.destination);
   const copy = (client: ClientBase) => async (): Promise<void> => {
     // The statements contain password hashes.
     await client.query(suppressLogging);
@@ -99,12 +99,12 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     await writeFact(client, rolesFact, [...new Set([...recorded, ...namesOf(created)])]);
     await writeFact(client, loginsFact, [...namesOf(fenced.filter((role) => role.login))]);
   };
-  await on((client) => exclusiveTransaction(client, copy(client)), {
+  await withClient((client) => exclusiveTransaction(client, copy(client)), {
     statementTimeoutMs: 60_000,
     fresh: true,
   });
   // The fence applies at login, so existing sessions must be terminated.
-  await on((client) => endDatabaseClients(client, node, ctx));
+  await withClient((client) => endDatabaseClients(client, node, ctx));
 }
 
 function readRoles(client: ClientBase): Promise<Role[]> {

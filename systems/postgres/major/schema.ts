@@ -47,7 +47,7 @@ const settings = { event_triggers: 'off' };
  */
 export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await locatePrimary(sessions, pair.destination);
-  if (await destination.on(isSchemaCopied)) {
+  if (await destination.withClient(isSchemaCopied)) {
     // When the copy restarts, refresh the roles, whose changes the DDL guard cannot block. The rest of the
     // schema is unchanged, and is compared before the cutover.
     await copyRoles(sessions, pair, ctx);
@@ -64,7 +64,7 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       withoutColumnVersion,
     );
   // Every new database has the `public` schema, and a dump does not record that it was dropped.
-  const hasPublic = await source.on((client) =>
+  const hasPublic = await source.withClient((client) =>
     yieldsRows(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
   );
   const [definitions, rest] = [await dump('pre-data'), await dump('post-data')];

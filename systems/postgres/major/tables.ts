@@ -21,11 +21,11 @@ export const createListTables =
       const exported = await exportedTables(await locatePrimary(sessions, pair.source));
       if (side === 'source') return exported;
       const tables = exported.map(({ table }) => table);
-      return server.on((client) => tableSizes(client, tables));
+      return server.withClient((client) => tableSizes(client, tables));
     }
     const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
-    const names = await sender.on((client) => publishedTables(client, streamName(direction)));
-    if (names.length > 0) return server.on((client) => tableSizes(client, names));
+    const names = await sender.withClient((client) => publishedTables(client, streamName(direction)));
+    if (names.length > 0) return server.withClient((client) => tableSizes(client, names));
     throw new RollgateError(
       'CUT_REFUSED',
       `cannot validate the data: publication ${streamName(direction)} on ${sender.node} is missing or has no tables`,

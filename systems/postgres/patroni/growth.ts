@@ -81,7 +81,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       // The slot may have been invalidated, so it is recreated. Patroni does not always notice that one of
       // its slots is missing.
       if (!permanently && primary.slots.some((s) => s.name === slot))
-        await primary.on((session) => ensureSlot(session, slot));
+        await primary.withClient((session) => ensureSlot(session, slot));
       return kept;
     },
 

@@ -23,7 +23,7 @@ export async function handOver(
   ctx: EffectContext,
 ): Promise<void> {
   const { client, sessions } = deps;
-  const primaryLsn = await sessions.on(cluster, from, async (session) => {
+  const primaryLsn = await sessions.withClient(cluster, from, async (session) => {
     const timeline = (await isPrimaryServer(session)) ? await queryTimeline(session) : undefined;
     if (timeline === epoch) return scalar<string>(session, 'SELECT pg_current_wal_lsn()::text');
     throw new RollgateError(
@@ -36,7 +36,8 @@ export async function handOver(
   const hasCaughtUp = async (): Promise<boolean> => {
     const query = 'SELECT pg_last_wal_receive_lsn()::text';
     received =
-      (await sessions.on(cluster, candidate, (session) => scalar<string>(session, query))) ?? received;
+      (await sessions.withClient(cluster, candidate, (session) => scalar<string>(session, query))) ??
+      received;
     return received !== 'nothing' && parseLsn(received).offset >= parseLsn(primaryLsn ?? '').offset;
   };
   if (!(await waitUntil(hasCaughtUp, { timeoutMs, pollMs }, ctx))) {
@@ -51,7 +52,7 @@ export async function handOver(
   await client.get(cluster, from, '/cluster', ClusterStatus);
   const request = (): Promise<void> =>
     client.send(cluster, from, 'POST', '/switchover', { leader: from, candidate }, timeoutMs);
-  const isPrimary = (): Promise<boolean> => sessions.on(cluster, candidate, isPrimaryServer);
+  const isPrimary = (): Promise<boolean> => sessions.withClient(cluster, candidate, isPrimaryServer);
   const failure = await requestPromotion(request, isPrimary, { timeoutMs }, ctx);
   if (failure === undefined) return;
   throw new RollgateError(

@@ -57,7 +57,7 @@ export function migrationUnderPatroni(
   const restoreIgnoreSlots = async (pair: Pair): Promise<void> => {
     for (const [, cluster] of managed(pair)) {
       const primary = await primaryOrError(sessions, cluster);
-      if (primary instanceof RollgateError || (await primary.on(listResidue)).length > 0) continue;
+      if (primary instanceof RollgateError || (await primary.withClient(listResidue)).length > 0) continue;
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
       await ignoreSlots(client, cluster, slots, false);
     }
@@ -125,9 +125,9 @@ export async function sideObstacles(
 
 /** Checks that Patroni connects as rollgate's role, the only role that a fenced cluster accepts. */
 async function lockoutObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { node, on } = await locatePrimary(sessions, cluster);
+  const { node, withClient } = await locatePrimary(sessions, cluster);
   const { user } = settingsOf(cluster);
-  const roles = await on((session) =>
+  const roles = await withClient((session) =>
     queryValues<string>(
       session,
       // Any session can use Patroni's application name, so consider only superusers.
@@ -176,11 +176,11 @@ export const withPatroniRemedy = (obstacle: Obstacle, managed: readonly string[]
  * Drops the slots that a failover left on a previous primary. Patroni would not notice them until it
  * restarts.
  */
-async function dropLeftoverSlots({ on }: Server): Promise<void> {
+async function dropLeftoverSlots({ withClient }: Server): Promise<void> {
   const drop =
     'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY ($1)';
   try {
-    await on((session) => queryValues(session, drop, [rollgateSlots]));
+    await withClient((session) => queryValues(session, drop, [rollgateSlots]));
   } catch (error) {
     if (!isUnreachable(error)) throw error;
   }

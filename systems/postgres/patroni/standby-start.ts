@@ -145,7 +145,7 @@ async function nodeObstacles(
   const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((role) =>
     config.setting(`postgresql.authentication.${role}.username`),
   );
-  const roles = await primary.on((client) =>
+  const roles = await primary.withClient((client) =>
     queryValues<string>(client, 'SELECT rolname::text FROM pg_roles'),
   );
   const problems = [

@@ -150,10 +150,12 @@ const prepare =
     // A checkpoint now shortens the shutdown. Patroni manages the replication slots.
     await Promise.all(
       cluster.nodes.map(({ id }) =>
-        sessions.on(cluster, id, (session) => session.query('CHECKPOINT'), { statementTimeoutMs: 300_000 }),
+        sessions.withClient(cluster, id, (session) => session.query('CHECKPOINT'), {
+          statementTimeoutMs: 300_000,
+        }),
       ),
     );
-    await sessions.on(cluster, from, (session) => session.query('SELECT pg_switch_wal()'));
+    await sessions.withClient(cluster, from, (session) => session.query('SELECT pg_switch_wal()'));
     if (!usesHandover(cluster)) await maintenance.begin(cluster, ctx);
   };
 

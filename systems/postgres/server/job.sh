@@ -7,7 +7,7 @@
 # - none: The job does not exist, or ended without an exit code.
 # - other: A job with another ID is running. Its command line follows.
 # - A number: The job's exit code. Its output follows.
-. ../../../shell/lasts.sh
+. ../../../shell/survives-logout.sh
 operation=$1 job=$2 job_id=$3; shift 3
 running_lock=$job/alive id_file=$job/which exit_code_file=$job/code
 if [ "$operation" != begin ] && [ ! -d "$job" ]; then echo none; exit; fi
@@ -33,8 +33,8 @@ elif is_same_job && [ -s "$exit_code_file" ]; then
 elif [ "$operation" = look ]; then
   echo none
 else
-  # Start the job. `lasts` fails if systemd-logind would kill background processes at logout.
-  lasts || { echo 'the background job would be killed when the worker disconnects. Set KillUserProcesses=no in logind.conf on this host' >&2; exit 1; }
+  # Start the job.
+  survives_logout || { echo 'the background job would be killed when the worker disconnects. Set KillUserProcesses=no in logind.conf on this host' >&2; exit 1; }
   remove_job && mkdir -m 700 "$job" && echo "$job_id" >"$id_file" && cd / || exit
   # The job inherits this descriptor, so the kernel releases the lock when its last process exits.
   exec 8>"$running_lock"; flock 8

@@ -11,8 +11,8 @@ import { applicationName } from './sessions.js';
 export interface Server {
   readonly cluster: ClusterSpec;
   readonly node: string;
-  /** See {@link Sessions.on}. */
-  on<T>(body: (client: ClientBase) => Promise<T>, options?: SessionOptions): Promise<T>;
+  /** See {@link Sessions.withClient}. */
+  withClient<T>(body: (client: ClientBase) => Promise<T>, options?: SessionOptions): Promise<T>;
   /** See {@link Sessions.open}. */
   open(options?: OpenOptions): ReturnType<Sessions['open']>;
 }
@@ -20,7 +20,7 @@ export interface Server {
 export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string): Server => ({
   cluster,
   node,
-  on: (body, options) => sessions.on(cluster, node, body, options),
+  withClient: (body, options) => sessions.withClient(cluster, node, body, options),
   open: (options) => sessions.open(cluster, node, options),
 });
 
@@ -30,7 +30,7 @@ export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string)
  */
 export async function locatePrimary(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
   const primaries = await filterNodes(cluster, ({ id }) =>
-    ifReachable(sessions.on(cluster, id, isPrimaryServer)),
+    ifReachable(sessions.withClient(cluster, id, isPrimaryServer)),
   );
   const [primary] = primaries;
   if (primary !== undefined && primaries.length === 1) return serverOf(sessions, cluster, primary);
@@ -48,7 +48,7 @@ export const onPrimary = async <T>(
   sessions: Sessions,
   cluster: ClusterSpec,
   body: (client: ClientBase) => Promise<T>,
-): Promise<T> => (await locatePrimary(sessions, cluster)).on(body);
+): Promise<T> => (await locatePrimary(sessions, cluster)).withClient(body);
 
 /**
  * Returns the primary, or the SYSTEM_UNREACHABLE error that explains why there is none. Other errors are

@@ -37,7 +37,7 @@ export function createProbe(sessions: Sessions): ProbeFacet {
       let last = { writer: -1, seq: '-1' };
       for (;;) {
         const after = last;
-        const { rows } = await sessions.on(
+        const { rows } = await sessions.withClient(
           scratch,
           primary.node,
           (client) =>

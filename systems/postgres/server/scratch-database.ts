@@ -38,18 +38,18 @@ export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =
 
 /** Returns a cluster spec that connects to the database with the scratch tables, according to `server`. */
 export const locateScratch = async (cluster: ClusterSpec, server: Server): Promise<ClusterSpec> =>
-  (await server.on(hasScratchDatabase)) ? inDatabase(cluster, scratchDatabase) : cluster;
+  (await server.withClient(hasScratchDatabase)) ? inDatabase(cluster, scratchDatabase) : cluster;
 
 /** Creates the database for rollgate's temporary test tables unless it exists. */
 export const createScratchDatabase = (primary: Server): Promise<void> =>
-  primary.on(async (client) => {
+  primary.withClient(async (client) => {
     if (await hasScratchDatabase(client)) return;
     await client.query(`CREATE DATABASE ${scratchDatabase} TEMPLATE template0 CONNECTION LIMIT 0`);
   }, checkpointTimeout);
 
 /** Drops the database if it exists, and terminates its sessions. */
 export const dropScratchDatabase = (primary: Server): Promise<void> =>
-  primary.on(async (client) => {
+  primary.withClient(async (client) => {
     if (await hasScratchDatabase(client)) await client.query(`DROP DATABASE ${scratchDatabase} WITH (FORCE)`);
   }, checkpointTimeout);
 

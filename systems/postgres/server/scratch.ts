@@ -45,10 +45,10 @@ export function createScratch(sessions: Sessions): ScratchFacet {
     async create(cluster, ctx) {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await locatePrimary(sessions, cluster);
-      if (await primary.on((client) => needsOwnDatabase(client, schema)))
+      if (await primary.withClient((client) => needsOwnDatabase(client, schema)))
         await createScratchDatabase(primary);
       const scratch = await locateScratch(cluster, primary);
-      await sessions.on(scratch, primary.node, async (client) => {
+      await sessions.withClient(scratch, primary.node, async (client) => {
         if (await schemaExists(client, schema)) return;
         await client.query(`BEGIN; ${createSchemaSql(schema)}; COMMIT`);
       });
@@ -65,7 +65,7 @@ export function createScratch(sessions: Sessions): ScratchFacet {
     async drop(cluster) {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await locatePrimary(sessions, cluster);
-      await primary.on(async (client) => {
+      await primary.withClient(async (client) => {
         if (await schemaExists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
         await dropProbeRole(client);
       });
@@ -78,14 +78,14 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const options = { statementTimeoutMs: timeoutMs };
       const scratch = await locateScratch(cluster, serverOf(sessions, cluster, from));
       const writeToken = (client: ClientBase): Promise<boolean> => writeCanary(client, canary, token);
-      const written = await sessions.on(scratch, from, writeToken, options);
+      const written = await sessions.withClient(scratch, from, writeToken, options);
       if (!written) return { seenOn: [], ms: Date.now() - startedAt };
       const seenOn = new Set<string>();
       const hasToken = (client: ClientBase): Promise<boolean> =>
         yieldsRows(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
       const isReplicated = async (): Promise<boolean> => {
         const checks = nodes.map(async (node) => {
-          if (!seenOn.has(node) && (await sessions.on(scratch, node, hasToken))) seenOn.add(node);
+          if (!seenOn.has(node) && (await sessions.withClient(scratch, node, hasToken))) seenOn.add(node);
         });
         await Promise.all(checks);
         return seenOn.size === nodes.length;
@@ -113,9 +113,9 @@ export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Prom
   // Another check reports a missing primary.
   if (primary instanceof RollgateError) return [];
   try {
-    if (await primary.on((client) => needsOwnDatabase(client, schema)))
+    if (await primary.withClient((client) => needsOwnDatabase(client, schema)))
       return await scratchDatabaseObstacles(sessions, cluster);
-    await primary.on(async (client) => {
+    await primary.withClient(async (client) => {
       if (!(await schemaExists(client, schema)))
         await client.query(`BEGIN; ${createSchemaSql(schema)}; ROLLBACK`);
     });
@@ -145,7 +145,7 @@ const needsOwnDatabase = async (client: ClientBase, schema: string): Promise<boo
 export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const primary = await primaryOrError(sessions, cluster);
   if (primary instanceof RollgateError) return [];
-  const publications = await primary.on(publicationsOfAllTables);
+  const publications = await primary.withClient(publicationsOfAllTables);
   return publications.length === 0
     ? []
     : [
@@ -162,9 +162,9 @@ function findLaggingNodes(sessions: Sessions, cluster: ClusterSpec, scratch: Clu
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;
   const isDelayed = `SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0' AND pg_is_in_recovery()`;
   const isReady = async (id: string): Promise<boolean> => {
-    if (await sessions.on(cluster, id, (client) => yieldsRows(client, isDelayed))) return true;
-    if (scratch !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
-    return sessions.on(scratch, id, (client) => relationExists(client, ledger));
+    if (await sessions.withClient(cluster, id, (client) => yieldsRows(client, isDelayed))) return true;
+    if (scratch !== cluster && !(await sessions.withClient(cluster, id, hasScratchDatabase))) return false;
+    return sessions.withClient(scratch, id, (client) => relationExists(client, ledger));
   };
   return filterNodes(cluster, async ({ id }) => !(await isReady(id)));
 }

@@ -20,7 +20,7 @@ import { yieldsRows, hasSqlState, isQueryTimeout } from './query.js';
  * Opens and pools rollgate's database sessions. An activity that makes changes has a fencing token, which
  * increases with every attempt. Within such an activity, the two kinds of session are checked differently:
  *
- * - `on`: At a session's first use, the node's host validates the token (`lock.claim`), the server must have
+ * - `withClient`: At a session's first use, the node's host validates the token (`lock.claim`), the server must have
  *   the identity recorded for the node (unless `anyServer`), and sessions with older tokens are terminated.
  *   The token is part of the session's name, so attempts never share a pool.
  * - `open`: Only the identity is checked. A newer activity terminates the session only if the caller has
@@ -60,7 +60,7 @@ export interface Sessions {
    * @throws SYSTEM_UNREACHABLE if the connection fails or the node stops responding.
    * @throws NOT_PRIMARY if `body` writes to a standby.
    */
-  on<T>(
+  withClient<T>(
     cluster: ClusterSpec,
     node: string,
     body: (client: ClientBase) => Promise<T>,
@@ -184,7 +184,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
   return {
     config,
 
-    async on(cluster, id, body, options = {}) {
+    async withClient(cluster, id, body, options = {}) {
       const node = nodeSpec(cluster, id);
       const timeout = options.statementTimeoutMs ?? 10_000;
       const ctx = fencing?.effect();
@@ -292,7 +292,7 @@ const terminateTimeoutMs = 5000;
 
 /**
  * Terminates all sessions with an older fencing token. A frozen worker that resumes has therefore lost its
- * session, and the host rejects its token when `on` opens another.
+ * session, and the host rejects its token when `withClient` opens another.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
  */
 async function terminateSuperseded(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {

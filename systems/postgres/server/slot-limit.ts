@@ -32,11 +32,11 @@ const retainedBytes = `
 /** Limits the WAL that a node's slots retain, unless the operator has chosen a value. This is idempotent. */
 export async function limitSlots(
   host: HostLookup,
-  { cluster, node, on }: Pick<Server, 'cluster' | 'node' | 'on'>,
+  { cluster, node, withClient }: Pick<Server, 'cluster' | 'node' | 'withClient'>,
   ctx: EffectContext,
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
-  await on(async (client) => {
+  await withClient(async (client) => {
     if (!(await yieldsRows(client, isUnlimited)) || (await queryAutoSetting(client, setting)) !== undefined)
       return;
     const disk = await host(spec).data.inspect(ctx, 'pg_wal');
@@ -64,5 +64,5 @@ export async function removeSlotLimit(client: ClientBase): Promise<void> {
 
 /** Reverts {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
 export async function removeSlotLimits(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
-  for (const { id } of cluster.nodes) await ifReachable(sessions.on(cluster, id, removeSlotLimit));
+  for (const { id } of cluster.nodes) await ifReachable(sessions.withClient(cluster, id, removeSlotLimit));
 }

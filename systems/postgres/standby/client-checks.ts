@@ -80,10 +80,10 @@ export async function offlineSettingObstacles(
   file: string,
   autoConf: string,
 ): Promise<Obstacle[]> {
-  const source = await primary.on((client) => readClientSettings({ client }));
+  const source = await primary.withClient((client) => readClientSettings({ client }));
   const names = source.map((s) => s.name);
   const offline = JSON.stringify(await readOfflineSettings(hostCtx, newBin, file, autoConf, names));
-  const target = await primary.on((client) =>
+  const target = await primary.withClient((client) =>
     queryRows<(typeof source)[number]>(client, withUnits, [offline]),
   );
   const differences = differingSettings(source, target);

@@ -148,7 +148,7 @@ async function identifyPrimary(
   const primary = await primaryOrError(sessions, source);
   if (primary instanceof RollgateError) return undefined;
   const statement = "SELECT $1 || backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
-  return primary.on((client) => scalar<string>(client, statement, [primary.node]));
+  return primary.withClient((client) => scalar<string>(client, statement, [primary.node]));
 }
 
 /**
@@ -178,7 +178,7 @@ export async function catchUp(
     shared_buffers: String(Math.min(2 ** 18, Number(primary.settings['shared_buffers']))),
   });
   // The commit flushes WAL past this LSN, so the standby is certain to receive it.
-  const position = await primary.on(async (client) => {
+  const position = await primary.withClient(async (client) => {
     await client.query(
       "BEGIN; SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'rollgate', '')",
     );

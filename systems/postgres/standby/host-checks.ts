@@ -86,7 +86,7 @@ async function extensionObstacles(
   primary: Member,
   { hostCtx, oldBin, newBin, version }: TargetNode,
 ): Promise<Obstacle[]> {
-  const names = await primary.on((client) =>
+  const names = await primary.withClient((client) =>
     queryValues<string>(client, 'SELECT extname::text FROM pg_extension ORDER BY 1'),
   );
   const script = `share=$("$1/pg_config" --sharedir) || exit; shift
@@ -124,7 +124,7 @@ async function releaseObstacles(
 ): Promise<Obstacle[]> {
   const usesOption =
     "SELECT FROM pg_attribute, unnest(attoptions) o WHERE starts_with(o, 'pg_attver=') LIMIT 1";
-  if (!(await primary.on((client) => yieldsRows(client, usesOption)))) return [];
+  if (!(await primary.withClient((client) => yieldsRows(client, usesOption)))) return [];
   if ((await filterFailing(hostCtx, 'grep -q pg_attver "$item"', [`${newBin}/postgres`])).length === 0)
     return [];
   return [

@@ -86,7 +86,7 @@ type Verdict = 'in order' | 'built anew';
 export const createCheckIndexes =
   (sessions: Sessions): StandbyStart['checkIndexes'] =>
   async ({ source, destination }, scope, ctx) => {
-    const sourceVersions = await (await locatePrimary(sessions, source)).on(queryCollationVersions);
+    const sourceVersions = await (await locatePrimary(sessions, source)).withClient(queryCollationVersions);
     const progress = { index: '' };
     const session = { name: 'indexes', progress: () => ({ ...progress }) };
     return longSession(await locatePrimary(sessions, destination), ctx, session, async (client) => {

@@ -214,7 +214,7 @@ async function cloneSourceObstacles(
     settings: { ...source.settings, user: cloned.user, password: cloned.password },
   };
   const loginError = await sessions
-    .on(withTargetLogin, node, (client) =>
+    .withClient(withTargetLogin, node, (client) =>
       scalar<boolean>(client, "SELECT current_setting('is_superuser')::boolean"),
     )
     .then(

@@ -21,7 +21,7 @@ interface InitdbParameters {
 }
 
 export async function queryInitdbParameters(primary: Member): Promise<InitdbParameters> {
-  const { rows } = await primary.on((client) =>
+  const { rows } = await primary.withClient((client) =>
     client.query<InitdbParameters>(
       `SELECT rolname AS owner, rolcanlogin AS "mayLogIn", pg_encoding_to_char(encoding) AS encoding,
               datcollate AS collate, datctype AS ctype

@@ -94,7 +94,7 @@ async function waitForConnections(
     (await host.lifecycle.status(launch(cluster, id), ctx)).kind !== 'running';
   // After a timeout, the query below fails, and the retried activity resumes waiting.
   await waitUntil(isReadyOrStopped, { timeoutMs: 600_000, pollMs: 200 }, ctx);
-  await server.on((client) => client.query('SELECT'));
+  await server.withClient((client) => client.query('SELECT'));
 }
 
 /**

@@ -50,7 +50,7 @@ export async function dropSlots(
   const dropAll = async (client: ClientBase): Promise<void> => {
     for (const name of names) await dropSlot(client, name, ctx);
   };
-  for (const { id } of source.nodes) await ifReachable(serverOf(sessions, source, id).on(dropAll));
+  for (const { id } of source.nodes) await ifReachable(serverOf(sessions, source, id).withClient(dropAll));
 }
 
 /** Drops the slots of all standbys, and removes them from Patroni's `ignore_slots`. This is idempotent. */

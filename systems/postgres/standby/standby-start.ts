@@ -66,7 +66,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
         const primary = await primaryOrError(sessions, cluster);
         if (primary instanceof Error) continue;
         // On the target, count every backup, because Patroni uses the node name as its `application_name`.
-        const { rows } = await primary.on((client) =>
+        const { rows } = await primary.withClient((client) =>
           client.query<{ bytes: number; totalBytes: number }>(
             `SELECT sum(backup_streamed)::float8 AS bytes, sum(backup_total)::float8 AS "totalBytes"
                FROM pg_stat_progress_basebackup JOIN pg_stat_replication USING (pid)

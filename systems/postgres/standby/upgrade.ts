@@ -102,14 +102,14 @@ async function createLogicalSlot(
   const primary = await locatePrimary(sessions, source);
   const slot = streamName('forward');
   await ensurePublications(sessions, source, 'forward', ctx);
-  await primary.on(async (client) => {
+  await primary.withClient(async (client) => {
     await dropFacts(client, [promotionLsnKey]);
     await dropSlot(client, slot, ctx);
   });
   // Recovery ends only at a WAL record at or after its target. Storing the LSN writes such a record even on
   // an idle source.
   await withSlotSnapshot(primary, slot, slotTimeoutMs, ctx, ({ position }) =>
-    primary.on((client) => writeFact(client, promotionLsnKey, position)),
+    primary.withClient((client) => writeFact(client, promotionLsnKey, position)),
   );
   const limit = await createWalLimit(host)(primary, ctx);
   await limitRetainedWal(primary, 'forward', limit);
@@ -117,8 +117,8 @@ async function createLogicalSlot(
 
 /** @throws MIGRATION_RESTART if the source no longer retains the changes since that LSN. */
 async function readPromotionLsn({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
-  const { node, on } = await locatePrimary(sessions, source);
-  return on(async (client) => {
+  const { node, withClient } = await locatePrimary(sessions, source);
+  return withClient(async (client) => {
     const position = await readFact<Position>(client, promotionLsnKey);
     const slot = await readSlot(client, streamName('forward'));
     if (position && slot && !slot.lost) return position;
@@ -159,7 +159,7 @@ export const createUpgrade =
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
     // In addition to NOLOGIN, the database itself is fenced. The preferred method rejects logins. Triggers
     // reject writes instead if that would lock out Patroni or replication.
-    const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
+    const method = await primary.withClient((client) => chooseFenceMethod(client, pair.destination));
     const output = await runStandbyJob(hostCtx, `upgrade the standby to ${target.version}`, {
       script: upgradeScript,
       args,
@@ -185,7 +185,7 @@ async function exemptRoles(
   { destination }: Pair,
   replicator: string | undefined,
 ): Promise<string[]> {
-  const replicaRoles = await primary.on((client) => standbyRoles(client, destination));
+  const replicaRoles = await primary.withClient((client) => standbyRoles(client, destination));
   return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...replicaRoles];
 }
 
@@ -237,7 +237,7 @@ export const createStart =
       if (!(primary instanceof RollgateError)) return !isManaged(destination) || tryIgnoreSlots();
       await host.lifecycle.start(launch, ctx);
       reason = await sessions
-        .on(destination, node, () => Promise.resolve('the server is not accepting writes'))
+        .withClient(destination, node, () => Promise.resolve('the server is not accepting writes'))
         .catch(messageOf);
       return false;
     };

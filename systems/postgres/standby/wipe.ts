@@ -137,7 +137,7 @@ async function requireNoOnlyCopy(
 async function isTargetFenced({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
   const primary = await primaryOrError(sessions, destination);
   if (primary instanceof RollgateError) return false;
-  return primary.on(
+  return primary.withClient(
     async (client) => (await hasBookkeeping(client)) && !(await readSideState(client, 'destination')).open,
   );
 }

@@ -6,7 +6,7 @@
 data_dir=$1 requested_dir=$2
 . ./layout.sh
 . ./exchange.sh
-. ../../../shell/lasts.sh
+. ../../../shell/survives-logout.sh
 new_copy=$(new_copy_path_for "$requested_dir") path_to_swap=$(swap_path_for "$requested_dir")
 
 # 1. The host must be able to run the copy as a background job.
@@ -14,8 +14,7 @@ for name in postgres psql pg_basebackup pg_verifybackup pg_checksums pg_controld
   [ -x "$bin_dir/$name" ] || echo "missing_binary $bin_dir/$name"
 done
 for name in flock setsid cmp od; do command -v "$name" >/dev/null || echo "missing_binary $name"; done
-# `lasts` succeeds if background processes survive a logout.
-lasts || echo 'jobs_killed_at_logout KillUserProcesses'
+survives_logout || echo 'jobs_killed_at_logout KillUserProcesses'
 
 # 2. The current data must be one readable directory that can be renamed. Field 5 of mountinfo is the mount point.
 find "$real_data_dir/pg_wal" "$real_data_dir/pg_tblspc" "$real_data_dir/base" -maxdepth 1 -type l -printf 'external_data %p, a link to %l\n'

@@ -186,12 +186,12 @@ const findings: Readonly<Record<string, (node: string, detail: string) => Obstac
  */
 async function checkDatabases(server: StorageServer): Promise<Obstacle[]> {
   try {
-    for (const group of await server.on((client) => listDatabaseBatches(server, client)))
+    for (const group of await server.withClient((client) => listDatabaseBatches(server, client)))
       await withReaders(server, group, () => Promise.resolve());
     return [];
   } catch (error) {
     const rule = "SELECT format('host all %I %s scram-sha-256', current_user, inet_client_addr()::text)";
-    const line = await server.on((client) => scalar<string>(client, rule));
+    const line = await server.withClient((client) => scalar<string>(client, rule));
     const remedy = `The worker must connect to every database to validate the copy. Add this line to pg_hba.conf on ${server.node} and reload: ${line ?? ''}`;
     const obstacle = asObstacle(error);
     const isRejected = error instanceof Error && sqlState(error.cause) === invalidAuthorization;
@@ -215,9 +215,12 @@ async function checkDisks(
   });
 }
 
-async function checkSettings({ node, on }: StorageServer, { settings }: ServerFacts): Promise<Obstacle[]> {
+async function checkSettings(
+  { node, withClient }: StorageServer,
+  { settings }: ServerFacts,
+): Promise<Obstacle[]> {
   const countUsed = async (source: string): Promise<number> =>
-    Number(await on((client) => scalar(client, `SELECT count(*) FROM ${source} <> '${shadowName}'`)));
+    Number(await withClient((client) => scalar(client, `SELECT count(*) FROM ${source} <> '${shadowName}'`)));
   const needed = {
     max_replication_slots: 1 + (await countUsed('pg_replication_slots WHERE slot_name')),
     // The base backup uses one WAL sender for the files and one for WAL.

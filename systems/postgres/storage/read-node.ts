@@ -46,7 +46,7 @@ export async function readTableChecksums(server: StorageServer, minLsn: Position
   const heartbeat = setInterval(() => ctx.heartbeat({ node: server.node, reading: true }), 500);
   try {
     // A crashed attempt may have left replay paused or `hot_standby_feedback` changed.
-    await server.on((client) => restoreReplay(server, client));
+    await server.withClient((client) => restoreReplay(server, client));
     try {
       return await readWithRetries(server, control.client, minLsn);
     } finally {

@@ -22,7 +22,7 @@ export interface ServerFacts {
 }
 
 export const queryServerFacts = (server: StorageServer): Promise<ServerFacts> =>
-  server.on(async (client) => {
+  server.withClient(async (client) => {
     const { rows } = await client.query<ServerFacts>(
       `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings, system_identifier::text AS identity,
               pg_is_in_recovery() AS "isReplica", pg_last_wal_replay_lsn()::text AS replayed

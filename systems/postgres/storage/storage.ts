@@ -60,7 +60,13 @@ export function createStorage(
     await retainWal(deps, server);
     // Start the shadow, and wait until it reaches the node's current replay LSN.
     await server.runJob('start-shadow', [(await queryServerFacts(server)).replayed ?? '', ...shadow]);
-    if (await waitUntil(() => server.on((client) => yieldsRows(client, activeSlot)), pollOptions, server.ctx))
+    if (
+      await waitUntil(
+        () => server.withClient((client) => yieldsRows(client, activeSlot)),
+        pollOptions,
+        server.ctx,
+      )
+    )
       return;
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -165,13 +171,13 @@ async function requireReplica(server: StorageServer): Promise<ServerFacts> {
 
 async function receivedTimeline(server: StorageServer): Promise<string> {
   const statement = "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'";
-  const received = () => server.on((client) => scalar<string>(client, statement));
+  const received = () => server.withClient((client) => scalar<string>(client, statement));
   return (await poll(received, (timeline) => timeline !== undefined, pollOptions, server.ctx)) ?? 'current';
 }
 
 /** Unlike `reserveSlot`, this keeps an invalidated slot, which shows that the inactive storage cannot catch up. */
 async function retainWal({ host }: StorageDependencies, server: StorageServer): Promise<void> {
-  await server.on((client) => ensureSlot(client, shadowName));
+  await server.withClient((client) => ensureSlot(client, shadowName));
   await limitSlots(host, server, server.ctx);
 }
 
@@ -227,10 +233,10 @@ async function removeCopy(server: StorageServer, which: WhichStorage): Promise<v
   await server.runJob('drop', [which]);
   await whenReady(server);
   // In a rollback, an interrupted validation may have left WAL replay paused on the node.
-  if (which === 'new') await server.on((client) => restoreReplay(server, client));
+  if (which === 'new') await server.withClient((client) => restoreReplay(server, client));
   // `shadowName` is both the slot's name and the `application_name` of its reader.
   await dropSlot(server, shadowName, shadowName, server.ctx);
-  await server.on(removeSlotLimit);
+  await server.withClient(removeSlotLimit);
   // Remove the state files last, so that `hasOther` stays true for a retry.
   await server.runChange('remove-state', []);
 }

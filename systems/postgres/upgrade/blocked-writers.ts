@@ -41,7 +41,7 @@ const statement = `
          ARRAY(SELECT application_name FROM ${senders} WHERE state = 'streaming') AS streaming`;
 
 const queryStatus = (sessions: Sessions, cluster: ClusterSpec, node: string): Promise<CommitStatus> =>
-  sessions.on(cluster, node, async (client) => {
+  sessions.withClient(cluster, node, async (client) => {
     const { rows } = await client.query<CommitStatus>(statement);
     const [row] = rows;
     if (!row) throw new Error(`the status query on ${node} returned no rows`);

@@ -62,7 +62,7 @@ export function createIcuUse(sessions: Sessions): IcuUse {
 
 async function usesIcu(sessions: Sessions, cluster: ClusterSpec, node: string): Promise<boolean> {
   // `datlocprovider` exists since PostgreSQL 15. Before that, ICU could not be a database's default.
-  const databases = await sessions.on(cluster, node, (client) =>
+  const databases = await sessions.withClient(cluster, node, (client) =>
     client.query<{ name: string; isIcu: boolean }>(
       `SELECT datname AS name, coalesce(to_jsonb(d) ->> 'datlocprovider' = 'i', false) AS "isIcu"
          FROM pg_database d WHERE datallowconn`,
@@ -70,7 +70,7 @@ async function usesIcu(sessions: Sessions, cluster: ClusterSpec, node: string): 
   );
   if (databases.rows.some((d) => d.isIcu)) return true;
   for (const { name } of databases.rows) {
-    const uses = await sessions.on(inDatabase(cluster, name), node, (client) =>
+    const uses = await sessions.withClient(inDatabase(cluster, name), node, (client) =>
       scalar<boolean>(
         client,
         `SELECT EXISTS (SELECT FROM pg_collation l WHERE l.collprovider = 'i'

@@ -34,7 +34,7 @@ export async function missingWalObstacles(
     // boundary.
     const next = formatLsn(BigInt(parseLsn(facts.received).offset) + 1n).text;
     try {
-      const removed = await sessions.on(cluster, primary, (client) =>
+      const removed = await sessions.withClient(cluster, primary, (client) =>
         scalar<boolean>(client, isRemoved, [next]),
       );
       if (removed !== true) return [];

@@ -103,7 +103,7 @@ async function queryNodes(
         }),
       );
       try {
-        return await sessions.on(
+        return await sessions.withClient(
           cluster,
           spec.id,
           async (client) => {

@@ -34,7 +34,7 @@ export async function repoint(
   upstream: { readonly id: string; readonly client: ClientBase },
   ready?: Promise<unknown>,
 ): Promise<void> {
-  await sessions.on(cluster, node, async (client) => {
+  await sessions.withClient(cluster, node, async (client) => {
     if (await isPrimaryServer(client)) {
       throw new RollgateError(
         'PRIMARY_MOVED',
@@ -127,7 +127,8 @@ export async function pauseSlotSync(
   { node, upstream }: { readonly node: string; readonly upstream: string },
   ctx: EffectContext,
 ): Promise<void> {
-  if (!(await deps.sessions.on(cluster, upstream, (client) => yieldsRows(client, failoverSlots())))) return;
+  if (!(await deps.sessions.withClient(cluster, upstream, (client) => yieldsRows(client, failoverSlots()))))
+    return;
   const spec = nodeSpec(cluster, node);
   const text = (await deps.host(spec).files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const settings = await readOfflineSettings(deps, cluster, node, { names: [slotSync], text }, ctx);
@@ -157,7 +158,7 @@ async function withUpstream(
   const configured = (name: string): string | undefined => readSetting(text, name) || otherSettings.get(name);
   // The upstream supplies defaults for a node that has never been a replica: its connection options, and
   // whether to use a slot.
-  const donor = await deps.sessions.on(cluster, upstream, async (client) => {
+  const donor = await deps.sessions.withClient(cluster, upstream, async (client) => {
     const { rows } = await client.query<{ conninfo: string; usesSlots: boolean }>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('primary_slot_name') <> ''
               OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) AS "usesSlots"`,

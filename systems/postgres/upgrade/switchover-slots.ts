@@ -53,7 +53,7 @@ export async function listExternalSlots(
   const memberSlots = await listMemberSlots(sessions, cluster);
   const physical =
     "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
-  const all = await sessions.on(cluster, primary, (client) => queryValues<string>(client, physical));
+  const all = await sessions.withClient(cluster, primary, (client) => queryValues<string>(client, physical));
   return all.filter((name) => !memberSlots.includes(name) && name !== shadowName);
 }
 
@@ -87,7 +87,7 @@ export async function awaitSlotSync(
   ctx: EffectContext,
 ): Promise<void> {
   // On a primary, `synced` marks the slots that it received as a standby, before an earlier switchover.
-  const required = await sessions.on(cluster, from, (c) =>
+  const required = await sessions.withClient(cluster, from, (c) =>
     queryValues<string>(c, failoverSlots("(j->>'synced')::bool")),
   );
   if (required.length === 0) return;
@@ -95,7 +95,7 @@ export async function awaitSlotSync(
   const areSynced = async (): Promise<boolean> => {
     const copied = failoverSlots("((j->>'synced')::bool AND NOT temporary)");
     const isOn = "SELECT current_setting('sync_replication_slots', true) = 'on'";
-    missing = await sessions.on(cluster, candidate, async (client) => {
+    missing = await sessions.withClient(cluster, candidate, async (client) => {
       if ((await scalar<boolean>(client, isOn)) !== true) return [];
       const synced = await queryValues<string>(client, copied);
       return required.filter((name) => !synced.includes(name));
@@ -126,24 +126,24 @@ export async function cleanUpSlots(
     (await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
     (await hasRemovableSlotLimit(client)) ||
     (await queryAutoSetting(client, slotSync)) === pausedSync;
-  if (!(await sessions.on(cluster, node, hasLeftovers))) return;
+  if (!(await sessions.withClient(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const memberSlots = await listMemberSlots(sessions, { ...cluster, nodes: moving });
   const primary = await primaryOrError(sessions, cluster);
   // The new primary was a candidate, so it has the limit too. Remove that first, because a retry returns
   // early once this node has no leftovers.
-  if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
+  if (!(primary instanceof RollgateError)) await primary.withClient(removeSlotLimit);
   // A logical or external slot is dropped below only if it has a counterpart on the current primary.
   const used =
     primary instanceof RollgateError
       ? []
-      : await primary.on((client) =>
+      : await primary.withClient((client) =>
           queryValues<string>(
             client,
             "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' OR active",
           ),
         );
-  await sessions.on(cluster, node, async (client) => {
+  await sessions.withClient(cluster, node, async (client) => {
     await dropIdle(client, "slot_type = 'physical'", memberSlots);
     await removeSlotLimit(client);
     // A standby cannot create a failover slot, so an unsynchronized one dates from its time as the primary.
@@ -183,7 +183,7 @@ async function listMemberSlots(sessions: Sessions, cluster: ClusterSpec): Promis
   const names = await Promise.all(
     cluster.nodes.map(async ({ id }) => {
       try {
-        return [slotOf(id), await sessions.on(cluster, id, primarySlotName)];
+        return [slotOf(id), await sessions.withClient(cluster, id, primarySlotName)];
       } catch (error) {
         // The configured slot of an unreachable node is unknown, so it is not dropped.
         if (isUnreachable(error)) return [slotOf(id)];

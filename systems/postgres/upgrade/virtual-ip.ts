@@ -74,7 +74,7 @@ async function reconnect(
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const write = (value: string): Promise<void> =>
-    sessions.on(cluster, id, async (client) => {
+    sessions.withClient(cluster, id, async (client) => {
       await client.query(`ALTER SYSTEM SET primary_conninfo = ${client.escapeLiteral(value)}`);
       await client.query('SELECT pg_reload_conf()');
     });
@@ -86,8 +86,8 @@ async function reconnect(
     "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_host = $1 AND sender_port = $2";
   const sender = [target?.host || target?.hostaddr, endpointOf(upstream).port];
   const streams = async (): Promise<boolean> =>
-    (await sessions.on(cluster, id, (client) => yieldsRows(client, receiver, sender))) &&
-    sessions.on(cluster, primary, (client) => streamsFrom(client, id));
+    (await sessions.withClient(cluster, id, (client) => yieldsRows(client, receiver, sender))) &&
+    sessions.withClient(cluster, primary, (client) => streamsFrom(client, id));
   if (isDelayed || (await waitUntil(streams, limits, ctx))) return undefined;
   await write(conninfo);
   return `${id} did not start streaming from ${primary} through ${address} within ${limits.timeoutMs} ms`;
@@ -125,7 +125,7 @@ async function whyNotAtPrimary(
   address: string,
 ): Promise<string | undefined> {
   const readStartTime = (through: ClusterSpec): Promise<string | undefined> =>
-    sessions.on(
+    sessions.withClient(
       through,
       primary,
       (client) => scalar(client, 'SELECT extract(epoch FROM pg_postmaster_start_time())::text'),
@@ -177,7 +177,7 @@ async function bypassingReplicas(
   const replicas: Replica[] = [];
   for (const replica of await reachableReplicas(sessions, cluster)) {
     if (replica.isDelayed || usesVirtualIp(cluster, replica.conninfo)) continue;
-    if (await sessions.on(cluster, primary, (client) => streamsFrom(client, replica.id)))
+    if (await sessions.withClient(cluster, primary, (client) => streamsFrom(client, replica.id)))
       replicas.push(replica);
   }
   return replicas;

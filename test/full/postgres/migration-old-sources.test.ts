@@ -200,7 +200,7 @@ it('SYSTEM_REFUSED: reports why PostgreSQL 13 cannot subscribe, although its err
         conninfo: await subscriptionConninfo(sessions, cluster, 'new-1'),
         flushesEach: false,
       };
-      await sessions.on(pair.source, 'pg-1', (client) =>
+      await sessions.withClient(pair.source, 'pg-1', (client) =>
         createSubscription(client, 'pg-1', wanted, { version: 18, publications: ['rollgate_back'] }),
       );
     };

@@ -108,8 +108,8 @@ export async function cutOver(
   const identity: FenceIdentity = { position: expected.position.text, from: expected.from };
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const side = receiverOf(direction);
-  const receiverCheck = receiver.on((client) => readSideState(client, side));
-  const senderCheck = sender.on(async (client) => {
+  const receiverCheck = receiver.withClient((client) => readSideState(client, side));
+  const senderCheck = sender.withClient(async (client) => {
     const verified = await requireFenced(client, sender.node, direction, expected, decodeMs);
     return {
       ...verified,
@@ -123,12 +123,12 @@ export async function cutOver(
   // stray writes on the sender, so a failure of `senderCheck` must be ignored.
   const receiverState = await receiverCheck;
   if (receiverState.open) {
-    await receiver.on(endReadOnlySessions);
+    await receiver.withClient(endReadOnlySessions);
     return recordedResult(receiverState, identity, node);
   }
   const { fence, checkedXid, sequences, clients } = await senderCheck;
   await onStep('closed');
-  await sender.on(async (client) => {
+  await sender.withClient(async (client) => {
     const mutedFence = await prepareToReceive(client, sender.node, direction, fence, checkedXid);
     if (!mutedFence) return;
     await onStep('muted');
@@ -144,10 +144,12 @@ export async function cutOver(
     fence: identity,
     validation: validation.id,
   };
-  await receiver.on((client) => enableWrites(client, node, direction, opened, { sequences, clients }, fence));
+  await receiver.withClient((client) =>
+    enableWrites(client, node, direction, opened, { sequences, clients }, fence),
+  );
   const at = new Date();
   await onStep('opened');
-  await Promise.all([requireOpen(receiver, direction), receiver.on(endReadOnlySessions)]);
+  await Promise.all([requireOpen(receiver, direction), receiver.withClient(endReadOnlySessions)]);
   return toResult({ ...opened, at: at.toISOString() }, node);
 }
 
@@ -319,8 +321,8 @@ const toResult = ({ direction, sequences, at, fence }: OpenedFact, node: string)
   writeGapMs: Math.max(0, Date.parse(at) - Date.parse(fence.from)),
 });
 
-async function requireOpen({ node, on }: Server, direction: Direction): Promise<void> {
-  const { open: isOpen } = await on((client) => readSideState(client, receiverOf(direction)));
+async function requireOpen({ node, withClient }: Server, direction: Direction): Promise<void> {
+  const { open: isOpen } = await withClient((client) => readSideState(client, receiverOf(direction)));
   if (isOpen) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -347,7 +349,7 @@ export function observeOpenSides(sessions: Sessions, pair: Pair): Promise<Record
 async function observeOpen(sessions: Sessions, pair: Pair, side: Side): Promise<Observed<boolean>> {
   const primary = await primaryOrError(sessions, pair[side]);
   if (primary instanceof RollgateError) return unknown(primary.message);
-  return primary.on(async (client) => {
+  return primary.withClient(async (client) => {
     const logins = await loginRoles(client, await standbyRoles(client, primary.cluster));
     if (!(await hasBookkeeping(client)))
       return known(logins.length > 0 && !(await yieldsRows(client, `SELECT WHERE ${isFenced}`)));

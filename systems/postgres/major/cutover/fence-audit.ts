@@ -56,7 +56,8 @@ export async function auditFence(
   ]);
   // If the other cluster does not accept writes (`open`) either, a cutover is in progress and uses the audit
   // slot.
-  if (peer && !(await peer.on((client) => readSideState(client, otherSide(side)))).open) return undefined;
+  if (peer && !(await peer.withClient((client) => readSideState(client, otherSide(side)))).open)
+    return undefined;
   return longSession(server, ctx, session, async (client) => {
     // The target is audited only while it is fenced and subscribed. The source is audited until its cleanup,
     // so that a fence that it has lost is reported as `unverified`.

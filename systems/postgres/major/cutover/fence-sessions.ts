@@ -99,12 +99,12 @@ export async function openFenceSessions(
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const priorFence = await requireFenceable(sender, receiver, direction);
   const snapshotName = `fence-${direction}`;
-  const [tables, exemptRoles, markers] = await sender.on(async (client) => [
+  const [tables, exemptRoles, markers] = await sender.withClient(async (client) => [
     await publishedTables(client, streamName(direction)),
     await standbyRoles(client, sender.cluster),
     await findMarkerTable(client, direction),
   ]);
-  const receiverIdentity = await receiver.on(readClusterIdentity);
+  const receiverIdentity = await receiver.withClient(readClusterIdentity);
   if (tables.length === 0) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -113,7 +113,7 @@ export async function openFenceSessions(
     );
   }
   await Promise.all([
-    receiver.on((client) => dropFacts(client, [permitFact(receiverOf(direction))])),
+    receiver.withClient((client) => dropFacts(client, [permitFact(receiverOf(direction))])),
     releaseSnapshot(sender, snapshotName),
     releaseSnapshot(receiver, snapshotName),
   ]);
@@ -121,11 +121,11 @@ export async function openFenceSessions(
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
     await requireFenceable(sender, receiver, direction);
     // The interrupted cutover may already have disabled (muted) the sender's publication.
-    await sender.on((client) => unmuteSender(client, direction));
+    await sender.withClient((client) => unmuteSender(client, direction));
   }
 
-  const receiverVersion = await receiver.on(versionNumber);
-  const method = await sender.on(
+  const receiverVersion = await receiver.withClient(versionNumber);
+  const method = await sender.withClient(
     async (client) =>
       (await recordedFenceMethod(client)) ?? chooseFenceMethod(client, sender.cluster, receiverVersion),
   );
@@ -164,7 +164,7 @@ export async function openFenceSessions(
     const [onSender, locker, onReceiver, senderHolder, receiverHolder, watchdog] = await Promise.all(opening);
     // A newer activity terminates only the sessions that exist when it starts. A fresh connection checks the
     // fencing token again, in case this process was superseded before it opened its sessions.
-    await sender.on((client) => client.query('SELECT'), { fresh: true });
+    await sender.withClient((client) => client.query('SELECT'), { fresh: true });
     const pids = [onSender.pid, locker.pid, watchdog.pid];
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
     startUnfenceWatchdog(watchdog.client, { side: senderOf(direction), attempt }, lifetimeMs);
@@ -186,7 +186,7 @@ export async function openFenceSessions(
       },
       async abort() {
         const pendingClose = close();
-        await sender.on((client) => terminate(client, pids, 1000)).finally(() => pendingClose);
+        await sender.withClient((client) => terminate(client, pids, 1000)).finally(() => pendingClose);
       },
       onSender: onSender.client,
       locker: locker.client,
@@ -215,8 +215,8 @@ async function requireFenceable(
   direction: Direction,
 ): Promise<FenceFact | undefined> {
   const [senderState, receiverState] = await Promise.all([
-    sender.on((client) => readSideState(client, senderOf(direction))),
-    receiver.on((client) => readSideState(client, receiverOf(direction))),
+    sender.withClient((client) => readSideState(client, senderOf(direction))),
+    receiver.withClient((client) => readSideState(client, receiverOf(direction))),
   ]);
   if (receiverState.open) {
     throw new RollgateError(

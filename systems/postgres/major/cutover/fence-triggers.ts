@@ -125,7 +125,7 @@ export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: Effe
 
 /** Drops the triggers and their schema while the database serves clients. Idempotent. @throws SYSTEM_REFUSED */
 export async function dropFenceTriggers(server: Server, ctx: EffectContext): Promise<void> {
-  if (!(await server.on(hasFenceSchema))) return;
+  if (!(await server.withClient(hasFenceSchema))) return;
   await longSession(server, ctx, session, async (client) => {
     await client.query(`SET ${guardBypassSetting} = on`);
     const locked = await alterEachTable(client, fencedTables, 60_000, ctx);

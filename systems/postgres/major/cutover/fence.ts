@@ -156,9 +156,12 @@ async function waitUntilReady(
     // The audit slot lets the cutover decode the WAL for writes that bypassed the fence. `prepareAuditSlot`
     // creates it and times a trial run. An upgrade that an earlier release started has no such slot.
     if (markers === legacyMarkerTable) return pauseMs;
-    const decodeMs = await sender.on((client) => prepareAuditSlot(client, sender.node, direction, trialMs), {
-      statementTimeoutMs: Math.max(10_000, trialMs),
-    });
+    const decodeMs = await sender.withClient(
+      (client) => prepareAuditSlot(client, sender.node, direction, trialMs),
+      {
+        statementTimeoutMs: Math.max(10_000, trialMs),
+      },
+    );
     // The real check gets at least four times the duration of the trial. A resumed fence already blocks
     // writes, so it does not wait for a faster trial.
     if (decodeMs < trialMs || priorFence) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
@@ -387,7 +390,8 @@ async function recordPosition(
 async function classifyError(error: unknown, servers: readonly Server[]): Promise<unknown> {
   if (!isUnreachable(error)) return error;
   try {
-    for (const { on } of servers) await on((client) => client.query('SELECT'), { fresh: true });
+    for (const { withClient } of servers)
+      await withClient((client) => client.query('SELECT'), { fresh: true });
   } catch {
     return error;
   }

@@ -47,8 +47,8 @@ export async function openSurvivor(
     'Then retry the rollback, which replicates all remaining changes to the source.',
   );
   const source = await locatePrimary(sessions, pair.source);
-  const owned = await source.on(readOwnedSequences);
-  const sequences = await source.on(readSequences);
+  const owned = await source.withClient(readOwnedSequences);
+  const sequences = await source.withClient(readSequences);
   const ownedNames = new Set(owned.map((entry) => entry.sequence));
   const survival = {
     node: source.node,
@@ -56,9 +56,9 @@ export async function openSurvivor(
     at: new Date().toISOString(),
   };
   // rollgate's bookkeeping schema is dropped last, so its absence means that an earlier attempt has finished.
-  if (await source.on(hasBookkeeping)) {
+  if (await source.withClient(hasBookkeeping)) {
     await stopStream(sessions, pair, 'back', ctx);
-    await source.on((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 });
+    await source.withClient((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 });
     await stopStream(sessions, pair, 'forward', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
   }

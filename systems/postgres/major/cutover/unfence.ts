@@ -54,17 +54,20 @@ export async function unfence(
   ctx: EffectContext,
 ): Promise<string> {
   const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
-  const { fence } = await sender.on((client) => readSideState(client, senderOf(direction)));
+  const { fence } = await sender.withClient((client) => readSideState(client, senderOf(direction)));
   const snapshotName = `fence-${direction}`;
   const release = async (): Promise<void> => {
-    await sender.on(endReadOnlySessions);
+    await sender.withClient(endReadOnlySessions);
     await releaseSnapshot(sender, snapshotName);
-    await sender.on((client) => dropSlot(client, auditSlot, ctx));
+    await sender.withClient((client) => dropSlot(client, auditSlot, ctx));
   };
   const isIncomplete = fence !== undefined && fence.position === undefined;
   // A watchdog on the server lifts an incomplete fence at its deadline, so the record may be gone already.
   // The snapshots and the audit slot must still be released.
-  if (!fence || (isIncomplete && (await sender.on((client) => liftIncompleteFence(client, direction))))) {
+  if (
+    !fence ||
+    (isIncomplete && (await sender.withClient((client) => liftIncompleteFence(client, direction))))
+  ) {
     await release();
     const peer = await primaryOrError(sessions, pair[receiverOf(direction)]);
     // If the receiver is unreachable, the next fence or the final cleanup releases its snapshot.
@@ -72,7 +75,7 @@ export async function unfence(
     return sender.node;
   }
   const receiver = await locatePrimary(sessions, pair[receiverOf(direction)]);
-  const state = await receiver.on(async (client) => {
+  const state = await receiver.withClient(async (client) => {
     // Besides `another server`, the result can be `ended`: the receiver has finalized this upgrade and has
     // the writes.
     const fenceState = await compareWithReceiver(client, fence);
@@ -94,7 +97,7 @@ export async function unfence(
       'Nothing was changed. Switching writes back to the fenced cluster requires a cutover in the opposite direction.',
     );
   }
-  await sender.on((client) =>
+  await sender.withClient((client) =>
     // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );

@@ -38,7 +38,7 @@ const queries: readonly DefinitionQuery[] = [...relationQueries, ...databaseQuer
 export function createCompareDefinitions(sessions: Sessions): MigrationFacet['compareDefinitions'] {
   return async (pair, ctx) => {
     const { source, destination } = await pairPrimaries(sessions, pair);
-    const lower = Math.min(await source.on(majorVersion), await destination.on(majorVersion));
+    const lower = Math.min(await source.withClient(majorVersion), await destination.withClient(majorVersion));
     const read = async (server: Server): Promise<Definition[]> => {
       ctx.signal.throwIfAborted();
       const definitions = await readDefinitions(server, lower);
@@ -48,9 +48,12 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
     const ignoredRoles = [
       settingsOf(pair.source).user,
       settingsOf(pair.destination).user,
-      ...(await destination.on(rewindRoles)),
+      ...(await destination.withClient(rewindRoles)),
     ];
-    const [sourceWords, targetWords] = [await source.on(readKeywords), await destination.on(readKeywords)];
+    const [sourceWords, targetWords] = [
+      await source.withClient(readKeywords),
+      await destination.withClient(readKeywords),
+    ];
     // A name that is a keyword in only one version is quoted by only one server, which is not a difference.
     const unshared = [...sourceWords, ...targetWords].filter(
       (word) => sourceWords.includes(word) !== targetWords.includes(word),
@@ -86,7 +89,7 @@ const alignSpelling = (
   words: readonly string[],
   ctx: EffectContext,
 ): Promise<Definition[]> =>
-  destination.on(
+  destination.withClient(
     async (client) => {
       const onTarget = byObject(targetDefinitions);
       const definitions: Definition[] = [];
@@ -109,7 +112,7 @@ const alignSpelling = (
 
 /** Reads all definitions of a database in one snapshot. */
 const readDefinitions = (server: Server, lower: number): Promise<Definition[]> =>
-  server.on(
+  server.withClient(
     async (client) => {
       await client.query(`${beginSnapshot}; ${outputSettings}`);
       const local = await majorVersion(client);

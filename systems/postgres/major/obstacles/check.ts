@@ -129,8 +129,8 @@ export async function inspectPrimary<T>(
   cluster: ClusterSpec,
   body: (server: Inspected) => Promise<T>,
 ): Promise<T> {
-  const { node, on } = await locatePrimary(sessions, cluster);
-  return on(
+  const { node, withClient } = await locatePrimary(sessions, cluster);
+  return withClient(
     async (client) => {
       // Qualify and quote names consistently, regardless of server and role settings.
       await client.query(`SET search_path = pg_catalog, pg_temp; SET quote_all_identifiers = off;

@@ -37,9 +37,9 @@ export async function missingDatabase(
   for (const other of maintenanceDatabases.filter((name) => name !== database)) {
     const primary = await ifReachable(locatePrimary(sessions, inDatabase(cluster, other)));
     if (!primary) continue;
-    const { node, on } = primary;
+    const { node, withClient } = primary;
     const query = 'SELECT FROM pg_database WHERE datname = $1';
-    const exists = await ifReachable(on((client) => yieldsRows(client, query, [database])));
+    const exists = await ifReachable(withClient((client) => yieldsRows(client, query, [database])));
     if (exists === undefined) continue;
     if (exists) return undefined;
     return {
@@ -69,7 +69,7 @@ export async function otherDatabasesWithRows(sessions: Sessions, server: Server)
                     WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
                    UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
   const names: string[] = [];
-  for (const name of await server.on((client) => queryValues<string>(client, otherDatabasesQuery)))
+  for (const name of await server.withClient((client) => queryValues<string>(client, otherDatabasesQuery)))
     if (await findsIn(sessions, server, name, hasRows)) names.push(name);
   return names;
 }
@@ -124,7 +124,7 @@ const findsIn = (
   database: string,
   statement: string,
 ): Promise<boolean> =>
-  sessions.on(inDatabase(cluster, database), node, (client) => yieldsRows(client, statement), {
+  sessions.withClient(inDatabase(cluster, database), node, (client) => yieldsRows(client, statement), {
     fresh: true,
   });
 

@@ -431,11 +431,11 @@ const fallbackLimit =
 /** Computes how many bytes of WAL a slot may retain before rollgate drops it to protect the disk. */
 export const createWalLimit =
   (host: HostLookup): WalLimit =>
-  async ({ cluster, node, on }, ctx) => {
+  async ({ cluster, node, withClient }, ctx) => {
     const disk = await inspectDisk(host, nodeSpec(cluster, node), ctx, 'pg_wal');
     return disk
       ? disk.freeBytes * retainedFraction
-      : ((await on((client) => scalar<number>(client, fallbackLimit))) ?? 0);
+      : ((await withClient((client) => scalar<number>(client, fallbackLimit))) ?? 0);
   };
 
 /**
@@ -454,7 +454,7 @@ export async function checkSourceWalSpace(
     return { obstacles: [], notes: [note] };
   }
   const maxWalSize = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";
-  const needed = (await source.on((client) => scalar<number>(client, maxWalSize))) ?? 0;
+  const needed = (await source.withClient((client) => scalar<number>(client, maxWalSize))) ?? 0;
   if (maxBytes >= needed) {
     const note = `${source.node} retains up to ${formatBytes(maxBytes)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
     return { obstacles: [], notes: [], routineNotes: [note] };

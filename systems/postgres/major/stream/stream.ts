@@ -84,10 +84,10 @@ async function startDestinationAudit(
   ctx: EffectContext,
 ): Promise<void> {
   const destination = await locatePrimary(sessions, pair.destination);
-  const { opened } = await destination.on((client) => readSideState(client, 'destination'));
-  if (opened || (await destination.on(isLegacyUpgrade))) return;
+  const { opened } = await destination.withClient((client) => readSideState(client, 'destination'));
+  if (opened || (await destination.withClient(isLegacyUpgrade))) return;
   await ensurePublications(sessions, pair.destination, 'back', ctx, auditPublication('back'));
-  await destination.on(async (client) => {
+  await destination.withClient(async (client) => {
     if (!(await readSlot(client, auditSlot))) await createSlot(client, auditSlot);
   }, longTimeout);
   const maxBytes = await walLimit?.(destination, ctx);
@@ -111,24 +111,24 @@ async function startStream(
 ): Promise<Server> {
   const name = streamName(direction);
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
-  const publisher = await sender.on(async (client) => ({
+  const publisher = await sender.withClient(async (client) => ({
     version: await majorVersion(client),
     publications: (await isLegacyUpgrade(client)) ? [name] : [name, markerPublication(direction)],
   }));
   const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
   const resumes = await canResume(sender, receiver, direction);
 
-  if (!resumes) await receiver.on((client) => dropSubscription(client, name), longTimeout);
-  if (!resumes) await sender.on((client) => dropSlot(client, name, ctx), longTimeout);
+  if (!resumes) await receiver.withClient((client) => dropSubscription(client, name), longTimeout);
+  if (!resumes) await sender.withClient((client) => dropSlot(client, name, ctx), longTimeout);
   // Create the publication before the slot, because changes that predate it cannot be decoded.
   await ensurePublications(sessions, sender.cluster, direction, ctx);
-  if (!resumes) await sender.on((client) => createSlot(client, name), longTimeout);
+  if (!resumes) await sender.withClient((client) => createSlot(client, name), longTimeout);
   // A synchronous subscriber must flush promptly, because clients wait for it. By default, a tuned WAL writer
   // flushes commits in groups. If that is disabled or tuning fails, the apply worker flushes each commit.
   const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
   const flushesEach = synchronous && !(groupsFlushes && (await tuneWalWriter(sessions, receiver, ctx)));
   if (!groupsFlushes) await restoreWalWriter(sessions, receiver, ctx);
-  await receiver.on(async (client) => {
+  await receiver.withClient(async (client) => {
     const current = await readSubscription(client, name);
     const wanted = { name, conninfo, flushesEach };
     if (current) await alterSubscription(client, current, wanted);
@@ -159,11 +159,11 @@ async function startStream(
 async function canResume(sender: Server, receiver: Server, direction: Direction): Promise<boolean> {
   const name = streamName(direction);
   const [{ slot, isFenced }, { subscription, wasSubscribed, failedOver }] = await Promise.all([
-    sender.on(async (client) => ({
+    sender.withClient(async (client) => ({
       slot: await readSlot(client, name),
       isFenced: !(await readSideState(client, senderOf(direction))).open,
     })),
-    receiver.on(async (client) => ({
+    receiver.withClient(async (client) => ({
       subscription: await readSubscription(client, name),
       wasSubscribed: (await readFact(client, subscribedFact(name))) !== undefined,
       failedOver: await hasFailedOver(client, receiver.node, name),
@@ -200,7 +200,7 @@ export async function stopStream(
   await stopSending(sender, direction, ctx);
   // Do this last. While the slot exists, `canResume` must know that a subscription has used it.
   if (!(receiver instanceof RollgateError)) {
-    await receiver.on((client) => forgetSubscription(client, name));
+    await receiver.withClient((client) => forgetSubscription(client, name));
   }
 }
 
@@ -219,16 +219,16 @@ async function stopReceiving(
   direction: Direction,
   ctx: EffectContext,
 ): Promise<void> {
-  await receiver.on((client) => dropSubscription(client, streamName(direction)), longTimeout);
+  await receiver.withClient((client) => dropSubscription(client, streamName(direction)), longTimeout);
   await restoreWalWriter(sessions, receiver, ctx);
   // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
-  await receiver.on(async (client) => {
+  await receiver.withClient(async (client) => {
     if (!(await readSideState(client, receiverOf(direction))).fence) await dropSlot(client, auditSlot, ctx);
   });
 }
 
-const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
-  on(async (client) => {
+const stopSending = ({ withClient }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
+  withClient(async (client) => {
     await dropSlot(client, streamName(direction), ctx);
     // A fenced sender that still receives the opposite stream needs its audit slot and publication.
     const keepsAudit = await isAudited(client, senderOf(direction));
@@ -244,8 +244,8 @@ const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): 
 /**
  * Stopping a synchronous subscription would hang every commit on the sender, including those of this cleanup.
  */
-async function requireAsynchronous({ node, on }: Server, name: string): Promise<void> {
-  const [names = ''] = await on((client) => currentSettings(client, 'synchronous_standby_names'));
+async function requireAsynchronous({ node, withClient }: Server, name: string): Promise<void> {
+  const [names = ''] = await withClient((client) => currentSettings(client, 'synchronous_standby_names'));
   if (!names.includes(name)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -314,7 +314,7 @@ async function observe<T>(
 ): Promise<Observed<T>> {
   if (server instanceof RollgateError) return unknown(server.message);
   try {
-    return known(await server.on(read));
+    return known(await server.withClient(read));
   } catch (error) {
     if (isUnreachable(error)) return unknown(error.message);
     throw error;
@@ -367,7 +367,7 @@ async function currentError(
   const before = valueOf(subscription);
   if (receiver instanceof RollgateError || !before) return undefined;
   const read = (): Promise<StreamSubscription | undefined> =>
-    receiver.on((client) => readSubscription(client, name));
+    receiver.withClient((client) => readSubscription(client, name));
   const briefly = { timeoutMs: watchMs, pollMs: 50 };
   if (before.errors === undefined) {
     // Before PostgreSQL 15, errors are not counted. A failed worker restarts only after several seconds, so a

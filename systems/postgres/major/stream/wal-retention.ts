@@ -50,7 +50,7 @@ export async function limitRetainedWal(
   // The watchdog holds no snapshot, but uses the same kind of named session that survives a disconnect. This
   // call terminates the previous watchdog.
   await releaseSnapshot(sender, holder);
-  await sender.on((client) => dropFacts(client, [droppedFact(name)]));
+  await sender.withClient((client) => dropFacts(client, [droppedFact(name)]));
   const { client, end } = await openHolder(sender, holder);
   // An active slot cannot be dropped, so the loop terminates its WAL sender and waits up to 5 s for it to
   // exit. If the slot is in use again, the next iteration retries.
@@ -97,7 +97,7 @@ export async function restoreWalLimit(
   walLimit: WalLimit,
   ctx: EffectContext,
 ): Promise<void> {
-  const isUnwatched = await sender.on((client) =>
+  const isUnwatched = await sender.withClient((client) =>
     yieldsRows(
       client,
       `SELECT FROM pg_replication_slots WHERE slot_name IN ($1, $2)

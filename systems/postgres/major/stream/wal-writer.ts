@@ -43,17 +43,17 @@ export async function tuneWalWriter(
 ): Promise<boolean> {
   const nodes = receiver.cluster.nodes.map(({ id }) => serverOf(sessions, receiver.cluster, id));
   const originals: Record<string, Record<string, string | null>> = {};
-  for (const { node, on } of nodes) {
-    const written = await ifReachable(on(readAutoConf));
+  for (const { node, withClient } of nodes) {
+    const written = await ifReachable(withClient(readAutoConf));
     if (written === undefined) return false;
     originals[node] = written;
   }
   // Values that are already recorded win, because a retry reads the overrides instead of the originals.
-  await receiver.on(async (client) =>
+  await receiver.withClient(async (client) =>
     writeFact(client, originalsFact, { ...originals, ...(await readFact<Originals>(client, originalsFact)) }),
   );
-  for (const { node, on } of nodes) {
-    const writing = on((client) => writeSettings(client, node, overrides, ctx));
+  for (const { node, withClient } of nodes) {
+    const writing = withClient((client) => writeSettings(client, node, overrides, ctx));
     if (!(await ifReachable(writing.then(() => true)))) return false;
   }
   return true;
@@ -76,14 +76,16 @@ export async function restoreWalWriter(
   receiver: Server,
   ctx: EffectContext,
 ): Promise<void> {
-  const originals = await receiver.on((client) => readFact<Originals>(client, originalsFact));
+  const originals = await receiver.withClient((client) => readFact<Originals>(client, originalsFact));
   if (originals === undefined) return;
   for (const { id } of receiver.cluster.nodes) {
     const written = originals[id];
     if (written === undefined) continue;
     const values = Object.fromEntries(names.map((name) => [name, written[name] ?? undefined]));
-    const restoring = sessions.on(receiver.cluster, id, (client) => writeSettings(client, id, values, ctx));
+    const restoring = sessions.withClient(receiver.cluster, id, (client) =>
+      writeSettings(client, id, values, ctx),
+    );
     await (id === receiver.node ? restoring : ifReachable(restoring));
   }
-  await receiver.on((client) => dropFacts(client, [originalsFact]));
+  await receiver.withClient((client) => dropFacts(client, [originalsFact]));
 }

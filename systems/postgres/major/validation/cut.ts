@@ -67,7 +67,7 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
 
     async releaseCut(pair, { name }) {
       const servers = await pairPrimaries(sessions, pair);
-      await servers.destination.on((client) => forgetCut(client, name));
+      await servers.destination.withClient((client) => forgetCut(client, name));
       await releaseBoth(servers, name);
     },
   };
@@ -80,7 +80,7 @@ async function releaseBoth({ source, destination }: Servers, name: string): Prom
 
 /** Returns a recorded cut, or `undefined` unless both of its snapshots are still held. */
 async function findHeldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
-  const cut = await destination.on((client) => readCut(client, name));
+  const cut = await destination.withClient((client) => readCut(client, name));
   if (!cut) return undefined;
   // A cut taken before replication starts reuses the snapshot of the initial copy.
   const onSource = [await findHeldSnapshot(source, name), await findHeldSnapshot(source, exportName)];
@@ -107,7 +107,7 @@ async function holdAndRecord(
       writePauseMs: Math.round(exact.writePauseMs * 10) / 10,
       at: exact.at,
     };
-    await servers.destination.on((client) => writeFact(client, cutFact(name), cut));
+    await servers.destination.withClient((client) => writeFact(client, cutFact(name), cut));
     return cut;
   }
   await releaseBoth(servers, name);
@@ -152,7 +152,7 @@ async function cutAtExport(
       'Retry the run to copy all data again from a new snapshot.',
     );
   }
-  const isReplicating = await destination.on((client) =>
+  const isReplicating = await destination.withClient((client) =>
     yieldsRows(
       client,
       `SELECT FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid AND d.datname = current_database()
@@ -175,7 +175,7 @@ async function cutAtExport(
     writePauseMs: 0,
     at: new Date().toISOString(),
   };
-  await destination.on((client) => writeFact(client, cutFact(name), cut));
+  await destination.withClient((client) => writeFact(client, cutFact(name), cut));
   return cut;
 }
 

@@ -85,20 +85,20 @@ export async function takeExactCut<T>(
   const [sender, receiver] = [servers[senderOf(direction)], servers[receiverOf(direction)]];
   const deadline = performance.now() + timeoutMs;
 
-  const slot = await sender.on((client) => readSlot(client, stream));
+  const slot = await sender.withClient((client) => readSlot(client, stream));
   // Without the slot, no marker can arrive, even though the apply worker keeps trying to connect.
   if (!slot)
     throw cutError(
       options,
       `replication slot ${stream} is missing on ${sender.node} (it was dropped or lost in a failover), so replication cannot resume${direction === 'forward' ? ' and you must roll back and start the upgrade again' : ''}`,
     );
-  const markers = await sender.on((client) => findMarkerTable(client, direction));
-  await receiver.on((client) => ensureCutTrigger(client, markers));
-  const isRunning = (): Promise<boolean> => receiver.on((client) => isApplying(client, stream));
+  const markers = await sender.withClient((client) => findMarkerTable(client, direction));
+  await receiver.withClient((client) => ensureCutTrigger(client, markers));
+  const isRunning = (): Promise<boolean> => receiver.withClient((client) => isApplying(client, stream));
   const isStreaming = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
   if (!isStreaming)
     throw cutError(options, `subscription ${stream} is not applying changes on ${receiver.node}`);
-  const tables = await sender.on(async (client) => {
+  const tables = await sender.withClient(async (client) => {
     // Delete the markers of earlier cuts and failed attempts.
     await client.query(`DELETE FROM ${markers} WHERE starts_with(name, $1)`, [markerPrefix]);
     return publishedTables(client, stream);
@@ -255,12 +255,12 @@ function waitForQuiet(
 ): Promise<Writer | undefined> {
   const startedAt = performance.now();
   const findBlocker = async (): Promise<Writer | undefined> => {
-    const writer = await server.on((client) => oldestWriter(client, tables));
+    const writer = await server.withClient((client) => oldestWriter(client, tables));
     const now = performance.now();
     const toleratedMs = Math.min(maxAgeMs, minAgeMs * 2 ** Math.floor((now - startedAt) / 500));
     if (writer === undefined || writer.ageMs <= toleratedMs) return undefined;
     if (now < deadline && writer.yields && writer.ageMs > vacuumMs)
-      await server.on((client) => terminateAutovacuum(client, writer));
+      await server.withClient((client) => terminateAutovacuum(client, writer));
     return writer;
   };
   const details = (writer?: Writer): unknown => ({ waitsFor: writer?.pid });

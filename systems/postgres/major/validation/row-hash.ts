@@ -130,7 +130,7 @@ export async function readSnapshot<T>(
   body: (client: ClientBase) => Promise<T>,
 ): Promise<T> {
   ctx.signal.throwIfAborted();
-  return server.on(
+  return server.withClient(
     async (client) => {
       const pid = await beginRead(client, server.node, snapshot);
       const done = new AbortController();
@@ -188,7 +188,7 @@ function snapshotLost(node: string, snapshot: string, cause?: unknown): Rollgate
 
 /** Sends heartbeats, and rejects if the backend disappears or the activity is canceled. Never resolves. */
 async function watchBackend(
-  { node, on }: Server,
+  { node, withClient }: Server,
   pid: number,
   ctx: EffectContext,
   done: AbortSignal,
@@ -197,7 +197,7 @@ async function watchBackend(
   for (;;) {
     ctx.heartbeat();
     await sleep(watchMs, signal);
-    if (await on((client) => backendExists(client, pid))) continue;
+    if (await withClient((client) => backendExists(client, pid))) continue;
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `the validation session on ${node} (pid ${pid}) ended unexpectedly`,

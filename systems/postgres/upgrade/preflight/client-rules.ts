@@ -71,11 +71,13 @@ export async function clientRuleObstacles(
   const [primary] = primaries;
   // Another check rejects a cluster without exactly one primary.
   if (!primary || primaries.length > 1) return [];
-  const rules = await sessions.on(cluster, primary.id, (client) => scalar<string>(client, rulesQuery));
+  const rules = await sessions.withClient(cluster, primary.id, (client) =>
+    scalar<string>(client, rulesQuery),
+  );
   const candidates = nodes.filter((n) => n.isReplica && candidateIds.includes(n.id));
   const obstacles = candidates.map(async ({ id, spec, hbaFile }): Promise<Obstacle[]> => {
     const values = [rules, endpointOf(spec).host];
-    const missing = await sessions.on(cluster, id, (client) =>
+    const missing = await sessions.withClient(cluster, id, (client) =>
       queryValues<string>(client, uncoveredQuery, values),
     );
     if (missing.length === 0) return [];

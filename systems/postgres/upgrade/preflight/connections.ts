@@ -23,7 +23,8 @@ export async function connectionObstacles(
 ): Promise<Obstacle[]> {
   const obstacles = nodes.map(async (node) => {
     try {
-      const free = (await sessions.on(cluster, node, (client) => scalar<number>(client, available))) ?? 0;
+      const free =
+        (await sessions.withClient(cluster, node, (client) => scalar<number>(client, available))) ?? 0;
       const observed = `only ${free} free ${plural(free, 'connection')}, including those reserved for superusers`;
       return free < needed ? [shortage(node, observed)] : [];
     } catch (error) {

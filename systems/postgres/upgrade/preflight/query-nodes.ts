@@ -25,7 +25,7 @@ export async function queryNodes<T>(
   const results: [string, T][] = [];
   const unreachable: Obstacle[] = [];
   const queryNode = async (id: string): Promise<void> =>
-    void results.push([id, await sessions.on(cluster, id, query)]);
+    void results.push([id, await sessions.withClient(cluster, id, query)]);
   await Promise.all(
     nodes.map(async (id) => {
       try {

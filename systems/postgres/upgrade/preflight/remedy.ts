@@ -124,7 +124,7 @@ async function suggestHbaLine(
   const [rule = 'host scram-sha-256'] =
     primary instanceof RollgateError
       ? []
-      : await primary.on((client) => queryValues<string>(client, ruleQuery, [user, address]));
+      : await primary.withClient((client) => queryValues<string>(client, ruleQuery, [user, address]));
   const [type = 'host', ...method] = rule.split(' ');
   const isEncrypted = type === 'hostssl' && /SSL (encryption|on)/.test(detail);
   const mask = address.includes(':') ? 128 : 32;

@@ -41,8 +41,8 @@ const connectedMs = 2000;
 /** Returns why the consumer has not made progress yet, or `undefined` once it has. */
 type Check = () => Promise<string | undefined>;
 
-async function watchArchiving({ node, on }: Server, accept: readonly string[]): Promise<Check> {
-  const read = (statement: string) => on((client) => scalar<string>(client, statement));
+async function watchArchiving({ node, withClient }: Server, accept: readonly string[]): Promise<Check> {
+  const read = (statement: string) => withClient((client) => scalar<string>(client, statement));
   if ((await read('SHOW archive_mode')) === 'off') {
     return () =>
       Promise.resolve(accept.includes('setting/archive_mode') ? undefined : `archive_mode is off on ${node}`);
@@ -50,7 +50,9 @@ async function watchArchiving({ node, on }: Server, accept: readonly string[]): 
   const archived = 'SELECT archived_count::text FROM pg_stat_archiver';
   const before = await read(archived);
   // An idle server completes no segment. The restore point gives pg_switch_wal a record to close the segment with.
-  await on((client) => client.query("SELECT pg_create_restore_point('rollgate'); SELECT pg_switch_wal()"));
+  await withClient((client) =>
+    client.query("SELECT pg_create_restore_point('rollgate'); SELECT pg_switch_wal()"),
+  );
   return async () =>
     (await read(archived)) === before
       ? `${node} is not archiving WAL (failed attempts: ${(await read('SELECT failed_count::text FROM pg_stat_archiver')) ?? '0'})`
@@ -58,15 +60,17 @@ async function watchArchiving({ node, on }: Server, accept: readonly string[]): 
 }
 
 async function watchSubscriber(
-  { node, on }: Server,
+  { node, withClient }: Server,
   slot: string,
   accept: readonly string[],
 ): Promise<Check> {
-  const target = await on((client) => scalar<string>(client, 'SELECT pg_current_wal_flush_lsn()::text'));
+  const target = await withClient((client) =>
+    scalar<string>(client, 'SELECT pg_current_wal_flush_lsn()::text'),
+  );
   let first: string | null | undefined;
   return async () => {
     // Some subscribers confirm nothing while their tables are idle, so having been sent all WAL counts too.
-    const { rows } = await on((client) =>
+    const { rows } = await withClient((client) =>
       client.query<{ confirmed: string | null; active: boolean; current: boolean | null }>(
         `SELECT s.confirmed_flush_lsn::text AS confirmed, s.active,
                 r.sent_lsn >= $2::pg_lsn AND r.backend_start < now() - interval '${connectedMs} ms' AS current
@@ -89,7 +93,7 @@ async function watchSubscriber(
  */
 export const createConsumers = ({ sessions, host }: ArchiveDependencies): ConsumersFacet => ({
   list: (cluster, primary) =>
-    sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
+    sessions.withClient(cluster, primary, async (client): Promise<Consumer[]> => {
       const slots = await queryValues<string>(client, activeSlots);
       const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
       const consumers: Consumer[] = [...subscribers, ...(await repmgrConsumers(sessions, cluster, primary))];

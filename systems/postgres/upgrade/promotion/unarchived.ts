@@ -71,7 +71,9 @@ export async function saveUnarchived(
   const spec = nodeSpec(cluster, node);
   const data = DataDirectory.parse(spec.host);
   // The plan has compared this setting, and the stopped node cannot be queried.
-  const mode = await sessions.on(cluster, upstream, (client) => scalar<string>(client, 'SHOW archive_mode'));
+  const mode = await sessions.withClient(cluster, upstream, (client) =>
+    scalar<string>(client, 'SHOW archive_mode'),
+  );
   if (mode !== 'on') return;
   if (data === undefined) {
     ctx.warn?.(`cannot save the unarchived WAL of ${node}: its data directory is unknown`);
@@ -105,7 +107,7 @@ export async function archiveSaved(
     const path = `${directory}/${name}`;
     const remains = (reason: string): string =>
       `the archive is missing WAL from the previous primary ${node} because ${reason}. Archive the files in ${directory} on ${node} or take a new base backup, then remove that directory`;
-    const command = await sessions.on(cluster, node, (client) =>
+    const command = await sessions.withClient(cluster, node, (client) =>
       scalar<string>(client, 'SHOW archive_command'),
     );
     if (!command) return remains('archive_command is not set');

@@ -39,7 +39,7 @@ async function checkDatabases(
   const [relations, unchecked]: [string[], string[]] = [[], []];
   for (const database of names) {
     const read = (): Promise<string[]> =>
-      sessions.on(inDatabase(cluster, database), node, (client) => queryValues(client, unlogged), {
+      sessions.withClient(inDatabase(cluster, database), node, (client) => queryValues(client, unlogged), {
         fresh: true,
       });
     try {

@@ -16,7 +16,7 @@ interface Daemon {
 }
 
 export async function readDaemon(sessions: Sessions, { cluster }: Repmgr, node: NodeId): Promise<Daemon> {
-  const { rows } = await sessions.on(cluster, node, (client) =>
+  const { rows } = await sessions.withClient(cluster, node, (client) =>
     client.query<Omit<Daemon, 'node'>>(
       `SELECT repmgr.repmgrd_is_paused() AS paused, repmgr.repmgrd_is_running() AS running, repmgr.get_upstream_node_id() AS upstream
         WHERE current_setting('shared_preload_libraries') ~ 'repmgr'`,

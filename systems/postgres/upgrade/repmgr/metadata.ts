@@ -54,11 +54,11 @@ export async function findRepmgr(
   node: NodeId,
 ): Promise<Repmgr | undefined> {
   if (isManaged(cluster)) return undefined;
-  for (const name of await sessions.on(cluster, node, (client) =>
+  for (const name of await sessions.withClient(cluster, node, (client) =>
     queryValues<string>(client, databasesToSearch),
   )) {
     const repmgrCluster = inDatabase(cluster, name);
-    const records = await sessions.on(repmgrCluster, node, readRecords);
+    const records = await sessions.withClient(repmgrCluster, node, readRecords);
     if (records.length > 0) return { cluster: repmgrCluster, records };
   }
   return undefined;
@@ -104,10 +104,10 @@ export async function registerTopology(
 ): Promise<NodeChange[]> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   if (!repmgr || !recordOf(repmgr, primary)) return [];
-  if (!(await sessions.on(cluster, primary, isPrimaryServer))) return [];
+  if (!(await sessions.withClient(cluster, primary, isPrimaryServer))) return [];
   const changed = await findCorrections(sessions, repmgr, primary);
   if (changed.length === 0) return [];
-  await sessions.on(repmgr.cluster, primary, (client) =>
+  await sessions.withClient(repmgr.cluster, primary, (client) =>
     transaction(client, async () => {
       // The synchronous standby may be the node that the next step starts.
       await client.query('SET LOCAL synchronous_commit = local');

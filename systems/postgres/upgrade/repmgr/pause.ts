@@ -59,7 +59,7 @@ export const withRepmgrPause = (settings: SettingsFacet, sessions: Sessions): Se
         `Restart repmgrd on ${node}, then retry.`,
       );
     }
-    await sessions.on(repmgr.cluster, node, (client) =>
+    await sessions.withClient(repmgr.cluster, node, (client) =>
       client.query('SELECT repmgr.repmgrd_pause($1)', [value === 'on']),
     );
   },

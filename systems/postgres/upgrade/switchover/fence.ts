@@ -90,7 +90,7 @@ async function requirePrimary(
   primary: string,
   epoch: number,
 ): Promise<string> {
-  const row = await sessions.on(
+  const row = await sessions.withClient(
     cluster,
     primary,
     async (client) => {

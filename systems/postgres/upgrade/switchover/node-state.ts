@@ -226,7 +226,7 @@ function queryStatus(
   cluster: ClusterSpec,
   node: string,
 ): Promise<ServerStatus> {
-  return sessions.on(cluster, node, async (client) => {
+  return sessions.withClient(cluster, node, async (client) => {
     const { rows } = await client.query<ServerStatus>(
       `SELECT r.replica, pg_last_wal_replay_lsn()::text AS replayed, current_setting('primary_conninfo') AS conninfo,
               ${pidFileSql} AS "pidFile", ARRAY(SELECT lower(application_name) FROM pg_stat_replication) AS standbys,
@@ -268,7 +268,7 @@ async function isPrimary(
   ctx: EffectContext,
 ): Promise<boolean> {
   const server = await queryInTime(cluster, id, quickMs, () =>
-    deps.sessions.on(cluster, id, async (client) => ({ primary: await isPrimaryServer(client) })),
+    deps.sessions.withClient(cluster, id, async (client) => ({ primary: await isPrimaryServer(client) })),
   );
   if (typeof server !== 'string') return server.primary;
   const spec = nodeSpec(cluster, id);

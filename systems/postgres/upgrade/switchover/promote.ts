@@ -58,7 +58,7 @@ export const promote =
       Promise.allSettled(
         followers.map((id) => repoint(sessions, cluster, id, { id: candidate, client }, ready)),
       );
-    return sessions.on(cluster, candidate, async (client) => {
+    return sessions.withClient(cluster, candidate, async (client) => {
       const before = await readRecovery(client);
       let repointing: Promise<PromiseSettledResult<void>[]>;
       if (before?.replica === true) {

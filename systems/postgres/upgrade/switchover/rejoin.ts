@@ -25,14 +25,14 @@ export const rejoin =
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(node, status.reason);
     if (status.kind === 'running' && (await respondsAs(deps, cluster, node, 'replica'))) {
-      await sessions.on(cluster, upstream, (client) =>
+      await sessions.withClient(cluster, upstream, (client) =>
         repoint(sessions, cluster, node, { id: upstream, client }),
       );
     } else {
       // The old primary may still be archiving or sending WAL. It gets `stopMs` to exit, unless commits on
       // the new primary are blocked until it returns as a synchronous standby.
       const isNeeded = (): Promise<boolean> =>
-        sessions.on(cluster, upstream, async (client) => !(await canCommit(client)));
+        sessions.withClient(cluster, upstream, async (client) => !(await canCommit(client)));
       // If the cluster uses repmgr, update its metadata now, because each repmgrd rereads it when the
       // previous primary returns. After a failure, the last step of the switchover tries again.
       await registerTopology(sessions, cluster, upstream).catch((error: unknown) =>
@@ -50,7 +50,7 @@ export const rejoin =
     }
     // A delayed replica does not reconnect until it has replayed the WAL that it already has.
     const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
-    if (!(await sessions.on(cluster, node, (client) => yieldsRows(client, delayQuery))))
+    if (!(await sessions.withClient(cluster, node, (client) => yieldsRows(client, delayQuery))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
     // Drop obsolete slots and resume synchronization. The replicas in `staying` keep their upstream and their
     // slots.
@@ -74,7 +74,7 @@ export async function awaitStream(
   ctx: EffectContext,
 ): Promise<void> {
   const isStreaming = (): Promise<boolean> =>
-    sessions.on(cluster, upstream, (client) => streamsFrom(client, node));
+    sessions.withClient(cluster, upstream, (client) => streamsFrom(client, node));
   if (await waitUntil(isStreaming, { ...limits, pollMs: 20 }, ctx)) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',

@@ -141,7 +141,7 @@ export const respondsAs = (
   role: 'primary' | 'replica',
 ): Promise<boolean> =>
   deps.sessions
-    .on(cluster, id, async (client) => {
+    .withClient(cluster, id, async (client) => {
       const { rows } = await client.query<{ primary: boolean }>('SELECT NOT pg_is_in_recovery() AS primary');
       return rows[0]?.primary === (role === 'primary');
     })

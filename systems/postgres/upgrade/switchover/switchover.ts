@@ -83,7 +83,7 @@ async function prepare(
     .filter((n) => n.group === group && !cascadingReplicas.includes(n.id))
     .map((n) => n.id);
   const configured = await Promise.all(
-    members.map(async (id) => ({ id, slot: await sessions.on(cluster, id, primarySlotName) })),
+    members.map(async (id) => ({ id, slot: await sessions.withClient(cluster, id, primarySlotName) })),
   );
   const replicasUseSlots = configured.some(({ id, slot }) => id !== from && slot !== undefined);
   // The old primary becomes a replica, and needs the slot that `startAsReplica` will configure.
@@ -97,7 +97,7 @@ async function prepare(
     await Promise.all(candidates.map((id) => limitSlots(host, serverOf(sessions, cluster, id), ctx)));
   await Promise.all(
     candidates.map((candidate) =>
-      sessions.on(
+      sessions.withClient(
         cluster,
         candidate,
         async (client) => {
@@ -112,7 +112,7 @@ async function prepare(
       ),
     ),
   );
-  await sessions.on(
+  await sessions.withClient(
     cluster,
     from,
     async (client) => {

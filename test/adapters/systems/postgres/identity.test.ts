@@ -26,7 +26,7 @@ async function pin(otherwise: { readonly systemIdentifier?: string } = {}) {
       effect: () => ({ ...real.ctx, identities }),
     });
     const results = await Promise.allSettled([
-      sessions.on(cluster, node.id, (client) => client.query('SELECT')),
+      sessions.withClient(cluster, node.id, (client) => client.query('SELECT')),
       sessions.open(cluster, node.id).then((session) => session.end()),
     ]);
     return results.map((r) => (r.status === 'rejected' ? (r.reason as { code: string }).code : 'opened'));

@@ -32,7 +32,7 @@ function allFacts(): Promise<NodeReport[]> {
   const sessions = createSessions(createSecretResolver());
   const ask = async (spec: NodeSpec): Promise<NodeReport> => ({
     spec,
-    facts: await sessions.on(real.cluster, spec.id, readFacts),
+    facts: await sessions.withClient(real.cluster, spec.id, readFacts),
   });
   return Promise.all(real.cluster.nodes.map(ask));
 }

@@ -103,7 +103,7 @@ it('R-PLAN-2: a random setting of any type blocks the switchover check, or is on
 it('R-PLAN-2: unlogged tables and sequences are found in every database', async () => {
   expect(await unloggedObstacles(sessions, real.cluster)).toEqual([]);
   await real.sql('pg-1', 'CREATE DATABASE "the shop"');
-  await sessions.on(inDatabase(real.cluster, 'the shop'), 'pg-1', (client) =>
+  await sessions.withClient(inDatabase(real.cluster, 'the shop'), 'pg-1', (client) =>
     client.query('CREATE UNLOGGED TABLE public.carts (id serial); CREATE UNLOGGED SEQUENCE public.tickets'),
   );
   expect(await unloggedObstacles(sessions, real.cluster)).toMatchObject([

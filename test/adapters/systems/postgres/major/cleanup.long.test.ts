@@ -203,10 +203,10 @@ describe('R-MIG-5: discarding a migration', () => {
     let asked = 0;
     const sessions: Sessions = {
       ...real.sessions,
-      on: (cluster, ...rest) =>
+      withClient: (cluster, ...rest) =>
         cluster.name === real.pair.destination.name && (asked += 1) === 1
           ? Promise.reject(new RollgateError('SYSTEM_UNREACHABLE', 'B is started', 'Wait.'))
-          : real.sessions.on(cluster, ...rest),
+          : real.sessions.withClient(cluster, ...rest),
     };
     const again = createDiscard(sessions);
     await expect(again(real.pair, real.ctx)).rejects.toMatchObject({

@@ -328,8 +328,8 @@ describe('R-MIG-2: cutover from PostgreSQL 13 and failback to it', () => {
     const muteWhileOpen: string[] = [];
     const watched: Sessions = {
       ...two.sessions,
-      async on(cluster, node, body, options) {
-        const answer = await two.sessions.on(cluster, node, body, options);
+      async withClient(cluster, node, body, options) {
+        const answer = await two.sessions.withClient(cluster, node, body, options);
         if (node === 'pg-1' && (await readLogins(two, 'source')).app)
           muteWhileOpen.push(...(await mutedPublications(two, 'source')));
         return answer;

@@ -42,7 +42,7 @@ describe('R-KEEP-2: a migration started by release 4537821 keeps origin filterin
     await releasedBookkeeping.makeBookkeeping(two.sessions, pair.source);
     await two.exported();
     // The release does not fence the destination's database, and cannot connect to a fenced one.
-    await two.sessions.on(pair.destination, 'new-1', unfenceDatabase);
+    await two.sessions.withClient(pair.destination, 'new-1', unfenceDatabase);
     await released.startStream(pair, 'forward', asynchronous, ctx);
     await current.startStream(pair, 'forward', asynchronous, ctx);
     expect(await publications('source')).toEqual(['rollgate_forward']);

@@ -1,7 +1,7 @@
-# Defines `lasts`, which succeeds if a background process would survive the end of this login session.
+# Defines `survives_logout`, which succeeds if a background process would survive the end of this login session.
 # Watchdogs and background jobs depend on that. The function fails if systemd-logind has KillUserProcesses
 # enabled or cannot be queried. Root is exempt by default, as are processes outside a session.
-lasts() {
+survives_logout() {
   case $(cat /proc/self/cgroup) in
     */user-0.slice/*) return 0 ;;
     */session-*.scope*) ;;
