@@ -352,7 +352,7 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
     expect(await seen('ICU')).toEqual([]);
 
     // If the query fails, ICU is assumed to be in use.
-    const refused = { ...sessions, on: () => Promise.reject(new Error('refused')) };
+    const refused = { ...sessions, withClient: () => Promise.reject(new Error('refused')) };
     expect(await createIcuUse(refused)(real.cluster, 'pg-1')).toBe(true);
   });
 

@@ -9,7 +9,7 @@ test.each([
   ['db-1.example', 'db-1.example:5433'],
 ])('R-SPEC-2: discover looks for the upstream %s at %s', async (senderHost, expected) => {
   const queried: string[] = [];
-  const on = ({ nodes }: ClusterSpec): Promise<never> => {
+  const withClient = ({ nodes }: ClusterSpec): Promise<never> => {
     queried.push(...nodes.map((node) => node.address));
     return Promise.reject(new Error('permission denied'));
   };
@@ -18,7 +18,7 @@ test.each([
     settings: {},
     info: { inRecovery: true, senderHost, senderPort: 5433 },
   } as Parameters<typeof discoverFromSeed>[1];
-  await expect(discoverFromSeed({ on } as unknown as Sessions, seed)).rejects.toMatchObject({
+  await expect(discoverFromSeed({ withClient } as unknown as Sessions, seed)).rejects.toMatchObject({
     code: 'SYSTEM_REFUSED',
   });
   expect(queried).toEqual([expected]);

@@ -54,7 +54,7 @@ async function preflight(major: string, versions: readonly string[], pid = proce
     nodes: [{ id: 'pg-1', address: 'localhost:1', host: { kind: 'local', dataDir: at('data') } }],
     artifacts: { '17.10': { path: at('17.10') }, '17.9': { path: at('nowhere') } },
   });
-  const deps = { host, sessions: { on: () => Promise.resolve([]) } };
+  const deps = { host, sessions: { withClient: () => Promise.resolve([]) } };
   return checkRestarts(
     deps as unknown as ReplicaDependencies,
     cluster,

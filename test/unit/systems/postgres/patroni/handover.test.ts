@@ -33,7 +33,7 @@ function patroni({
     [/pg_current_wal_lsn/, '0/3000060'],
   ];
   const sessions = {
-    on: (_cluster: unknown, node: string, body: (client: unknown) => unknown) =>
+    withClient: (_cluster: unknown, node: string, body: (client: unknown) => unknown) =>
       Promise.resolve(
         body({
           query: ({ text }: { text: string }) =>

@@ -58,7 +58,7 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
   const query = ({ text }: { text: string }) =>
     Promise.resolve({ rows: answer(text).map((value) => [value]) });
   const sessions = {
-    on: (_cluster: ClusterSpec, node: string, body: (session: ClientBase) => Promise<unknown>) =>
+    withClient: (_cluster: ClusterSpec, node: string, body: (session: ClientBase) => Promise<unknown>) =>
       node === 'p1' ? body({ query } as unknown as ClientBase) : Promise.resolve(false),
   } as unknown as Sessions;
   const view: MigrationView = {

@@ -43,7 +43,7 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
     },
   };
   const sessions = {
-    on: (_cluster: ClusterSpec, id: string, ask: (session: unknown) => unknown) => {
+    withClient: (_cluster: ClusterSpec, id: string, ask: (session: unknown) => unknown) => {
       const isPrimary = id === primary;
       const row = { primary: isPrimary, replica: !isPrimary, timeline: 1, replayed: '0/1', pidFile: '' };
       return Promise.resolve(ask({ query: () => Promise.resolve({ rows: [{ ...row, conninfo: '' }] }) }));
