@@ -205,7 +205,10 @@ export function createInstalledHost({
  * Checks that a watchdog would survive logout. A paused supervisor, such as Patroni, needs one to resume it.
  */
 async function watchdogObstacles(host: InstalledNode, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
-  if (supervisor === undefined || (await host.asOwner(`${logoutCheckScript}\nlasts`, [])).code === 0)
+  if (
+    supervisor === undefined ||
+    (await host.asOwner(`${logoutCheckScript}\nsurvives_logout`, [])).code === 0
+  )
     return [];
   const { node } = host;
   return [
