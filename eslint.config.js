@@ -17,7 +17,18 @@ const layers = {
   // These activities declare the types of the Temporal queries that they need.
   temporal: ['core', 'util', 'activities/index.ts', 'activities/switchover'],
   report: ['core', 'util'],
-  trains: ['core', 'util', 'temporal'],
+  spec: [
+    'core',
+    'util',
+    'registry/settings.ts',
+    'registry/plugins.ts',
+    'systems/program/protocol.ts',
+    'temporal/train-payload.ts',
+  ],
+  requests: ['core', 'util', 'registry/plugins.ts', 'temporal', 'spec'],
+  inventory: ['core', 'util', 'activities', 'registry', 'temporal', 'spec'],
+  hooks: ['core', 'util', 'activities/effect.ts'],
+  trains: ['core', 'util', 'temporal', 'hooks'],
   probe: ['core', 'util', 'hosts/local', 'registry'],
   discovery: ['core', 'util', 'shell', 'systems', 'hosts', 'routers', 'registry'],
   conformance: ['core', 'util', 'activities', 'systems', 'routers', 'registry'],
@@ -29,6 +40,9 @@ const layers = {
     'temporal',
     'probe',
     'report',
+    'requests',
+    'inventory',
+    'hooks',
     'trains',
     'discovery',
     'conformance',
@@ -40,6 +54,8 @@ const layers = {
     'compat',
     'temporal',
     'report',
+    'spec',
+    'requests',
     'registry/settings.ts',
     'registry/plugins.ts',
     'registry/plugin-api.ts',
@@ -148,7 +164,7 @@ export default tseslint.config(
   {
     // Workflow code is replayed: it must not read a clock, perform I/O or load Zod (as `core/index.ts` does).
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/spec.ts', 'core/spec-kinds.ts', 'core/train/spec.ts', 'core/index.ts'],
+    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/index.ts'],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',
@@ -156,7 +172,7 @@ export default tseslint.config(
           patterns: [
             { regex: '^(node:|zod|pg|pino)', message: 'Workflow code must not import this module.' },
             {
-              regex: '/(spec|spec-kinds|index)\\.js$',
+              regex: '/(spec|spec-kinds|spec-values|index)\\.js$',
               message: 'Workflow code may import only types from this module.',
               allowTypeImports: true,
             },

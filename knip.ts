@@ -7,7 +7,7 @@ import type { KnipConfig } from 'knip';
  */
 const config: KnipConfig = ({ production = false }) => ({
   entry: [
-    'client/{index,core,contracts}.ts!',
+    'client/{index,core,contracts,workflow}.ts!',
     'client/cli/main.ts!',
     'core/index.ts!',
     'worker/index.ts!',
@@ -26,7 +26,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'test/fakes/temporal/workflow.ts',
   ],
   project: [
-    '{core,workflows,activities,util,shell,systems,hosts,routers,compat,registry,temporal,probe,report,trains,discovery,conformance,worker,client}/**/*.ts!',
+    '{core,workflows,activities,util,shell,systems,hosts,routers,compat,registry,temporal,probe,report,spec,requests,inventory,hooks,trains,discovery,conformance,worker,client}/**/*.ts!',
     'client/adapter-templates/*.mts',
     '{lab,test}/**/*.{ts,mjs}',
     '*.{ts,js}',

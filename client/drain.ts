@@ -4,7 +4,7 @@ import { usesExternalUpdater } from '../core/plan/input.js';
 import { hasCode, isErrorCode } from '../temporal/errors.js';
 import { poll } from '../util/poll.js';
 import type { RunHandle, WaitOptions } from './run-handle.js';
-import type { StartDrainInput } from './run-start.js';
+import type { StartDrainInput } from '../temporal/runs.js';
 
 /*
  * Implements `RollgateClient.drain` and `rejoin`. A drain is a run that takes one node out of service and

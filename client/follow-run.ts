@@ -7,7 +7,7 @@ import { type PublicRunState, withFormerNames } from './former-names.js';
 import { withLiveEvents } from './live-events.js';
 import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './run-handle.js';
 import type { SessionSource } from './session.js';
-import { storedStep } from './spec/former-spellings.js';
+import { storedStep } from '../spec/former-spellings.js';
 
 /*
  * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle

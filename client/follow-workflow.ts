@@ -4,10 +4,11 @@ import { QueryNotRegisteredError } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
 import { RollgateError, statusQuery } from '../core/index.js';
 import { asRollgateError, grpcCode, grpcErrorIn } from '../temporal/errors.js';
-import { isOpen, readState, stateAtEnd, type WorkflowKey } from '../temporal/executions.js';
+import { isOpen, readState, stateAtEnd } from '../temporal/executions.js';
 import { poll, sleep } from '../util/poll.js';
 import { responseTimeoutMs, describeLatest, type WaitOptions } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
+import type { WorkflowKey } from '../core/api/launch.js';
 
 /*
  * Reads and waits for the state of a workflow. The handles of runs and release trains share these functions.

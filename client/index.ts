@@ -6,7 +6,6 @@
  */
 export { createRollgateClient, type RollgateClient, type RollgateClientOptions } from './rollgate-client.js';
 export type {
-  StartDrainInput,
   StartFormationInput,
   StartGrowthInput,
   StartInput,
@@ -15,11 +14,12 @@ export type {
   StartStorageChangeInput,
   StartSwitchInput,
 } from './run-start.js';
+export type { StartDrainInput } from '../temporal/runs.js';
 export type { RejoinOptions } from './drain.js';
 export type { PublicRunState as RunState } from './former-names.js';
 export type { RunHandle, WaitOptions } from './run-handle.js';
 export type { RunFilter, RunListing } from './run-list.js';
-export type { TrainSpecs } from './spec/train-problems.js';
+export type { TrainSpecs } from '../spec/train-problems.js';
 export type { TrainAsker, TrainHandle } from './train/handle.js';
 export type { TrainListing } from './train/list.js';
 export type { PlannedCluster, TrainPlan } from './train/plan.js';
@@ -40,7 +40,7 @@ export {
   SpecError,
   type Specs,
   type SpecProblem,
-} from './spec/index.js';
+} from '../spec/index.js';
 // The interfaces that plugins implement. `rollgate/core` exports the types that they refer to.
 export type {
   DataSystem,

@@ -1,4 +1,4 @@
-import type { Connection } from '@temporalio/client';
+import { type Connection, WorkflowNotFoundError } from '@temporalio/client';
 import {
   type ClusterFormationSpec,
   type ClusterSpec,
@@ -23,17 +23,22 @@ import {
 } from '../core/index.js';
 import type { RunMark } from '../core/train/state.js';
 import { rethrowFor } from '../temporal/errors.js';
-import { describeIfExists, firstRunIdOf, isOpen } from '../temporal/executions.js';
-import { attributeOf, kindsOfRuns, type RunStart, runStartOf } from '../temporal/runs.js';
+import { describeIfExists, describeRun, firstRunIdOf, isOpen } from '../temporal/executions.js';
+import {
+  attributeOf,
+  type StartDrainInput,
+  pipelineRun,
+  drainRun,
+  kindsOfRuns,
+  type RunStart,
+  runStartOf,
+} from '../temporal/runs.js';
 import { type Check, diagnose } from './diagnose.js';
 import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
 import { createRunHandle } from './follow-run.js';
 import { type RunHandle, executeWorkflow, type WaitOptions } from './run-handle.js';
 import { listRuns, type RunFilter, type RunListing } from './run-list.js';
 import {
-  drainRun,
-  pipelineRun,
-  type StartDrainInput,
   type StartFormationInput,
   type StartGrowthInput,
   type StartInput,
@@ -44,12 +49,13 @@ import {
   submitRun,
 } from './run-start.js';
 import { createSessionSource, type WorkerSeen, listWorkers } from './session.js';
-import type { TrainSpecs } from './spec/train-problems.js';
+import type { TrainSpecs } from '../spec/train-problems.js';
 import { createTrainHandle, getTrain, type TrainHandle } from './train/handle.js';
 import { listTrains, type TrainListing } from './train/list.js';
 import { planTrain, type TrainPlan } from './train/plan.js';
 import { validateAndPack, startTrain } from './train/start.js';
 import { requireNoRun, validationInput, type ValidationOptions } from './validation.js';
+import { nameInWorkflowId } from '../core/api/launch.js';
 
 /** Options for {@link createRollgateClient}. */
 export interface RollgateClientOptions {
@@ -320,19 +326,24 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     });
 
   const get: RollgateClient['get'] = async (clusterOrWorkflowId, runId) => {
-    // A workflow ID is `rollgate/<cluster>`, and a cluster name cannot contain a slash.
-    const workflowId = clusterOrWorkflowId.includes('/')
+    const { client } = await sessions.open();
+    // A name without a slash is a cluster name or, failing that, a workflow ID that a caller chose.
+    const usualId = clusterOrWorkflowId.includes('/')
       ? clusterOrWorkflowId
       : workflowIdOf(clusterOrWorkflowId);
-    const session = await sessions.open();
-    const subject = runId === undefined ? workflowId : `${workflowId} ${runId}`;
-    const description = await session.client.workflow
-      .getHandle(workflowId, runId)
-      .describe()
-      .catch(rethrowFor(subject));
+    const subject = runId === undefined ? usualId : `${usualId} ${runId}`;
+    const find = async () => {
+      const found =
+        (await describeRun(client, usualId, runId)) ??
+        (await describeRun(client, clusterOrWorkflowId, runId));
+      if (!found) throw new WorkflowNotFoundError('workflow not found', usualId, runId);
+      return found;
+    };
+    const description = await find().catch(rethrowFor(subject));
+    const { workflowId } = description;
     if (!kindsOfRuns.has(description.type)) throw notARun(subject, description.type);
     // A run that started without search attributes has the cluster name in its workflow ID.
-    const cluster = attributeOf(description, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+    const cluster = attributeOf(description, 'cluster') ?? nameInWorkflowId(workflowId);
     // A release train records its name in the memo of each run that it starts.
     const { train } = (description.memo?.['train'] ?? {}) as Partial<RunMark>;
     const handle = createRunHandle(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });

@@ -7,9 +7,10 @@ import {
 } from '@temporalio/client';
 import { type ControlInput, type ControlReply, messageOf, RollgateError } from '../core/index.js';
 import { asRollgateError } from '../temporal/errors.js';
-import { firstRunIdOf, isOpen, sendUpdate, type WorkflowKey } from '../temporal/executions.js';
+import { firstRunIdOf, isOpen, sendUpdate } from '../temporal/executions.js';
 import type { PublicRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, detectStall } from './session.js';
+import type { WorkflowKey } from '../core/api/launch.js';
 
 /*
  * Defines the public `RunHandle` interface, which `follow-run.ts` implements, and the requests that need a

@@ -14,6 +14,7 @@ import { createRunHandle } from './follow-run.js';
 import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';
 import type { Session, SessionSource } from './session.js';
+import { launchMemoOf, nameInWorkflowId, nestedWorkflowId } from '../core/api/launch.js';
 
 /*
  * Lists runs from Temporal's visibility store, using their search attributes and memos. A run is the workflow
@@ -69,7 +70,7 @@ export async function listRuns(sessions: SessionSource, filter: RunFilter): Prom
   const { limit = 50 } = filter;
   const terms = [
     `WorkflowType IN (${[...kindsOfRuns.keys()].map((type) => `'${type}'`).join(', ')})`,
-    ...(filter.cluster === undefined ? [] : [`WorkflowId = '${workflowIdOf(checkFilter(filter.cluster))}'`]),
+    ...(filter.cluster === undefined ? [] : [idTerm(workflowIdOf(checkFilter(filter.cluster)))]),
     ...(filter.phase === finished
       ? [`${searchAttributes.phase} IN (${endings.map((phase) => `'${phase}'`).join(', ')})`]
       : equalityTerm(searchAttributes.phase, filter.phase)),
@@ -96,7 +97,8 @@ export async function listWorkflows(
   const workflows: WorkflowExecutionInfo[] = [];
   if (limit < 1) return workflows;
   for await (const workflow of client.workflow.list({ query, pageSize: Math.min(limit, 200) })) {
-    workflows.push(workflow);
+    // A launcher has the same workflow type as the run that it starts.
+    if (!launchMemoOf(workflow).launcher) workflows.push(workflow);
     if (workflows.length >= limit) break;
   }
   return workflows;
@@ -110,7 +112,7 @@ async function toListing(
   const { workflowId } = run;
   const first = run.raw.firstRunId ?? '';
   const runId = first === '' ? run.runId : first;
-  const cluster = attributeOf(run, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+  const cluster = attributeOf(run, 'cluster') ?? nameInWorkflowId(workflowId);
   // If the namespace lacked the search attributes when the run started, the memo holds their values. Such a
   // run never publishes its phase, so the phase must be read from its state.
   const fallback = run.memo?.[withoutSearchAttributes] as { system?: string; target?: string } | undefined;
@@ -170,3 +172,6 @@ function checkFilter(value: string): string {
     'Use only letters, digits, "-", "_" and ".".',
   );
 }
+
+const idTerm = (workflowId: string): string =>
+  `WorkflowId IN ('${workflowId}', '${nestedWorkflowId(workflowId)}')`;

@@ -2,9 +2,6 @@ import {
   type ClusterSpec,
   type FormationRunSpec,
   type MigrationRunSpec,
-  NodeDrainSpec,
-  type NodeId,
-  type PipelineInput,
   type PipelineSpec,
   RollgateError,
   searchAttributes,
@@ -12,12 +9,10 @@ import {
   type SwitchRunSpec,
   type UpgradeRunSpec,
   workflowIdOf,
-  workflowTypes,
 } from '../core/index.js';
-import { kindOfSpec } from '../core/kinds/registry.js';
 import type { GrowthRunSpec, StorageRunSpec } from '../core/run/specs.js';
 import { lacksSearchAttribute, rethrowFor } from '../temporal/errors.js';
-import { type RunStart, runStartOf, startRun } from '../temporal/runs.js';
+import { type RunStart, startRun } from '../temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
 
@@ -55,23 +50,6 @@ export interface StartPipelineInput extends ExpectedPlan {
   readonly stages: readonly StageSpec[];
 }
 
-/**
- * Describes the run of a pipeline, which executes several upgrades (stages) in one workflow. The `target` of
- * a stage is its target version or a short description of its goal.
- */
-export function pipelineRun({ cluster, pipeline, stages, expectPlan }: StartPipelineInput): RunStart {
-  const targets = stages.map((stage) => kindOfSpec(stage).start(stage).target);
-  const goals = targets.join(', then ');
-  return {
-    type: workflowTypes.pipeline,
-    cluster,
-    target: targets.at(-1) ?? '',
-    summary: `${cluster.name}: ${cluster.system} to ${goals}`,
-    memo: { pipeline: pipeline.name, stages: pipeline.stages, to: goals },
-    input: { cluster, pipeline, stages, expectPlan } satisfies PipelineInput,
-  };
-}
-
 /** The input for adding or rebuilding nodes. Use {@link checkGrowth} to build it from configuration files. */
 export interface StartGrowthInput extends GrowthRunSpec, ExpectedPlan {}
 
@@ -86,49 +64,6 @@ export interface StartSwitchInput extends SwitchRunSpec, ExpectedPlan {}
  * {@link checkMigration} to build it from configuration files.
  */
 export interface StartMigrationInput extends MigrationRunSpec, ExpectedPlan {}
-
-/** The input for {@link RollgateClient.drain}. */
-export interface StartDrainInput {
-  /** The cluster that contains the node. */
-  readonly cluster: ClusterSpec;
-  /** The ID of the node to drain. */
-  readonly node: NodeId;
-  /**
-   * The time limit in milliseconds for in-flight requests to finish and replication lag to reach zero. If
-   * the limit is exceeded, the node returns to service. The default is 30 seconds.
-   */
-  readonly withinMs?: number;
-  /** The polling interval in milliseconds. The default is 100. */
-  readonly pollMs?: number;
-  /** The names of the risks that you acknowledge. */
-  readonly accept?: readonly string[];
-}
-
-/**
- * Describes the run that takes a node out of service for maintenance. A drain has no configuration document,
- * so its settings are built here. `timeouts.gate` limits each wait for health checks, `soak` is how long the
- * node must stay healthy after it rejoins, and `probe` controls the test writes that detect data loss.
- */
-export function drainRun({
-  cluster,
-  node,
-  withinMs = 30_000,
-  pollMs = 100,
-  accept,
-}: StartDrainInput): RunStart {
-  const drain = NodeDrainSpec.parse({
-    name: `drain of ${node}`,
-    cluster: cluster.name,
-    node,
-    accept,
-    poll: `${pollMs}ms`,
-    timeouts: { drain: `${withinMs}ms`, gate: `${withinMs}ms` },
-    soak: '0ms',
-    onFailure: 'rollback',
-    probe: { enabled: false },
-  });
-  return runStartOf({ cluster, drain });
-}
 
 /**
  * Starts a run on behalf of a client, which does not know whether the search attributes are registered.

@@ -16,6 +16,8 @@ export const errorCatalogue = {
   CONTROL_REFUSED: { exit: 1, retryable: false },
   WAIT_TIMED_OUT: { exit: 124, retryable: true },
   PLAN_REFUSED: { exit: 1, retryable: false },
+  NOT_IN_INVENTORY: { exit: 1, retryable: false },
+  POLICY_VIOLATED: { exit: 1, retryable: false },
   PLAN_CHANGED: { exit: 1, retryable: false },
   // Hosts
   ARTIFACT_ABSENT: { exit: 1, retryable: false },
@@ -57,6 +59,7 @@ export const errorCatalogue = {
   BACKUP_UNVERIFIED: { exit: 1, retryable: false },
   // Steps of a run
   REHEARSAL_FAILED: { exit: 1, retryable: false },
+  CHECK_FAILED: { exit: 1, retryable: false },
   GATE_HELD: { exit: 1, retryable: false },
   WINDOW_CLOSED: { exit: 1, retryable: false },
   APPROVAL_REJECTED: { exit: 1, retryable: false },

@@ -1,77 +1,18 @@
 import { z, type ZodType } from 'zod';
+import { hookFields } from './hooks/spec.js';
+import { policyFields } from './policy/spec.js';
+import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
 
 /**
  * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an
  * error. The settings of a specific system, host kind or proxy are opaque here. Their own modules define
- * them, and `client/spec` combines all schemas to validate a file.
+ * them, and `spec` combines all schemas to validate a file.
  */
 
 /** The schema for the settings of one system, host kind or proxy, whether built in or from a plugin. */
 export type SettingsSchema = ZodType;
 
-const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
-
-/** Uses the same message for a non-string value, because a bare number needs a unit rather than quotes. */
-const withUnit = (pattern: RegExp, expected: string) => z.string(expected).regex(pattern, expected);
-
-/** Parses a duration such as `500ms`, `30s`, `5m`, `2h` or `1d` to milliseconds. */
-export const Duration = withUnit(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
-  .transform((text) => {
-    const match = /^([\d.]+)(ms|s|m|h|d)$/.exec(text);
-    if (!match) throw new TypeError(`invalid duration: ${text}`);
-    return Math.round(Number(match[1]) * unitMs[match[2] as keyof typeof unitMs]);
-  })
-  .refine((ms) => ms <= 366 * unitMs.d, 'a duration of at most 366d');
-
-/** Parses a size such as `0B`, `64KiB`, `16MiB` or `1GiB` to bytes. */
-export const Size = withUnit(
-  /^\d+(\.\d+)?(B|KiB|MiB|GiB)$/,
-  'a size such as 0B, 64KiB, 16MiB or 1GiB',
-).transform((text) => {
-  const match = /^([\d.]+)(B|KiB|MiB|GiB)$/.exec(text);
-  if (!match) throw new TypeError(`invalid size: ${text}`);
-  return Math.round(Number(match[1]) * unitBytes[match[2] as keyof typeof unitBytes]);
-});
-
-/** A name that is safe in workflow ids, file names and SQL identifiers made from it. */
-export const Name = z
-  .string()
-  .regex(
-    /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/,
-    'a name of up to 63 lowercase letters, digits, "-" and "." that starts and ends with a letter or digit',
-  );
-
-/**
- * Node names allow more characters than {@link Name}, because they must match existing names, such as
- * Patroni's.
- */
-export const NodeName = z
-  .string()
-  .regex(
-    /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/,
-    'a name of up to 63 letters, digits, "-", "_" and "." that starts and ends with a letter or digit',
-  );
-
-/** A reference to a secret, never the secret: `env:NAME` or `file:/absolute/path`. Resolved in activities. */
-export const SecretRef = z
-  .string()
-  .regex(
-    /^(env:[A-Za-z_][A-Za-z0-9_]*|file:\/.+)$/,
-    'a secret reference such as env:NAME or file:/absolute/path',
-  );
-export type SecretRef = z.infer<typeof SecretRef>;
-
-export const VersionText = z.string().regex(/^\d+(\.\d+){0,3}$/, 'a version in quotes, such as "17.10"');
-export const Sha256 = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
-
-/** `host:port`, with an IPv6 host in brackets and a port from 1 to 65535. */
-export const Address = z
-  .string()
-  .regex(
-    /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):([1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])$/,
-    'an address such as db-1.example:5432, with a port up to 65535',
-  );
+export * from './spec-values.js';
 
 export const NodeSpec = z.strictObject({
   id: NodeName.describe('The node name shown in plans, status output and reports.'),
@@ -298,6 +239,8 @@ export const ClusterSpec = z.strictObject({
       'The connection pooler or load balancer that routes client traffic to the nodes. Default: `kind: none`.',
     ),
   ...calendarFields,
+  ...hookFields,
+  ...policyFields,
 });
 /** A parsed Cluster document, which describes the nodes and how to connect to them. */
 export type ClusterSpec = z.infer<typeof ClusterSpec>;
@@ -393,6 +336,7 @@ const runFields = {
       'Settings for the write probe, which measures write downtime and detects lost writes during the run.',
     ),
   ...calendarFields,
+  ...hookFields,
 } as const;
 
 /**

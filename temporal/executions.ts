@@ -4,15 +4,10 @@ import { WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
 import { causeChain } from './errors.js';
+import { launchMemoOf, nestedWorkflowId, type WorkflowKey } from '../core/api/launch.js';
 
 // Runs and release trains follow the same protocol. While the workflow is open, it returns its state from a query and
 // accepts controls as updates. Its final state is the workflow result, or the first detail of its failure.
-
-/** Identifies a run or release train across continue-as-new. `runId` is the ID of the first execution. */
-export interface WorkflowKey {
-  readonly workflowId: string;
-  readonly runId: string;
-}
 
 /** Returns the ID of the first execution in a continue-as-new chain. Older servers report only the current ID. */
 export const firstRunIdOf = ({ raw, runId }: WorkflowExecutionDescription): string =>
@@ -61,7 +56,27 @@ export const sendUpdate = (
   key: WorkflowKey,
   action: string,
   input: object,
+  updateId: string = randomUUID(),
 ): Promise<ControlReply> =>
   client.workflow
     .getHandle(key.workflowId, undefined, { firstExecutionRunId: key.runId })
-    .executeUpdate<ControlReply, [object]>(action, { args: [input], updateId: randomUUID() });
+    .executeUpdate<ControlReply, [object]>(action, { args: [input], updateId });
+
+/**
+ * Describes the run or release train that a workflow ID refers to. For a launcher, this is the run that it started.
+ * Returns undefined if the workflow does not exist, or is a launcher that has not started a run.
+ */
+export async function describeRun(
+  client: Client,
+  workflowId: string,
+  runId?: string,
+): Promise<WorkflowExecutionDescription | undefined> {
+  const description = await describeIfExists(client.workflow.getHandle(workflowId, runId));
+  const launcher = description && launchMemoOf(description).launcher;
+  if (launcher)
+    return (
+      launcher.run && describeIfExists(client.workflow.getHandle(launcher.run.workflowId, launcher.run.runId))
+    );
+  if (description || runId === undefined) return description;
+  return describeIfExists(client.workflow.getHandle(nestedWorkflowId(workflowId), runId));
+}

@@ -1,9 +1,17 @@
-import { type Client, WorkflowExecutionAlreadyStartedError, type WorkflowOptions } from '@temporalio/client';
+import { type Client, WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { defineSearchAttributeKey, type TypedSearchAttributes } from '@temporalio/common';
 import type { ClusterSpec, CommonInput, PipelineInput, RunSpec, RunState } from '../core/index.js';
-import { searchAttributes, withoutSearchAttributes, workflowIdOf, workflowTypes } from '../core/index.js';
+import {
+  NodeDrainSpec,
+  type NodeId,
+  searchAttributes,
+  withoutSearchAttributes,
+  workflowIdOf,
+  workflowTypes,
+} from '../core/index.js';
 import { kindOfSpec, runKinds } from '../core/kinds/registry.js';
 import { type RunMark, trainAttribute } from '../core/train/state.js';
+import type { WorkflowStart } from '../core/api/launch.js';
 
 /*
  * Starts runs for both the client and release trains. The workflow ID is derived from the cluster name, so
@@ -42,6 +50,66 @@ export function runStartOf(input: RunSpec & CommonInput & { readonly rollback?: 
   return { type, cluster, target, summary: `${cluster.name}: ${cluster.system} ${aim}`, memo, input };
 }
 
+/**
+ * Describes the run of a pipeline, which executes several upgrades (stages) in one workflow. The `target` of
+ * a stage is its target version or a short description of its goal.
+ */
+export function pipelineRun({ cluster, pipeline, stages, expectPlan }: PipelineInput): RunStart {
+  const targets = stages.map((stage) => kindOfSpec(stage).start(stage).target);
+  const goals = targets.join(', then ');
+  return {
+    type: workflowTypes.pipeline,
+    cluster,
+    target: targets.at(-1) ?? '',
+    summary: `${cluster.name}: ${cluster.system} to ${goals}`,
+    memo: { pipeline: pipeline.name, stages: pipeline.stages, to: goals },
+    input: { cluster, pipeline, stages, expectPlan } satisfies PipelineInput,
+  };
+}
+
+/** The input for {@link RollgateClient.drain}. */
+export interface StartDrainInput {
+  /** The cluster that contains the node. */
+  readonly cluster: ClusterSpec;
+  /** The ID of the node to drain. */
+  readonly node: NodeId;
+  /**
+   * The time limit in milliseconds for in-flight requests to finish and replication lag to reach zero. If
+   * the limit is exceeded, the node returns to service. The default is 30 seconds.
+   */
+  readonly withinMs?: number;
+  /** The polling interval in milliseconds. The default is 100. */
+  readonly pollMs?: number;
+  /** The names of the risks that you acknowledge. */
+  readonly accept?: readonly string[];
+}
+
+/**
+ * Describes the run that takes a node out of service for maintenance. A drain has no configuration document,
+ * so its settings are built here. `timeouts.gate` limits each wait for health checks, `soak` is how long the
+ * node must stay healthy after it rejoins, and `probe` controls the test writes that detect data loss.
+ */
+export function drainRun({
+  cluster,
+  node,
+  withinMs = 30_000,
+  pollMs = 100,
+  accept,
+}: StartDrainInput): RunStart {
+  const drain = NodeDrainSpec.parse({
+    name: `drain of ${node}`,
+    cluster: cluster.name,
+    node,
+    accept,
+    poll: `${pollMs}ms`,
+    timeouts: { drain: `${withinMs}ms`, gate: `${withinMs}ms` },
+    soak: '0ms',
+    onFailure: 'rollback',
+    probe: { enabled: false },
+  });
+  return runStartOf({ cluster, drain });
+}
+
 export interface StartContext {
   readonly client: Client;
   readonly taskQueue: string;
@@ -50,25 +118,30 @@ export interface StartContext {
 }
 
 /**
- * Starts a run and returns its ID, or undefined if the cluster already has a run in progress. If the search attributes
- * of runs are not registered, the memo holds the values that `rollgate list` needs.
- *
+ * Starts a run and returns its ID, or undefined if the cluster already has a run in progress.
  * @param mark - Identifies the release train that starts the run, if any.
  */
-export function startRun(context: StartContext, run: RunStart, mark?: RunMark): Promise<string | undefined> {
-  const { missing = [] } = context;
-  const { cluster, target } = run;
+export const startRun = (context: StartContext, run: RunStart, mark?: RunMark): Promise<string | undefined> =>
+  startUnlessRunning(context, workflowStartOf(run, context.missing, mark));
+
+/** If the search attributes of runs are `missing`, the memo holds the values that `rollgate list` needs. */
+export function workflowStartOf(
+  run: RunStart,
+  missing: readonly string[] = [],
+  mark?: RunMark,
+): WorkflowStart {
+  const { type, input, cluster, target } = run;
   const isSearchable = missing.every((name) => name === trainAttribute);
-  const attributes = [
-    { key: keyword(searchAttributes.cluster), value: cluster.name },
-    { key: keyword(searchAttributes.system), value: cluster.system },
-    { key: keyword(searchAttributes.target), value: target },
-    { key: keyword(searchAttributes.phase), value: 'planning' },
-    ...(mark && !missing.includes(trainAttribute)
-      ? [{ key: keyword(trainAttribute), value: mark.train }]
-      : []),
-  ];
-  return startUnlessRunning(context, run.type, run.input, {
+  const attributes = {
+    [searchAttributes.cluster]: cluster.name,
+    [searchAttributes.system]: cluster.system,
+    [searchAttributes.target]: target,
+    [searchAttributes.phase]: 'planning',
+    ...(mark && !missing.includes(trainAttribute) && { [trainAttribute]: mark.train }),
+  };
+  return {
+    type,
+    input,
     workflowId: workflowIdOf(cluster.name),
     staticSummary: mark ? `${run.summary} (release train ${mark.train})` : run.summary,
     memo: {
@@ -76,20 +149,20 @@ export function startRun(context: StartContext, run: RunStart, mark?: RunMark): 
       ...(mark && { train: mark }),
       ...(!isSearchable && { [withoutSearchAttributes]: { system: cluster.system, target } }),
     },
-    typedSearchAttributes: isSearchable ? attributes : undefined,
-  });
+    attributes: isSearchable ? attributes : {},
+  };
 }
 
 /** Starts a workflow and returns its run ID, or undefined if a workflow with the same ID is open. */
 export async function startUnlessRunning(
   { client, taskQueue }: StartContext,
-  type: string,
-  input: unknown,
-  options: Omit<WorkflowOptions, 'taskQueue'>,
+  { type, input, attributes, ...options }: WorkflowStart,
 ): Promise<string | undefined> {
+  const pairs = Object.entries(attributes).map(([name, value]) => ({ key: keyword(name), value }));
   try {
     const handle = await client.workflow.start(type, {
       ...options,
+      typedSearchAttributes: pairs.length > 0 ? pairs : undefined,
       taskQueue,
       args: [input],
       workflowIdConflictPolicy: 'FAIL',

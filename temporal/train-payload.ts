@@ -3,7 +3,9 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { ClusterSpec } from '../core/index.js';
 import { trainDocuments } from '../core/train/fleet.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
-import type { TrainDocuments } from '../core/train/state.js';
+import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../core/train/state.js';
+import type { WorkflowStart } from '../core/api/launch.js';
+import { counted } from '../core/format.js';
 
 /** Brotli qualities 10 and 11 take seconds for a thousand documents. */
 const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
@@ -21,3 +23,17 @@ export const packTrain = (spec: ReleaseTrainSpec, clusters: readonly ClusterSpec
 /** Decompresses one batch of Cluster documents from {@link packTrain}. */
 export const unpack = (pack: string): readonly ClusterSpec[] =>
   JSON.parse(brotliDecompressSync(Buffer.from(pack, 'base64')).toString('utf8')) as ClusterSpec[];
+
+export function trainStartOf(documents: TrainDocuments): WorkflowStart {
+  const { name, to } = documents.spec;
+  const { system, clusters } = documents.fleet;
+  return {
+    type: trainWorkflowType,
+    input: documents,
+    workflowId: trainIdOf(name),
+    staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
+    // `rollgate train list` reads the memo, so it needs no worker.
+    memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
+    attributes: {},
+  };
+}

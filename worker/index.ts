@@ -37,6 +37,9 @@ export {
   discoverCluster,
   discoverUpgrade,
 } from '../discovery/index.js';
+import { createLaunchActivities } from '../requests/activities.js';
+import { createHookActivities } from '../hooks/activities.js';
+import { createPolicyActivities } from '../inventory/policy/activities.js';
 
 /** Options for {@link runWorker}. */
 export interface WorkerOptions {
@@ -148,7 +151,13 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       workflowBundle: {
         codePath: dataConverter ? distPath('../workflow-bundle-encoded.cjs') : workflowBundle,
       },
-      activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
+      activities: {
+        ...createActivities(deps),
+        ...createTrainActivities(deps, train),
+        ...createLaunchActivities({ client, plugins, missing }),
+        ...createHookActivities(deps),
+        ...createPolicyActivities(deps),
+      },
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxCachedWorkflows: options.maxCachedWorkflows,
     });

@@ -5,6 +5,7 @@ import { messageOf, waitingPhases, workflowIdOf } from '../core/index.js';
 import { type TrainStatus, trainWorkflowType } from '../core/train/state.js';
 import { attributeOf } from '../temporal/runs.js';
 import { sleepUnlessAborted } from '../util/poll.js';
+import { launchMemoOf } from '../core/api/launch.js';
 
 const updateIntervalMs = 15_000;
 
@@ -40,6 +41,7 @@ export async function publishMetrics(
         // Workflows on other task queues may use a different payload codec.
         query: `ExecutionStatus = 'Running' AND TaskQueue = ${JSON.stringify(taskQueue)}`,
       })) {
+        if (launchMemoOf(info).launcher) continue;
         if (info.type === trainWorkflowType) trainStatuses.push(statusLabel(info.memo));
         else if (info.workflowId.startsWith(workflowIdOf('')))
           runPhases.push(phaseLabel(attributeOf(info, 'phase')));

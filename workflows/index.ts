@@ -1,6 +1,7 @@
 import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
 import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
-import { nonCancellable } from './engine/non-cancellable.js';
+import { planEntry, runEntry } from './launch/entry.js';
+import * as plans from './plan.js';
 import { nodeDrain as drain } from './node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
 import { releaseTrain as train } from './release-train/release-train.js';
@@ -8,34 +9,34 @@ import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js'
 import { storageChange as changeStorage } from './storage-change/storage-change.js';
 import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
+import { CancellationScope } from '@temporalio/workflow';
+import { launch } from './launch/launcher.js';
 
 /*
  * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.
- * `storageMigration` is the major upgrade.
- *
- * `nonCancellable` lets a workflow treat a Temporal cancellation as an orderly abort, so that its cleanup
- * still runs.
  */
 
-export {
-  inspectCluster,
-  inspectFormation,
-  planFormation,
-  planGrowth,
-  planMigration,
-  planPipeline,
-  planRollingUpgrade,
-  planStorageChange,
-  planVersionSwitch,
-} from './plan.js';
+export { inspectCluster, inspectFormation } from './plan.js';
 export { discardMigration, validateMigration } from './major-upgrade/procedure.js';
 
-export const clusterFormation = nonCancellable(form);
-export const clusterGrowth = nonCancellable(grow);
-export const nodeDrain = nonCancellable(drain);
-export const pipeline = nonCancellable(runStages);
-export const releaseTrain = nonCancellable(train);
-export const rollingUpgrade = nonCancellable(upgrade);
-export const storageChange = nonCancellable(changeStorage);
-export const storageMigration = nonCancellable(migrate);
-export const versionSwitch = nonCancellable(switchLevel);
+export const clusterFormation = runEntry('ClusterFormation', form);
+export const clusterGrowth = runEntry('ClusterGrowth', grow);
+export const majorUpgrade = (input: unknown): Promise<unknown> =>
+  CancellationScope.nonCancellable(() => launch('StorageMigration', input));
+export const nodeDrain = runEntry('NodeDrain', drain);
+export const pipeline = runEntry('Pipeline', runStages);
+export const releaseTrain = runEntry('ReleaseTrain', train);
+export const rollingUpgrade = runEntry('RollingUpgrade', upgrade);
+export const storageChange = runEntry('StorageChange', changeStorage);
+/** The run of a major upgrade has this type, even if it was started as `majorUpgrade`. */
+export const storageMigration = runEntry('StorageMigration', migrate);
+export const versionSwitch = runEntry('VersionSwitch', switchLevel);
+
+export const planFormation = planEntry('ClusterFormation', plans.planFormation);
+export const planGrowth = planEntry('ClusterGrowth', plans.planGrowth);
+export const planMajorUpgrade = planEntry('StorageMigration', plans.planMigration);
+export const planMigration = planEntry('StorageMigration', plans.planMigration);
+export const planPipeline = planEntry('Pipeline', plans.planPipeline);
+export const planRollingUpgrade = planEntry('RollingUpgrade', plans.planRollingUpgrade);
+export const planStorageChange = planEntry('StorageChange', plans.planStorageChange);
+export const planVersionSwitch = planEntry('VersionSwitch', plans.planVersionSwitch);

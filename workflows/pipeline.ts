@@ -66,6 +66,7 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
       ...fresh,
       ...(calendars && { calendars }),
       ...(tokens && { tokens }),
+      progressReports: state.progressReports,
       chapters: [...(state.chapters ?? []), asChapter(state)],
       // A pause that arrived too late for this stage applies to the next one.
       ...(pauses.length > 0 && { pauses }),

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentUser } from './cli.js';
 import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
-import { formerMajorUpgradeFlag } from '../spec/former-spellings.js';
+import { formerMajorUpgradeFlag } from '../../spec/former-spellings.js';
 
 /*
  * Options and argument parsers that several commands share, and helpers that repeat the user's arguments in

@@ -256,6 +256,19 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
       'A preflight check failed immediately before a step, so the step made no changes. The usual cause is a change to the cluster or a host after planning.',
     help: 'Run `rollgate status CLUSTER` to see the failed check. Restore the setting, permission or installed version that changed, then run `rollgate retry CLUSTER`.',
   },
+  CHECK_FAILED: {
+    means: 'One of the checks listed under `checks` failed, or its result could not be determined in time.',
+    help: 'Fix the cause and run `rollgate retry`, or roll back or abort the run.',
+  },
+  NOT_IN_INVENTORY: {
+    means: "The request contains a host, command or secret reference that is not in the worker's inventory.",
+    help: "Add the definition to the workers' `--clusters` directory, or refer to the cluster by name.",
+  },
+  POLICY_VIOLATED: {
+    means:
+      "The cluster's `policy` does not allow the request, or a required signature is missing or invalid.",
+    help: 'Remove the setting that the message names, or sign the request with the key of a listed approver.',
+  },
   GATE_HELD: {
     means: 'A gate (a health condition checked before or after a step) did not pass within `timeouts.gate`.',
     help: 'Run `rollgate status CLUSTER` to see the observed and required values. Fix the affected node and run `rollgate retry CLUSTER`, or undo the run with `rollgate rollback CLUSTER`.',

@@ -3,12 +3,13 @@ import { type ControlReply, Name, RollgateError } from '../../core/index.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { type Train, trainIdOf } from '../../core/train/state.js';
 import { hasCode, rethrowFor } from '../../temporal/errors.js';
-import { describeIfExists, firstRunIdOf } from '../../temporal/executions.js';
+import { describeRun, firstRunIdOf } from '../../temporal/executions.js';
 import { readCurrentState, waitForEnd } from '../follow-workflow.js';
 import { sendControl, type WaitOptions } from '../run-handle.js';
 import type { SessionSource } from '../session.js';
-import type { TrainSpecs } from '../spec/train-problems.js';
+import type { TrainSpecs } from '../../spec/train-problems.js';
 import { validateAndPack } from './start.js';
+import { nameInWorkflowId } from '../../core/api/launch.js';
 
 /*
  * A release train is a Temporal workflow that upgrades many clusters in ordered groups (waves). It starts a
@@ -70,8 +71,13 @@ export interface TrainHandle {
 }
 
 /** Creates the handle for the release train whose first workflow execution is `runId`. */
-export function createTrainHandle(sessions: SessionSource, name: string, runId: string): TrainHandle {
-  const key = { workflowId: trainIdOf(name), runId };
+export function createTrainHandle(
+  sessions: SessionSource,
+  name: string,
+  runId: string,
+  workflowId = trainIdOf(name),
+): TrainHandle {
+  const key = { workflowId, runId };
   const commands = { status: `rollgate train status ${name}`, list: 'rollgate train list' };
   const status = (): Promise<Train> => readCurrentState(sessions, key, markTerminated);
   const control =
@@ -116,15 +122,14 @@ export async function getTrain(
   nameOrId: string,
   runId?: string,
 ): Promise<TrainHandle> {
-  const name = nameOrId.startsWith(trainIdOf('')) ? nameOrId.slice(trainIdOf('').length) : nameOrId;
+  const name = nameOrId.startsWith(trainIdOf('')) ? nameInWorkflowId(nameOrId) : nameOrId;
   if (!Name.safeParse(name).success)
     throw new RollgateError('USAGE', `invalid release train name "${name.slice(0, 80)}"`, listRemedy);
   const { client } = await sessions.open();
   const workflowId = trainIdOf(name);
-  const description = await describeIfExists(client.workflow.getHandle(workflowId, runId)).catch(
-    rethrowFor(workflowId),
-  );
-  if (description) return createTrainHandle(sessions, name, firstRunIdOf(description));
+  const description = await describeRun(client, workflowId, runId).catch(rethrowFor(workflowId));
+  if (description)
+    return createTrainHandle(sessions, name, firstRunIdOf(description), description.workflowId);
   const label = runId === undefined ? name : `${name} with ID ${runId}`;
   throw new RollgateError('RUN_NOT_FOUND', `release train ${label} was not found`, listRemedy);
 }

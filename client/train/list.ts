@@ -1,7 +1,8 @@
-import { trainIdOf, trainWorkflowType } from '../../core/train/state.js';
+import { trainWorkflowType } from '../../core/train/state.js';
 import { rethrowFor } from '../../temporal/errors.js';
 import { listWorkflows } from '../run-list.js';
 import type { Session } from '../session.js';
+import { nameInWorkflowId } from '../../core/api/launch.js';
 
 /*
  * Implements the listing for `rollgate train list`. A release train is a Temporal workflow that upgrades many
@@ -40,7 +41,7 @@ export async function listTrains(session: Session, limit: number): Promise<Train
     const { workflowId, memo = {}, raw } = info;
     const memoText = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
     return {
-      name: workflowId.slice(trainIdOf('').length),
+      name: nameInWorkflowId(workflowId),
       workflowId,
       // Not every server lists the first execution of a workflow that has continued as new.
       runId: memoText('id') || (raw.firstRunId ?? '') || info.runId,

@@ -5,7 +5,7 @@ import { zoneOf } from '../../core/train/decide/draft.js';
 import type { TrainCluster } from '../../core/train/state.js';
 import { approvalTerms, buildUpgradeSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../temporal/errors.js';
-import type { TrainSpecs } from '../spec/train-problems.js';
+import type { TrainSpecs } from '../../spec/train-problems.js';
 import { validateAndPack } from './start.js';
 
 /*

@@ -1,12 +1,11 @@
-import { counted } from '../../core/format.js';
 import { RollgateError } from '../../core/index.js';
-import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
+import { type TrainDocuments, trainIdOf } from '../../core/train/state.js';
 import { rethrowFor } from '../../temporal/errors.js';
 import { startUnlessRunning } from '../../temporal/runs.js';
-import { packTrain } from '../../temporal/train-payload.js';
+import { packTrain, trainStartOf } from '../../temporal/train-payload.js';
 import type { Session } from '../session.js';
-import { formatPath } from '../spec/document-schemas.js';
-import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
+import { formatPath } from '../../spec/document-schemas.js';
+import { trainProblems, type TrainSpecs } from '../../spec/train-problems.js';
 
 /*
  * Starts a release train, which is a Temporal workflow that upgrades many clusters to one version in waves.
@@ -45,15 +44,9 @@ export function validateAndPack(specs: TrainSpecs): TrainDocuments {
  * @throws `RUN_ALREADY_RUNNING` if a train with the same name is in progress.
  */
 export async function startTrain(session: Session, documents: TrainDocuments): Promise<string> {
-  const { name, to } = documents.spec;
-  const { system, clusters } = documents.fleet;
+  const { name } = documents.spec;
   const workflowId = trainIdOf(name);
-  const runId = await startUnlessRunning(session, trainWorkflowType, documents, {
-    workflowId,
-    staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
-    // `rollgate train list` reads the memo, so it needs no worker.
-    memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
-  }).catch(rethrowFor(workflowId));
+  const runId = await startUnlessRunning(session, trainStartOf(documents)).catch(rethrowFor(workflowId));
   if (runId !== undefined) return runId;
   throw new RollgateError(
     'RUN_ALREADY_RUNNING',

@@ -21,6 +21,8 @@ import type {
 } from './specs.js';
 import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
+import type { HookState } from '../hooks/state.js';
+import type { PolicyState, Verification } from '../policy/state.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -194,7 +196,7 @@ export type ControlAction =
   | 'reschedule';
 
 /** The record of a control request or an expired approval. */
-export interface Decision {
+export interface Decision extends Verification {
   readonly action: ControlAction | 'approval-expired';
   /** The operator or application that made the request. */
   readonly by: string;
@@ -301,7 +303,7 @@ export interface Pause {
  * The state that all kinds of run share. `chapters` makes it recursive with {@link RunState}, so the state of
  * each kind is declared in this module too.
  */
-export interface RunRecord {
+export interface RunRecord extends HookState, PolicyState {
   readonly schemaVersion: 1;
   readonly run: {
     readonly id: string;
@@ -379,6 +381,8 @@ export interface RunRecord {
   faults: Fault[];
   /** The command that follows or resumes the run, or an empty string if there is nothing to resume. */
   resumeHint: string;
+  /** The number of progress reports sent to the launcher, if there is one. */
+  progressReports?: number;
 }
 
 export interface UpgradeRunState extends RunRecord {

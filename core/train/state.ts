@@ -416,6 +416,8 @@ export interface TrainState extends TrainDocuments {
   outcomes: { readonly action: TrainAction; readonly outcome: ActionOutcome }[];
   /** Recent operator requests, oldest first. */
   requests: TrainRequest[];
+  /** The number of progress reports sent to the launcher, if there is one. */
+  progressReports?: number;
 }
 
 /** The state of a release train, including its configuration, operator requests and progress. */

@@ -1,5 +1,8 @@
 import { ActivityCancellationType, type ActivityOptions, proxyActivities } from '@temporalio/workflow';
 import type { Activities } from '../../core/run/activities.js';
+import type { HookActivities } from '../../core/hooks/state.js';
+import type { PolicyActivities } from '../../core/policy/state.js';
+import { withAuthorization } from './authorization.js';
 
 /*
  * Functions through which workflows call activities, one for each combination of timeouts and retry policy.
@@ -15,27 +18,30 @@ const base: ActivityOptions = {
   retry: { initialInterval: 200, backoffCoefficient: 2, maximumInterval: 3000, maximumAttempts: 8 },
 };
 
-type Name = keyof Activities;
+type AllActivities = Activities & HookActivities & PolicyActivities;
+type Name = keyof AllActivities;
 
 type Call = <N extends Name>(
   name: N,
   /** The description that the Temporal UI shows for the call. */
   summary: string,
-  input: Parameters<Activities[N]>[0],
-) => ReturnType<Activities[N]>;
+  input: Parameters<AllActivities[N]>[0],
+) => ReturnType<AllActivities[N]>;
 
 interface Callable {
   executeWithOptions(options: ActivityOptions, args: readonly unknown[]): unknown;
 }
 
 /** Creates a function that calls activities with these options, merged over the defaults. */
-function callerWith({ retry, ...options }: ActivityOptions): Call {
-  const proxies = proxyActivities<Activities>({ ...base, ...options, retry: { ...base.retry, ...retry } });
+export function callerWith({ retry, ...options }: ActivityOptions): Call {
+  const proxies = proxyActivities<AllActivities>({ ...base, ...options, retry: { ...base.retry, ...retry } });
   return (name, summary, input) => {
     // The casts are needed because TypeScript cannot correlate `name` with its signature in the union of all
     // activities.
     const activity = proxies[name] as Callable;
-    return activity.executeWithOptions({ summary }, [input]) as ReturnType<Activities[typeof name]>;
+    return activity.executeWithOptions({ summary }, [withAuthorization(input)]) as ReturnType<
+      AllActivities[typeof name]
+    >;
   };
 }
 

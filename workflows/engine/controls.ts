@@ -36,6 +36,7 @@ import { publish } from './publish.js';
 import { addEvent } from './record.js';
 import { type Run, cancelIfStalled } from './run.js';
 import { changeStatus, runningStatus } from './status.js';
+import { setCurrentState } from './current-state.js';
 
 /*
  * Handles requests that control a run, such as pause, approve, retry, rollback and abort. A handler validates
@@ -68,6 +69,7 @@ export function installControls(run: Run): void {
     if (run.state.status.kind !== 'ended')
       handleSignal(run, 'abort', { by: 'a Temporal cancellation request' });
   });
+  setCurrentState(run.state);
   setHandler(defineQuery<RunState>(statusQuery), () => run.state);
   for (const action of controlActions) {
     setHandler(

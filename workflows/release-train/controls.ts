@@ -29,6 +29,7 @@ import {
 import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { toMarkdown } from '../engine/publish.js';
+import { setCurrentState } from '../engine/current-state.js';
 
 /*
  * Connects a release train's workflow to operators: the status query, the display in the Temporal UI, and the
@@ -97,6 +98,7 @@ export function installTrainControls(state: TrainState, loop: LoopState): void {
   CancellationScope.current().cancelRequested.catch(() =>
     handleSignal('abort', { by: 'Temporal workflow cancellation' }),
   );
+  setCurrentState(state);
   setHandler(defineQuery<Train>(statusQuery), () => withoutPacks(state));
   for (const action of trainControls) {
     const parse = (payload?: TrainControlInput): TrainControlInput => ({

@@ -5,7 +5,7 @@ import { Argument, Command } from 'commander';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import { errorCode } from '../../../util/errors.js';
 import type { Tried } from '../../../worker/index.js';
-import { checkCluster, loadSpecs } from '../../spec/index.js';
+import { checkCluster, loadSpecs } from '../../../spec/index.js';
 import { type Cli, Interrupted, type Paint } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';

@@ -5,7 +5,7 @@ import { counted, plural } from '../../../core/format.js';
 import { apiVersion, listed, RollgateError } from '../../../core/index.js';
 import { Name, NodeName } from '../../../core/spec.js';
 import type { Discovered, DiscoveredUpgrade } from '../../../worker/index.js';
-import { kindName, selectedTargetHosts } from '../../spec/former-spellings.js';
+import { kindName, selectedTargetHosts } from '../../../spec/former-spellings.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 

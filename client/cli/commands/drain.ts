@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { checkCluster, loadSpecs } from '../../spec/index.js';
+import { checkCluster, loadSpecs } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { type AuditOptions, byOption, durationOption, fileOption, timeoutOption } from '../options.js';
 import { exitCodeOf, exitCodes } from '../print-error.js';

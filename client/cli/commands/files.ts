@@ -2,10 +2,10 @@ import { Argument, Command, InvalidArgumentError } from 'commander';
 import { type Kind, kinds, messageOf, RollgateError } from '../../../core/index.js';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
 import { loadPlugins } from '../../../registry/plugins.js';
-import { adapterSchema, jsonSchema } from '../../spec/index.js';
+import { adapterSchema, jsonSchema } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
-import { kindName, storedKind } from '../../spec/former-spellings.js';
+import { kindName, storedKind } from '../../../spec/former-spellings.js';
 
 /*
  * Implements `rollgate schema` and `rollgate digest`, which help to write configuration files and do not need

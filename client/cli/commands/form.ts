@@ -3,8 +3,8 @@ import type { ClusterFormationSpec, ClusterSpec, FormationStage, RunState } from
 import { formationStages, known, RollgateError, unknown } from '../../../core/index.js';
 import { activeRun } from '../../follow-run.js';
 import type { RollgateClient } from '../../rollgate-client.js';
-import { kindName } from '../../spec/former-spellings.js';
-import { checkFormation, loadSpecs } from '../../spec/index.js';
+import { kindName } from '../../../spec/former-spellings.js';
+import { checkFormation, loadSpecs } from '../../../spec/index.js';
 import type { Cli, Invocation } from '../cli.js';
 import { formationFrame, formationStatus, isConclusive, type ObservedRun } from '../formation-status.js';
 import { launch, type LaunchOptions, printPlan } from '../launch.js';

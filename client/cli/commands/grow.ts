@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import type { ZodType } from 'zod';
 import { RollgateError } from '../../../core/errors.js';
 import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
-import { growthMistakes, type Mistake, storageMistakes } from '../../spec/cross-checks.js';
+import { growthMistakes, type Mistake, storageMistakes } from '../../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
 

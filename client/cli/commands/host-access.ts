@@ -4,7 +4,7 @@ import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { routeRule, sudoers } from '../../../hosts/installed/access.js';
 import { hostSettings, routingSettings } from '../../../registry/settings.js';
 import { PostgresSettings } from '../../../systems/postgres/settings.js';
-import { loadSpecs } from '../../spec/index.js';
+import { loadSpecs } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { fileOption, type FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';

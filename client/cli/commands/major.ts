@@ -4,8 +4,8 @@ import {
   formerCommands,
   type MajorUpgradeSelection,
   selectedMajorUpgrade,
-} from '../../spec/former-spellings.js';
-import { checkMigration, loadSpecs } from '../../spec/index.js';
+} from '../../../spec/former-spellings.js';
+import { checkMigration, loadSpecs } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, confirmAndLaunch } from '../launch.js';
 import { addMajorUpgradeOption, fileOption } from '../options.js';

@@ -1,8 +1,12 @@
 import { Command } from 'commander';
 import { RollgateError } from '../../../core/index.js';
-import { documentKinds } from '../../spec/document-kinds.js';
-import { kindName, type MajorUpgradeSelection, selectedMajorUpgrade } from '../../spec/former-spellings.js';
-import type { Specs } from '../../spec/index.js';
+import { documentKinds } from '../../../spec/document-kinds.js';
+import {
+  kindName,
+  type MajorUpgradeSelection,
+  selectedMajorUpgrade,
+} from '../../../spec/former-spellings.js';
+import type { Specs } from '../../../spec/index.js';
 import {
   checkGrowth,
   checkMigration,
@@ -12,8 +16,8 @@ import {
   checkTarget,
   checkTrain,
   loadSpecs,
-} from '../../spec/index.js';
-import type { TrainSpecs } from '../../spec/train-problems.js';
+} from '../../../spec/index.js';
+import type { TrainSpecs } from '../../../spec/train-problems.js';
 import type { Cli, Invocation } from '../cli.js';
 import { launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
 import {

@@ -3,7 +3,7 @@ import { type ControlReply, RollgateError } from '../../../core/index.js';
 import { whyTrainRejects } from '../../../core/train/controls.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
 import { writeTrainReport } from '../../../report/write-artifacts.js';
-import { checkTrain, loadSpecs } from '../../spec/index.js';
+import { checkTrain, loadSpecs } from '../../../spec/index.js';
 import type { TrainAsker, TrainHandle } from '../../train/handle.js';
 import type { TrainListing } from '../../train/list.js';
 import { type Cli, type Invocation, plain } from '../cli.js';

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { type Check, clusterChecks } from '../../diagnose.js';
 import type { RollgateClient } from '../../rollgate-client.js';
-import { loadSpecs, parseSpecs, type Specs } from '../../spec/index.js';
+import { loadSpecs, parseSpecs, type Specs } from '../../../spec/index.js';
 import type { Cli, Paint } from '../cli.js';
 import { fileOption, type FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';

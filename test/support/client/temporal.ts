@@ -9,6 +9,8 @@ import { registerSearchAttributes } from '../../../temporal/connection.js';
 import { createTrainPorts } from '../../../trains/ports.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
+import { createLaunchActivities } from '../../../requests/activities.js';
+import { noPlugins } from '../../../registry/plugins.js';
 
 /** Returns the address of the shared Temporal server. */
 export function temporalAddress(): string {
@@ -70,7 +72,15 @@ export async function createClientFixture(): Promise<ClientFixture> {
         connection: native,
         taskQueue,
         ...workerOptions,
-        activities: { ...createActivities(deps), ...createTrainActivities(deps, ports) },
+        activities: {
+          ...createActivities(deps),
+          ...createTrainActivities(deps, ports),
+          ...createLaunchActivities({
+            ...temporal,
+            plugins: noPlugins,
+            readInventory: () => Promise.resolve([fixture.cluster]),
+          }),
+        },
       });
       const running = worker.run();
       stop = async () => {

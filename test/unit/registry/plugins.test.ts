@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { jsonSchema, parseSpecs, SpecError } from '../../../client/spec/index.js';
+import { jsonSchema, parseSpecs, SpecError } from '../../../spec/index.js';
 import { NodeSpec, RollgateError } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createAdapters } from '../../../registry/adapters.js';

@@ -1,7 +1,7 @@
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, test } from 'vitest';
-import { loadSpecs } from '../../../../client/spec/index.js';
+import { loadSpecs } from '../../../../spec/index.js';
 import { type NodeId, NodeSpec } from '../../../../core/index.js';
 import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';

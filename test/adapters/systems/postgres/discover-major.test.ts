@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import { checkMigration, parseSpecs } from '../../../../client/spec/index.js';
+import { checkMigration, parseSpecs } from '../../../../spec/index.js';
 import type { Side } from '../../../../core/index.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { sampleContext } from '../../../../lab/postgres/sample-cluster.js';

@@ -10,7 +10,7 @@ import {
   parseSpecs,
   SpecError,
   type SpecProblem,
-} from '../../../../client/spec/index.js';
+} from '../../../../spec/index.js';
 import { clusterText } from '../../../support/client/train-files.js';
 
 const document = (kind: string, spec: string, name = 'x'): string =>

@@ -5,7 +5,7 @@ import {
   parseSpecs,
   SpecError,
   type SpecProblem,
-} from '../../../../client/spec/index.js';
+} from '../../../../spec/index.js';
 
 const cluster = `apiVersion: rollgate/v1
 kind: Cluster

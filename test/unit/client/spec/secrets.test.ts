@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { parseSpecs, SpecError } from '../../../../client/spec/index.js';
-import { showValue } from '../../../../client/spec/problems.js';
+import { parseSpecs, SpecError } from '../../../../spec/index.js';
+import { showValue } from '../../../../spec/problems.js';
 
 /** A secret that must never appear in a message, regardless of its location in the file. */
 const canary = 'hunter2Canary';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../client/spec/index.js';
+import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../spec/index.js';
 import { validateAndPack } from '../../../../client/train/start.js';
 import { clusterText, fiveClusters, trainExample } from '../../../support/client/train-files.js';
 

@@ -1,4 +1,4 @@
-import { RollgateError } from '../../core/index.js';
+import { RollgateError } from '../core/index.js';
 import type {
   ClusterFormationSpec,
   ClusterGrowthSpec,
@@ -9,8 +9,8 @@ import type {
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/index.js';
-import type { StageSpec } from '../../core/run/state.js';
+} from '../core/index.js';
+import type { StageSpec } from '../core/run/state.js';
 import { documentKinds, type Specs } from './document-kinds.js';
 import { kindName } from './former-spellings.js';
 import { didYouMean } from './problems.js';

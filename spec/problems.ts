@@ -1,5 +1,5 @@
 import { z, type ZodType } from 'zod';
-import { counted } from '../../core/format.js';
+import { counted } from '../core/format.js';
 import type { Path, SourceDocument } from './document-schemas.js';
 import { problemAt, sourceTextAt, valueAt, formatPath } from './document-schemas.js';
 import { addSpellings, spellingsOf } from './former-spellings.js';

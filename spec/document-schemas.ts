@@ -16,9 +16,9 @@ import {
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/index.js';
-import type { Plugins } from '../../registry/plugins.js';
-import { hostSettings, routingSettings, systemSettings } from '../../registry/settings.js';
+} from '../core/index.js';
+import type { Plugins } from '../registry/plugins.js';
+import { hostSettings, routingSettings, systemSettings } from '../registry/settings.js';
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 

@@ -1,9 +1,9 @@
-import type { ClusterSpec, ReleaseTrainSpec } from '../../core/index.js';
-import { opennessAt } from '../../core/schedule/openings.js';
-import { type FleetProblem, fleetProblems } from '../../core/train/fleet.js';
-import type { TrainDocuments } from '../../core/train/state.js';
-import { shortList } from '../../core/train/text.js';
-import { packTrain } from '../../temporal/train-payload.js';
+import type { ClusterSpec, ReleaseTrainSpec } from '../core/index.js';
+import { opennessAt } from '../core/schedule/openings.js';
+import { type FleetProblem, fleetProblems } from '../core/train/fleet.js';
+import type { TrainDocuments } from '../core/train/state.js';
+import { shortList } from '../core/train/text.js';
+import { packTrain } from '../temporal/train-payload.js';
 
 /*
  * A release train upgrades many clusters (its fleet) in waves, coordinated by one Temporal workflow.

@@ -11,7 +11,7 @@ import type {
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/index.js';
+} from '../core/index.js';
 import {
   clusterMistakes,
   formationMismatches,

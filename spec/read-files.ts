@@ -1,7 +1,7 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatBytes } from '../../core/format.js';
-import { errorCode } from '../../util/errors.js';
+import { formatBytes } from '../core/format.js';
+import { errorCode } from '../util/errors.js';
 import type { Source } from './read-documents.js';
 import type { SpecProblem } from './spec-error.js';
 

@@ -1,6 +1,6 @@
 import { z, type ZodType } from 'zod';
-import type { Kind } from '../../core/index.js';
-import type { Verb } from '../../systems/program/protocol.js';
+import type { Kind } from '../core/index.js';
+import type { Verb } from '../systems/program/protocol.js';
 import {
   responses,
   UnknownOutcome,
@@ -8,8 +8,8 @@ import {
   Refusal,
   requests,
   requiredVerbs,
-} from '../../systems/program/protocol.js';
-import { noPlugins, type Plugins } from '../../registry/plugins.js';
+} from '../systems/program/protocol.js';
+import { noPlugins, type Plugins } from '../registry/plugins.js';
 import { documentSchemas } from './document-schemas.js';
 import { addSpellings, kindName } from './former-spellings.js';
 

@@ -1,6 +1,6 @@
 import type { ZodType } from 'zod';
-import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
-import { loadPlugins, noPlugins, type Plugins } from '../../registry/plugins.js';
+import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../core/index.js';
+import { loadPlugins, noPlugins, type Plugins } from '../registry/plugins.js';
 import type { Mistake } from './cross-checks.js';
 import { type AnyDocument, documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
@@ -10,6 +10,7 @@ import { nearestWord, problemsOfIssue, showValue } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
 import { readFiles } from './read-files.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
+import { shortList } from '../core/train/text.js';
 
 /*
  * Loads rollgate's configuration. Each document has the keys `apiVersion`, `kind`, `metadata` and `spec`, and
@@ -35,14 +36,38 @@ export function parseSpecs(sources: readonly Source[], plugins: Plugins = noPlug
 }
 
 /**
+ * Parses the documents in a workflow input, which refer to the worker's inventory unless they include Cluster
+ * documents.
+ */
+export function parseRequestSpecs(
+  sources: readonly Source[],
+  plugins: Plugins,
+  inventory?: readonly ClusterSpec[],
+): Specs {
+  const { specs, problems } = collectSpecs(sources, plugins, {
+    inventory,
+    describeMissing: (cluster, available) => notInRequest(cluster, available, inventory),
+  });
+  if (problems.length > 0) throw new SpecError(problems);
+  return specs;
+}
+
+interface CollectOptions {
+  /** False if a file was unreadable, in which case missing clusters are not reported. */
+  readonly allFilesRead?: boolean;
+  /** The clusters to use if the sources define none. */
+  readonly inventory?: readonly ClusterSpec[];
+  readonly describeMissing?: typeof notInFiles;
+}
+
+/**
  * Returns the valid documents and all problems. The first pass validates each document separately. The second
  * pass checks references between documents, which can be in any file and order.
- * @param allFilesRead - False if a file was unreadable, in which case missing clusters are not reported.
  */
 function collectSpecs(
   sources: readonly Source[],
   plugins: Plugins,
-  allFilesRead = true,
+  { allFilesRead = true, inventory = [], describeMissing = notInFiles }: CollectOptions = {},
 ): { specs: Specs; problems: SpecProblem[] } {
   const schemas = documentSchemas(plugins);
   const specs: Specs = {
@@ -106,16 +131,22 @@ function collectSpecs(
       problems.push(...errors);
     }
   }
+  const declared = [...definitions.keys()].flatMap((key) => /^Cluster (.*)/s.exec(key)?.[1] ?? []);
+  if (declared.length === 0) {
+    for (const cluster of inventory) specs.clusters.set(cluster.name, cluster);
+    declared.push(...specs.clusters.keys());
+  }
   // An unreadable document might define the cluster, so report missing clusters only if all were read.
-  if (allDocumentsRead)
-    problems.push(...references.flatMap((r) => missingCluster(r, [...definitions.keys()])));
+  const missing = references.filter(({ cluster }) => allDocumentsRead && !declared.includes(cluster));
+  problems.push(
+    ...missing.map((r) => problemAt(r.document, ['spec', r.key], describeMissing(r.cluster, declared))),
+  );
   for (const reference of references) {
     const cluster = specs.clusters.get(reference.cluster);
     if (cluster) problems.push(...reference.checkAgainst(cluster));
   }
   // An invalid cluster is absent from `specs`, so checks of the whole fleet would report false problems.
-  const declaredClusters = [...definitions.keys()].filter((key) => key.startsWith('Cluster '));
-  if (allDocumentsRead && declaredClusters.length === specs.clusters.size)
+  if (allDocumentsRead && declared.length === specs.clusters.size)
     problems.push(...fleetChecks.flatMap((check) => check()));
   return { specs, problems };
 }
@@ -184,19 +215,30 @@ function registerName(
   return [{ ...location, message, remedy: 'Remove or rename one of the two documents.' }];
 }
 
-function missingCluster(
-  { document, cluster, key }: { document: SourceDocument; cluster: string; key: string },
-  definitions: readonly string[],
-): SpecProblem[] {
-  const clusters = definitions.flatMap((n) => (n.startsWith('Cluster ') ? [n.slice('Cluster '.length)] : []));
-  if (clusters.includes(cluster)) return [];
-  const suggestion = nearestWord(cluster, clusters);
-  return [
-    problemAt(document, ['spec', key], {
-      message: `the input files do not define Cluster "${cluster}" (available: ${clusters.join(', ') || 'none'})`,
-      remedy: `${suggestion === undefined ? 'Also' : `Did you mean "${suggestion}"? If not, also`} pass the file that defines the cluster.`,
-    }),
-  ];
+type ProblemText = Pick<SpecProblem, 'message' | 'remedy'>;
+
+function notInFiles(cluster: string, available: readonly string[]): ProblemText {
+  const suggestion = nearestWord(cluster, available);
+  return {
+    message: `the input files do not define Cluster "${cluster}" (available: ${available.join(', ') || 'none'})`,
+    remedy: `${suggestion === undefined ? 'Also' : `Did you mean "${suggestion}"? If not, also`} pass the file that defines the cluster.`,
+  };
+}
+
+/** Describes a cluster name that a worker cannot resolve. `inventory` is undefined if the worker has none. */
+export function notInRequest(
+  cluster: string,
+  available: readonly string[],
+  inventory: readonly ClusterSpec[] | undefined,
+): ProblemText {
+  const suggestion = nearestWord(cluster, available);
+  const remedy = inventory
+    ? "Refer to all clusters by name, and add any missing cluster to the workers' --clusters directory."
+    : 'Start the workers with --clusters DIR, or include the Cluster document in the input.';
+  return {
+    message: `Cluster "${cluster}" is not defined (available: ${shortList(available) || 'none'})`,
+    remedy: suggestion === undefined ? remedy : `Did you mean "${suggestion}"? ${remedy}`,
+  };
 }
 
 /**
@@ -227,5 +269,5 @@ export async function loadSpecs(files: readonly string[], modules: readonly stri
   const { sources, unreadable } = await readFiles(files);
   if (unreadable.length === 0) return parseSpecs(sources, plugins);
   // Also report the problems in the readable files.
-  throw new SpecError([...unreadable, ...collectSpecs(sources, plugins, false).problems]);
+  throw new SpecError([...unreadable, ...collectSpecs(sources, plugins, { allFilesRead: false }).problems]);
 }

@@ -9,8 +9,8 @@ import type {
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/spec.js';
-import { hostSettings } from '../../registry/settings.js';
+} from '../core/spec.js';
+import { hostSettings } from '../registry/settings.js';
 import type { Path } from './document-schemas.js';
 import { didYouMean } from './problems.js';
 

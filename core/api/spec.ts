@@ -1,0 +1,34 @@
+import { z } from 'zod';
+import { Duration, Name, NodeName } from '../spec.js';
+import { starterFields } from '../policy/spec.js';
+
+/* The schemas for the parts of a workflow input that are not configuration documents. */
+
+const Document = z.union([z.string(), z.looseObject({})]);
+
+/** The keys that an input can have in addition to those of the operation's `spec`. */
+export const RequestOptions = z.object({
+  documents: z
+    .union([Document, z.array(Document)], { error: 'expected a document, YAML text, or a list of either' })
+    .optional()
+    .describe('A document, YAML text, or a list of either.'),
+  name: Name.optional().describe(
+    'The name of the operation. It selects one of several documents of the same kind.',
+  ),
+  expectPlan: z
+    .string()
+    .optional()
+    .describe(
+      'The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes.',
+    ),
+  ...starterFields,
+});
+
+export const DrainRequest = z.strictObject({
+  cluster: Name.describe('The name of the cluster.'),
+  node: NodeName.describe('The node to take out of service.'),
+  within: Duration.optional().describe(
+    'The time limit for in-flight requests to finish and replication lag to reach zero. Default: 30s.',
+  ),
+  accept: z.array(z.string()).optional().describe('The risks that you acknowledge.'),
+});

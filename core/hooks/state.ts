@@ -1,0 +1,2 @@
+export interface HookState {}
+export interface HookActivities {}

@@ -1,0 +1,3 @@
+export interface PolicyState {}
+export interface PolicyActivities {}
+export interface Verification {}

@@ -1,0 +1,1 @@
+export const withAuthorization = <T>(input: T): T => input;

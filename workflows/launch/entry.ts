@@ -1,0 +1,50 @@
+import { CancellationScope, defineQuery, patched, setHandler, workflowInfo } from '@temporalio/workflow';
+import { launchMemoOf, type Operation } from '../../core/api/launch.js';
+import { isParsedInput } from '../../core/api/parsed-input.js';
+import { summarize, type Summary, summaryQuery } from '../../core/api/summary.js';
+import { workflowIdOf } from '../../core/run/control.js';
+import type { CommonInput } from '../../core/run/input.js';
+import { currentState } from '../engine/current-state.js';
+import { launch, resolveRequest } from './launcher.js';
+import { reportProgress } from './report-progress.js';
+
+/** Executions that earlier releases started always used their input directly. */
+const patch = 'requests-are-resolved';
+
+/**
+ * Creates the Temporal workflow for an operation. Depending on how it was started, an execution either performs the
+ * operation or becomes its launcher.
+ *
+ * A Temporal cancellation must not end a run with nodes stopped or settings overridden. The workflow therefore runs
+ * in a scope that cannot be canceled, and its control handlers convert a cancellation to an orderly abort.
+ */
+export const runEntry =
+  <Input, Result>(operation: Operation, perform: (input: Input) => Promise<Result>) =>
+  (input: Input): Promise<unknown> =>
+    CancellationScope.nonCancellable(() => {
+      if (needsLauncher(operation, input) && patched(patch)) return launch(operation, input);
+      setHandler(defineQuery<Summary | null>(summaryQuery), () => {
+        const state = currentState();
+        return state ? summarize(state, workflowInfo().workflowId) : null;
+      });
+      void reportProgress();
+      return perform(input);
+    });
+
+function needsLauncher(operation: Operation, input: unknown): boolean {
+  const info = workflowInfo();
+  if (launchMemoOf(info).reportsToLauncher !== undefined) return false;
+  if (!isParsedInput(operation, input)) return true;
+  const { cluster, state } = input as CommonInput;
+  // `state` is set after continue-as-new. Terminating a train is safe, because its runs are independent workflows.
+  if (state !== undefined || operation === 'ReleaseTrain') return false;
+  return info.parent !== undefined || info.workflowId !== workflowIdOf(cluster.name);
+}
+
+/** Creates the Temporal workflow that plans an operation. It accepts the same input as the operation itself. */
+export const planEntry =
+  <Input, Result>(operation: Operation, plan: (input: Input) => Promise<Result>) =>
+  async (input: Input): Promise<Result> => {
+    if (isParsedInput(operation, input) || !patched(patch)) return plan(input);
+    return plan((await resolveRequest(operation, input)).input as Input);
+  };
