@@ -17,6 +17,7 @@ import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
 import { migrationStage } from './major-upgrade/major-upgrade.js';
 import { switchStage } from './version-switch/version-switch.js';
+import { storeAuthorization } from './engine/authorization.js';
 
 /**
  * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a
@@ -40,11 +41,8 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
   let state = input.state ?? initialStageState(stages, initialPipelineState(input), 0);
   if (input.state === undefined && expectPlan !== undefined) {
     const planInput = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
-    const { hash } = await actToPlan(
-      'makePipelinePlan',
-      `Plan the stages of pipeline ${spec.name}`,
-      planInput,
-    );
+    const plan = await actToPlan('makePipelinePlan', `Plan the stages of pipeline ${spec.name}`, planInput);
+    const { hash } = storeAuthorization(state, plan);
     if (hash !== expectPlan)
       return failChangedPlan(createRun(state, stageOf(state).procedure, nextInput), hash, expectPlan);
   }
@@ -61,11 +59,12 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
         : rollbackState(next.done, progress);
     // Requests outlast a stage: pauses, rescheduled maintenance windows (`calendars`), and the fencing tokens
     // that reject outdated requests.
-    const { pauses = [], calendars, tokens } = state;
+    const { pauses = [], calendars, tokens, pin } = state;
     state = {
       ...fresh,
       ...(calendars && { calendars }),
       ...(tokens && { tokens }),
+      ...(pin !== undefined && { pin }),
       progressReports: state.progressReports,
       chapters: [...(state.chapters ?? []), asChapter(state)],
       // A pause that arrived too late for this stage applies to the next one.

@@ -13,6 +13,7 @@ import type { Run } from './run.js';
 import { lockNodes, ensureProbe, compareAndBackUp } from './safeguards.js';
 import { trackChange, manualUndo } from './saga.js';
 import { setFailure } from './status.js';
+import { storeAuthorization } from './authorization.js';
 
 /*
  * The first two steps of every run: planning and preparation. Preparation creates scratch objects (temporary
@@ -99,8 +100,9 @@ const planKind = ({ plan }: RunState): Plan['kind'] => plan?.kind ?? 'refused';
  * @param expectedHash The hash of the reviewed plan, if any.
  * @param command The subcommand that shows the plan again, such as `form plan`.
  */
-export function acceptPlan(run: Run, plan: Plan, expectedHash: string | undefined, command: string): void {
+export function acceptPlan(run: Run, result: Plan, expectedHash: string | undefined, command: string): void {
   const { state } = run;
+  const plan = storeAuthorization(state, result);
   const changed = expectedHash !== undefined && expectedHash !== plan.hash;
   state.plan = changed ? { ...plan, kind: 'refused' } : plan;
   if (plan.artifacts) {
