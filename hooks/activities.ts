@@ -1,4 +1,4 @@
 import type { ActivityDependencies } from '../activities/effect.js';
 import type { HookActivities } from '../core/hooks/state.js';
 
-export const createHookActivities = (_deps: ActivityDependencies): HookActivities => ({});
+export const createHookActivities = (_deps: ActivityDependencies): Partial<HookActivities> => ({});

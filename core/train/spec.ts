@@ -1,23 +1,16 @@
 import { z } from 'zod';
+import { MetricQuery, NotifyTarget, PrometheusUrl } from '../hooks/spec.js';
 import {
   calendarFields,
   Duration,
   Labels,
   Name,
   RollingUpgradeSpec,
-  SecretRef,
   VersionText,
   WallDate,
 } from '../spec.js';
 
 /* The schema of the `ReleaseTrain` document, which describes an upgrade of many clusters in waves. */
-
-const Url = z
-  .url({ protocol: /^https?$/, error: 'a URL that starts with http:// or https://' })
-  .refine(
-    (url) => !/^[a-z]+:\/\/[^/]*@/i.test(url),
-    'a URL without credentials (the URL is stored in the Temporal workflow history)',
-  );
 
 const Wave = z.strictObject({
   name: Name.optional().describe('The name of the wave. Default: wave-1, wave-2 and so on.'),
@@ -51,62 +44,20 @@ const Wave = z.strictObject({
     ),
 });
 
-const MetricCheck = z
-  .strictObject({
-    name: z
-      .string()
-      .min(1)
-      .max(60)
-      .describe('The name to display when this metric check halts the release train.'),
-    prometheus: Url.describe('The URL of the Prometheus server, such as http://prometheus:9090.'),
-    token: SecretRef.optional().describe('A secret reference to the bearer token for Prometheus.'),
-    query: z
-      .string()
-      .min(1)
-      .max(4000)
-      .describe(
-        'A PromQL query that returns a single number. Set the threshold with `above` or `below`, not in the query.',
-      ),
-    above: z
-      .number()
-      .optional()
-      .describe('The metric check fails when the query result is above this threshold.'),
-    below: z
-      .number()
-      .optional()
-      .describe('The metric check fails when the query result is below this threshold.'),
-    for: Duration.default(0).describe(
-      'How long the metric check must keep failing before the release train halts. No new upgrades start while the check is failing. Default: 0s.',
-    ),
-  })
-  .refine((check) => check.above !== undefined || check.below !== undefined, {
-    path: ['above'],
-    error: 'a threshold in "above", "below" or both',
-  });
+const MetricCheck = MetricQuery.safeExtend({
+  name: z
+    .string()
+    .min(1)
+    .max(60)
+    .describe('The name to display when this metric check halts the release train.'),
+  prometheus: PrometheusUrl,
+  for: Duration.default(0).describe(
+    'How long the metric check must keep failing before the release train halts. No new upgrades start while the check is failing. Default: 0s.',
+  ),
+});
 export type MetricCheck = z.infer<typeof MetricCheck>;
 
-const NotifyTarget = z
-  .strictObject({
-    slack: SecretRef.optional().describe('A secret reference to the URL of a Slack incoming webhook.'),
-    webhook: z
-      .union([SecretRef, Url], { error: 'a URL, or a secret reference such as env:NAME' })
-      .optional()
-      .describe(
-        'The URL that receives each notification as JSON, or a secret reference to the URL. Use instead of `slack`.',
-      ),
-    secret: SecretRef.optional().describe(
-      'A secret reference to the key used to sign `webhook` notifications.',
-    ),
-  })
-  .refine(
-    (to) => (to.slack === undefined) !== (to.webhook === undefined),
-    'exactly one of "slack" and "webhook"',
-  )
-  .refine((to) => to.slack === undefined || to.secret === undefined, {
-    path: ['secret'],
-    error: '"secret" only together with "webhook"',
-  });
-export type NotifyTarget = z.infer<typeof NotifyTarget>;
+export type { NotifyTarget };
 
 /** The settings that all runs share. The omitted keys are set by the train or are specific to one cluster. */
 const RunSettings = RollingUpgradeSpec.omit({
