@@ -10,12 +10,14 @@ export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>
 
 /**
  * Returns a function that calls an adapter's `describe` operation once per cluster and caches the result.
- * Workers must be restarted to notice a changed adapter.
+ * Workers must be restarted to notice a changed executable.
  */
 export function createDescriptions(deps: AdapterDependencies): Describe {
   const cache = new Map<string, Promise<Description>>();
   return (cluster, { signal }) => {
-    const key = JSON.stringify([cluster.name, settingsOf(cluster).adapter]);
+    const { adapter, runs, parameters, secrets } = settingsOf(cluster);
+    // The key omits the nodes, because callers pass different subsets of the same cluster.
+    const key = JSON.stringify([cluster.name, adapter, runs, parameters, secrets]);
     const cached = cache.get(key);
     // The first caller may be canceled, which kills its adapter process. Call the adapter again in that case.
     if (cached) return cached.catch(() => fetchDescription(deps, cluster, signal));

@@ -25,6 +25,8 @@ attach_to_patroni() {
     arguments=$(print_proc_entries "$cmdline" 2>/dev/null)
     patroni_binary=$(echo "$arguments" | grep -m 1 -E '(^|/)patroni$') || continue
     patroni_config=$(echo "$arguments" | tail -n 1)
+    # With a data directory such as /data/patroni, the calling script matches too, and all data would be searched.
+    [ "$patroni_config" != "$wanted_dir" ] || continue
     # The systemd unit may pass settings, especially credentials, through Environment= and EnvironmentFile=.
     settings=$(print_proc_entries "$process_dir/environ" | grep '^PATRONI_[A-Z0-9_]*=')
     if print_data_dirs "$patroni_config" | grep -qxF -- "$wanted_dir" ||

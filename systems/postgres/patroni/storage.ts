@@ -106,9 +106,7 @@ async function rewindObstacles(
     remedy: `Disable use_pg_rewind until the storage change is finalized. ${fix}`,
   });
   const local = nodes.map(async (node) => {
-    // patronictl.sh searches the last argument of matching processes, so that argument must not be the data
-    // directory.
-    const script = { script: findRewindScript, args: [dataDirOf(node), '/dev/null'] };
+    const script = { script: findRewindScript, args: [dataDirOf(node)] };
     const { code, stdout, stderr } = await runScript(host(node), script, ctx);
     if (code !== 0) {
       throw new RollgateError(

@@ -8,23 +8,44 @@ const described = JSON.stringify({
   verbs: ['observe', 'write', 'read'],
 });
 
-it('repeats describe for a concurrent caller if the first caller cancels', async () => {
-  const cluster = ClusterSpec.parse({
+const clusterWith = (script: string, settings: object = {}): ClusterSpec =>
+  ClusterSpec.parse({
     name: 'own',
     system: 'program',
-    settings: { adapter: ['sh', '-c', `sleep 0.2; echo '${described}'`], process: 'own' },
-    nodes: [{ id: 'n1', address: '127.0.0.1:7001', host: { kind: 'installed' } }],
+    settings: { adapter: ['sh', '-c', script], process: 'own', ...settings },
+    nodes: ['n1', 'n2'].map((id, i) => ({
+      id,
+      address: `127.0.0.1:${7001 + i}`,
+      host: { kind: 'installed' },
+    })),
   });
-  const describe = createDescriptions({
-    host: () => {
-      throw new TypeError('not asked');
-    },
-    secrets: { resolve: () => Promise.resolve(''), redact: (text) => text },
-  });
+
+const deps = {
+  host: (): never => {
+    throw new TypeError('no host access');
+  },
+  secrets: { resolve: () => Promise.resolve(''), redact: (text: string) => text },
+};
+
+it('repeats describe for a concurrent caller if the first caller cancels', async () => {
+  const cluster = clusterWith(`sleep 0.2; echo '${described}'`);
+  const describe = createDescriptions(deps);
   const first = new AbortController();
   const givenUp = describe(cluster, first);
   const other = describe(cluster, new AbortController());
   first.abort(new Error('cancelled'));
   await expect(givenUp).rejects.toThrow('cancelled');
   await expect(other).resolves.toMatchObject({ system: 'own' });
+});
+
+it('repeats describe if parameters or runs change, but not for a subset of the nodes', async () => {
+  const script = `if grep -q sharded; then echo '${described.replace('own', 'sharded')}'; else echo '${described}'; fi`;
+  const describe = createDescriptions(deps);
+  const ctx = new AbortController();
+  const cluster = clusterWith(script);
+  const first = await describe(cluster, ctx);
+  expect(await describe({ ...cluster, nodes: cluster.nodes.slice(1) }, ctx)).toBe(first);
+  const sharded = await describe(clusterWith(script, { parameters: { mode: 'sharded' } }), ctx);
+  expect(sharded.system).toBe('sharded');
+  await expect(describe(clusterWith(script, { runs: 'node' }), ctx)).rejects.toThrow('no host access');
 });

@@ -160,3 +160,10 @@ onLinux('R-TRUTH-2: keeps a node fenced once another leader has been seen', asyn
   expect(await runWatchdog()).not.toContain('restart --force orders p1');
   expect(stub.read('data/standby.signal')).toBe(stoppedByUs);
 });
+
+onLinux('does not search a data directory named patroni for the configuration', async () => {
+  stub.write('woken', '');
+  stub.write('patroni/backup.yml', `postgresql:\n  data_dir: ${at('patroni')}\n`);
+  await begin('sh', ['-c', 'echo begun; read -r end', 'rollgate', at('patroni')]);
+  expect(await run(checkPatronictlScript, [at('patroni'), 'orders', 'p1'])).toBe(1);
+});
