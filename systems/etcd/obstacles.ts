@@ -175,6 +175,7 @@ function alarmObstacles(reports: readonly MemberReport[]): Obstacle[] {
     reports.find((r) => r.status?.memberId === memberId)?.spec.id;
   const errors = new Set(reports.flatMap((r) => r.status?.errors ?? []));
   const obstacles = [...errors]
+    // NO_QUORUM and ALARMS_UNKNOWN already cover a cluster without a leader.
     .filter((text) => text !== noLeader)
     .map((text): Obstacle => {
       const [, memberId, kind] = alarmText.exec(text) ?? [];

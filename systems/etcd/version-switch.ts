@@ -119,6 +119,7 @@ async function readVersionState(etcd: EtcdContext): Promise<VersionState | undef
   if (!leader) return undefined;
   const level = await orUnknown(readClusterLevel(etcd, leader.node), etcd.ctx);
   const active = level.kind === 'known' ? level.value : level;
+  // Prefer a member that runs 3.6 or later, because 3.5 never responds to a successful cancellation.
   const reporting = [leader, ...statuses].find((s) => s.status?.downgrade && !s.status.learner);
   const all = statuses.flatMap((s) => s.status ?? []);
   return {

@@ -53,6 +53,7 @@ async function fetchDescription(
       );
     } catch (error) {
       signal.throwIfAborted();
+      // These errors concern the adapter or the worker, so another node would not help.
       if (error instanceof RollgateError && ['SYSTEM_REFUSED', 'SECRET_UNRESOLVED'].includes(error.code))
         throw error;
       failures.push(messageOf(error));

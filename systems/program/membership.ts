@@ -124,6 +124,7 @@ export function createMembership(deps: AdapterDependencies, observe: Observe): M
       );
       if (foreign) throw new RollgateError('IDENTITY_CHANGED', foreign.message, foreign.remedy);
       const isGone = (member: Member | undefined, { primary }: MemberList): boolean => {
+        // NOT_PRIMARY makes the workflow observe the cluster again and select another step.
         if (primary === node) {
           throw new RollgateError(
             'NOT_PRIMARY',

@@ -153,6 +153,7 @@ export function drainObstacles(reports: readonly NodeReport[], { verbs }: Descri
         : 'some nodes are leaders of Raft groups or partitions, but the adapter does not implement "drain", so stopping a node leaves those groups without a leader until the next election',
       remedy:
         'Make the adapter implement the "drain" operation and include "leads" in its "observe" response.',
+      // A missing `leads` cannot be acknowledged, because `handOver` would silently skip the adapter's drain.
       ...(!canDrain && { acceptAs: 'leaders-stay' }),
     },
   ];

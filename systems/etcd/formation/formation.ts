@@ -72,6 +72,7 @@ const finalizeSeed =
     const isInScratch = await hasData(workspace.seed, ctx);
     const isInPlace = await hasData(host, ctx);
     if (isInScratch && isInPlace) await host.data.moveAside(suffix, launch(cluster, seed), ctx);
+    // If neither directory has data, `moveTo` finishes an interrupted move between file systems, or fails.
     if (isInScratch || !isInPlace) await workspace.seed.copies.moveTo(node, ctx);
     await requireSeed(workspace);
     return { kept };

@@ -166,6 +166,7 @@ async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstac
   }
   // Local nodes share one host, so there is no network to check.
   if (!host(spec).lifecycle.usesServiceConfig) return obstacles;
+  // `loopbackObstacles` covers the members with a loopback peer address.
   for (const member of request.members.filter((id) => !isLoopback(peerOf(check, id)))) {
     const outbound = await whyCannotConnect(check, node, peerOf(check, member));
     if (outbound !== undefined) obstacles.push(unreachable(node, member, outbound));

@@ -161,7 +161,7 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
 
 /**
  * Limits the wait for a member that has joined but that the worker cannot reach. In a busy cluster, such a
- * member never becomes idle.
+ * member keeps writing, so it never counts as stalled.
  */
 const responseTimeoutMs = 1_800_000;
 

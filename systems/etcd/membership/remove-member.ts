@@ -74,6 +74,7 @@ async function requireNotListed(etcd: EtcdContext, node: NodeId, view: LeaderVie
   );
 }
 
+// NOT_PRIMARY makes the workflow observe the cluster again and select another step.
 const cannotRemoveLeader = (node: NodeId): RollgateError =>
   new RollgateError(
     'NOT_PRIMARY',

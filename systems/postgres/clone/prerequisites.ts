@@ -64,6 +64,7 @@ export async function sourceObstacles(
       primary.senders.filter((s) => !cloneSenders.includes(s.name)).length + joining.length + 1,
     max_replication_slots:
       new Set([...primary.slots.map((s) => s.name), ...Object.values(slots)]).size +
+      // Patroni runs `pg_basebackup` without `--slot`, so the backup creates a temporary slot.
       (isManaged(primary.cluster) ? 1 : 0),
   };
   for (const [name, minimum] of unmetMinimums(settings, needed)) {

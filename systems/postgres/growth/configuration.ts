@@ -261,6 +261,7 @@ export async function configurationObstacles(
   const obstacles: Obstacle[] = [];
   const add = (message: string, remedy: string): void =>
     void obstacles.push({ code: 'PG_JOINER_SETTINGS', node: id, message, remedy });
+  // A setting on the primary's command line is skipped, because the node's service may override it too.
   const corrections = Object.entries(
     await requiredSettings(cluster, hostCtx, primary, settings, installation.next),
   ).filter(([name, value]) => settings[name] !== value && !primary.onCommandLine.includes(name));
@@ -332,6 +333,7 @@ async function requiredSettings(
     // rollgate must be able to query the replica, and a delayed replica would never count as caught up.
     hot_standby: 'on',
     recovery_min_apply_delay: '0',
+    // The predicted settings do not reflect a `PGPORT` in the service's environment.
     ...(isDirect && next?.env['PGPORT'] !== String(port) && { port: String(port) }),
     ...(isDirect && !(await listens(settings, host)) && { listen_addresses: `localhost,${host}` }),
     ...(settingsOf(cluster).tls && { ssl: 'on' }),

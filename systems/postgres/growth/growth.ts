@@ -146,6 +146,7 @@ export const standbyRequiredError = (node: string, primary: Member): RollgateErr
     'Nothing was changed. Restore replication on the other replicas, then retry.',
   );
 
+// A major upgrade adds replicas with a baseline that has no slot names.
 const slotFor = (joining: Joining): string =>
   decodeBaseline(joining).slots[joining.node] ?? slotOf(joining.node);
 

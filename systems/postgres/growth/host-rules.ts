@@ -37,6 +37,7 @@ function matchesAddress(rule: string, from: string): Match {
   const [[network = '', bits], [address = '', clientBits = '128']] = [rule.split('/'), from.split('/')];
   const family = isIP(network);
   if (family === 0 || isIP(address) === 0 || !(Number(bits) <= (family === 4 ? 32 : 128))) return undefined;
+  // A client network that is wider than the rule's is not fully covered by the rule.
   if (family !== isIP(address) || Number(clientBits) < Number(bits)) return false;
   const [list, type] = [new BlockList(), family === 4 ? 'ipv4' : 'ipv6'] as const;
   list.addSubnet(network, Number(bits), type);
@@ -128,6 +129,7 @@ export async function workerConnectionTo(
   spec: NodeSpec,
 ): Promise<HbaConnection> {
   const { user, database, password, tls } = settingsOf(cluster);
+  // A worker that reaches the primary over loopback reaches other hosts from the primary's address.
   const isOnPrimaryHost = isLoopback(primary.worker) && !isLoopback(await resolveNode(spec));
   const from = isOnPrimaryHost ? await resolveNode(primary.spec) : primary.worker;
   return { user, database, from, isEncrypted: tls !== undefined, lacksPassword: password === undefined };
@@ -169,6 +171,7 @@ export async function hostRuleObstacles(
   ];
   const nodeAddress = await resolveNode(spec);
   const clients = (isPromotable ? await primary.withClient(clientRules) : [])
+    // The primary has these rules to admit the node, which needs none for its own address.
     .filter((rule) => rule.address !== nodeAddress)
     .flatMap((rule) => {
       const from = rule.netmask === null ? rule.address : `${rule.address}/${prefixLength(rule.netmask)}`;

@@ -81,7 +81,8 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
     const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {
       const { statusCode, body } = await request(`${tls ? 'https' : 'http'}://${address}${path}`, {
-        // The connection timeout is the last whole second before `usualMs`. Agents are cached by this value.
+        // The connection timeout precedes `usualMs`, so that a failure to connect is reported as such. It is
+        // rounded to seconds, because each value needs its own agent.
         dispatcher: await agentOf(tls, Math.ceil(usualMs / 1000 - 1) * 1000),
         method: change?.method ?? 'GET',
         body: change ? JSON.stringify(change.body) : null,

@@ -233,6 +233,7 @@ async function inspect(
     });
   }
   const eligible = await eligibleStandbys(client, primary);
+  // Only the first rebuild matters, because that node is streaming again before the next one stops.
   if (isSynchronous(shared) && eligible.length === 1 && eligible[0] === rebuild[0])
     obstacles.push(soleStandbyObstacle(eligible.join(), isStrict(shared)));
 

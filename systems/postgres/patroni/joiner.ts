@@ -165,6 +165,7 @@ export async function configMismatches(
     ['postgresql.data_dir', directory && (await realPath(node, directory)), await realPath(node, dataDir)],
     ['postgresql.connect_address', address?.replace(/^[^:]+$/, '$&:5432'), spec.address],
   ];
+  // `patroni.port` does not apply to a node with its own entry in `patroni.addresses`.
   if (!(id in addresses))
     compared.push([
       'the port in restapi.listen',

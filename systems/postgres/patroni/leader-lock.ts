@@ -42,6 +42,7 @@ export interface Dependencies extends Omit<SwitchoverDependencies, 'lead'> {
   readonly maintenance: Maintenance;
 }
 
+// HOST_UNKNOWN is retryable, so the next attempt observes the primary that Patroni has selected.
 export const maintenanceEnded = ({ name }: ClusterSpec): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',

@@ -173,6 +173,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
   };
 }
 
+// HOST_UNKNOWN is retryable, and the watchdogs finish without an operator.
 const watchdogsBusy = (cluster: ClusterSpec): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',

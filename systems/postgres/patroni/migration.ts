@@ -72,6 +72,7 @@ export function migrationUnderPatroni(
       for (const [side, cluster] of managed(pair)) {
         const ignored = ignoredSlotNames(
           slots,
+          // `addPatroniObstacles` reports an unreadable configuration as PATRONI_UNKNOWN.
           await readDynamicConfig(client, cluster).catch(() => undefined),
         );
         residue[side] = [...residue[side], ...ignored.map((name) => `${name} in Patroni's ignore_slots`)];

@@ -15,6 +15,7 @@ export function whyNotPromotable(
   const isSync = typeof shared !== 'string' && isSynchronous(shared.settings);
   const tags = [
     ...(member && hasTag(member, 'nofailover') ? ['nofailover'] : []),
+    // In synchronous mode, Patroni elects only synchronous standbys.
     ...(member && isSync && hasTag(member, 'nosync') ? ['nosync'] : []),
     ...(isOn(member?.tags?.['nostream']) ? ['nostream'] : []),
   ];

@@ -102,6 +102,7 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
 function slotObstacles(obstacle: Obstacle, shared: PatroniFacts['shared']): Obstacle[] {
   const permanent = typeof shared === 'string' ? [] : Object.keys(shared.settings.slots ?? {});
   const isPhysical = obstacle.code === 'PG_ARCHIVE_SLOT';
+  // Configuring a logical slot is not enough: its blocker clears once every replica has a copy.
   if (isPhysical && permanent.some((name) => name === obstacle.subject)) return [];
   const entry = isPhysical ? '{type: physical}' : '{type: logical, database: NAME, plugin: NAME}';
   return [

@@ -25,6 +25,7 @@ export function patroniObstacles(
     })),
     ...reachable.flatMap(({ id, status }) => nodeObstacles(id, status)),
     ...identityObstacles(reachable),
+    // If no node is reachable, the blockers above already explain why `shared` is missing.
     ...(typeof shared === 'string'
       ? reachable.slice(0, 1).map(() => ({
           code: 'PATRONI_UNKNOWN',

@@ -47,6 +47,7 @@ export async function checkPatroniSwitchover(
     const template = [follower, candidate, ...nodes].find((n) => n.conninfo !== '') ?? follower;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, template.conninfo));
     const password = conninfo.get('password') ?? (await readPassword(deps, template, ctx));
+    // Patroni will supply the password, and a request for one proves that pg_hba.conf allows the connection.
     if (password === undefined) return { conninfo, ignoredErrors: /no password supplied/ };
     return {
       conninfo: new Map([...conninfo, ['password', password]]),

@@ -57,7 +57,7 @@ export async function findStopCallback(
   const callback = parseStopCallback(await runScript(deps, cluster, node, [printCallbacks], ctx));
   if (!callback?.isRunnable) return [];
   const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
-  // Patroni passes the action, the role and the cluster name to a callback.
+  // Patroni passes the action, the role and the cluster name to a callback. Version 4 renamed the role.
   return [callback.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
 }
 

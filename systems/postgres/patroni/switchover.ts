@@ -155,6 +155,7 @@ const prepare =
         }),
       ),
     );
+    // A repointed replica fetches its current WAL segment again, which is fast if the segment is nearly empty.
     await sessions.withClient(cluster, from, (session) => session.query('SELECT pg_switch_wal()'));
     if (!usesHandover(cluster)) await maintenance.begin(cluster, ctx);
   };

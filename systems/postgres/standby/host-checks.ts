@@ -249,6 +249,7 @@ export function targetSettingObstacles(
   }
   const isSameCommand =
     primary.settings['archive_mode'] !== 'off' && command === primary.settings['archive_command'];
+  // In Patroni's YAML configuration, the value may be a boolean.
   if (!['off', 'false'].includes(mode) && isSameCommand) {
     obstacles.push({
       code: 'PG_SAME_ARCHIVE',

@@ -54,7 +54,7 @@ interface Index {
   readonly collations: readonly string[];
   /**
    * Whether the index may use the default collation implicitly: in jsonb, a range, a row, an expression or a
-   * predicate.
+   * predicate. A GIN index compares extracted keys instead of such values.
    */
   readonly isOpaque: boolean;
 }

@@ -220,6 +220,7 @@ async function cloneSourceObstacles(
     .then(
       (isSuperuser) => (isSuperuser === true ? undefined : `${cloned.user} is not a superuser on the source`),
       (error: unknown) => {
+        // A rejected login is also reported as SYSTEM_UNREACHABLE.
         if (isUnreachable(error)) return messageOf(error);
         throw error;
       },
@@ -239,8 +240,8 @@ async function cloneSourceObstacles(
       `Run ALTER ROLE ${owner} LOGIN; on the source. The role does not need a password or a pg_hba.conf entry, and you can revert the change after finalization.`,
     );
   }
-  // Each base backup needs two WAL senders. Logical replication and the audit of a fenced cluster need one
-  // slot each.
+  // Each base backup needs two WAL senders, and logical replication needs one. Logical replication and the
+  // audit of a fenced cluster need one slot each.
   const needed = {
     max_wal_senders: senders.length + 2 * standbys + 1,
     max_replication_slots: slots.length + standbys + 2,

@@ -54,6 +54,7 @@ stop_server "$inactive_copy"
 copy_wal "$bin_dir" "$data_dir" "$inactive_copy"
 copy_archive_status "$data_dir" "$inactive_copy"
 # A rollback must not copy files from a new storage on which the server cannot start.
+# postmaster.opts is always copied, because the inactive storage has the temporary standby's command line.
 if [ "$requested" = new ] || is_active_storage_intact >/dev/null; then copy_unreplicated_files; else mirror postmaster.opts; fi
 cp -p "$data_dir/standby.signal" "$inactive_copy" && rm -f "$inactive_copy/postmaster.pid" && touch "$data_dir/rollgate-$active" || exit
 sync -f "$inactive_copy/" && flush "$data_dir/" || exit

@@ -206,6 +206,7 @@ async function checksumRelations(client: ClientBase, filter: string): Promise<st
  * data.
  */
 const toSnapshotError = (error: unknown, subject: string): unknown =>
+  // The first character distinguishes a SQLSTATE from a Node.js code such as EPIPE.
   /^[0-9FHPX][0-9A-Z]{4}$/.test(sqlState(error))
     ? new SnapshotError(`reading ${subject} failed with SQLSTATE ${sqlState(error)}`)
     : error;

@@ -18,6 +18,7 @@ start_shadow() {
   # `trust` is safe, because the shadow listens only on a socket that other users cannot reach.
   stop_server "$inactive_copy"; write_state "$work_dir/settings" "$*"; write_state "$work_dir/hba" 'local all all trust'; write_state "$work_dir/ident" ''
   # Replication slots from the time when this storage was active would retain WAL indefinitely.
+  # The history files are copied because a numeric `recovery_target_timeline` requires its file at startup.
   find "$inactive_copy/pg_replslot" -mindepth 1 -delete && find "$data_dir/pg_wal/" -name '*.history' -exec cp -p -t "$inactive_copy/pg_wal" {} + || exit
   start_server "$bin_dir" "$(readlink -f "$inactive_copy")" --data_directory="$(readlink -f "$inactive_copy")" --config_file="$(read_state "$config_path_file")" "$@" \
     --hba_file="$work_dir/hba" --ident_file="$work_dir/ident" --external_pid_file="$work_dir/pid"

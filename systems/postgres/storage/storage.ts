@@ -172,6 +172,7 @@ async function requireReplica(server: StorageServer): Promise<ServerFacts> {
 async function receivedTimeline(server: StorageServer): Promise<string> {
   const statement = "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'";
   const received = () => server.withClient((client) => scalar<string>(client, statement));
+  // If the node is not streaming, `current` still keeps the shadow from following a promotion.
   return (await poll(received, (timeline) => timeline !== undefined, pollOptions, server.ctx)) ?? 'current';
 }
 
