@@ -17,6 +17,7 @@ export const errorCatalogue = {
   WAIT_TIMED_OUT: { exit: 124, retryable: true },
   PLAN_REFUSED: { exit: 1, retryable: false },
   NOT_IN_INVENTORY: { exit: 1, retryable: false },
+  INVENTORY_KEY_MISMATCH: { exit: 1, retryable: true },
   POLICY_VIOLATED: { exit: 1, retryable: false },
   PLAN_CHANGED: { exit: 1, retryable: false },
   // Hosts

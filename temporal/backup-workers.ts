@@ -76,8 +76,8 @@ export function attemptStatusOf(ownId: number, pending: readonly Pending[], work
   const earlier = pending.filter((a) => Number(a.activityId) < ownId);
   const switchover = earlier.find((a) => a.activityType?.name === 'settlePrimary');
   if (switchover?.state === scheduled) return 'queued';
-  if (switchover?.state !== started || switchover.attempt !== 1 || switchover.lastWorkerIdentity === worker)
-    return 'over';
+  if (switchover?.state !== started || switchover.attempt !== 1) return 'over';
+  if (workerName(switchover.lastWorkerIdentity) === workerName(worker)) return 'over';
   // A backup task in the process that runs the switchover cannot take over, so its heartbeats do not count.
   const backups = earlier.filter(
     (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== switchover.lastWorkerIdentity,

@@ -14,8 +14,13 @@ const { version: packageVersion } = JSON.parse(
 /** The version of the rollgate package. */
 export const version = packageVersion;
 
-/** Returns the SDK's default identity, `<pid>@<host>`, followed by the rollgate version. */
-export const workerIdentity = (): string => `${process.pid}@${hostname()} rollgate/${version}`;
+/** Returns the SDK's default identity, `<pid>@<host>`, followed by any inventory key fingerprint and the rollgate version. */
+export const workerIdentity = (fingerprint?: string): string =>
+  `${process.pid}@${hostname()}${fingerprint === undefined ? '' : ` inventory/${fingerprint}`} rollgate/${version}`;
+
+/** Returns the fingerprint of a worker's inventory key, or undefined if the worker has no inventory. */
+export const inventoryKeyOf = (identity: string): string | undefined =>
+  / inventory\/(\S+)/.exec(identity)?.[1];
 
 /** Returns the `<pid>@<host>` part of an identity. */
 export const workerName = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';

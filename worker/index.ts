@@ -23,6 +23,13 @@ import { attemptStatusReader, backupQueue, listBackupQueues } from '../temporal/
 import { createTrainPorts } from '../trains/ports.js';
 import { workerIdentity } from '../temporal/worker-identity.js';
 import { wireDependencies } from './wiring.js';
+import { createLaunchActivities } from '../requests/activities.js';
+import { createHookActivities } from '../hooks/activities.js';
+import { createPolicyActivities } from '../inventory/policy/activities.js';
+import { createCallerLookup } from '../inventory/caller.js';
+import { guardActivities } from '../inventory/guard.js';
+import { openInventory } from '../inventory/open.js';
+import { withTrustedMetrics } from '../inventory/rules/trains.js';
 import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
 
 /*
@@ -37,9 +44,6 @@ export {
   discoverCluster,
   discoverUpgrade,
 } from '../discovery/index.js';
-import { createLaunchActivities } from '../requests/activities.js';
-import { createHookActivities } from '../hooks/activities.js';
-import { createPolicyActivities } from '../inventory/policy/activities.js';
 
 /** Options for {@link runWorker}. */
 export interface WorkerOptions {
@@ -47,6 +51,16 @@ export interface WorkerOptions {
   readonly taskQueue?: string;
   /** The directory in which the worker stores report files and probe journals. The default is `artifacts`. */
   readonly artifacts?: string;
+  /**
+   * The inventory, which is a directory of Cluster documents. Requests can refer to these clusters by name, and the worker
+   * rejects any other host, command or secret reference. By default, the worker accepts any definition from a caller.
+   */
+  readonly clusters?: string;
+  /**
+   * A secret reference, such as `env:NAME`, to the key that authenticates the definitions that runs have pinned. All workers
+   * on a task queue need the same key. It requires `clusters`. By default, a key is generated in the `artifacts` directory.
+   */
+  readonly inventoryKey?: string;
   /**
    * The plugin modules to load, as paths relative to the current directory or as `file:` URLs. All workers on a task queue
    * must load the same plugins.
@@ -106,12 +120,15 @@ const maxConcurrentActivities = 1000;
  * ```
  *
  * @throws A `RollgateError` with code `PLUGIN_REFUSED` if a plugin or codec is invalid, `TEMPORAL_UNREACHABLE` if the
- *   connection fails, or `USAGE` if the connection settings or the metrics address are invalid.
+ *   connection fails, or `USAGE` if the connection settings or the metrics address are invalid. An invalid inventory
+ *   causes `SPEC_INVALID` or `SPEC_UNREADABLE`.
  */
 export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   const plugins = await loadPlugins(options.plugins ?? []);
   const payloadCodecs = options.codec === undefined ? undefined : await loadCodec(options.codec);
   const logger = options.logger ?? createLogger();
+  const artifacts = options.artifacts ?? 'artifacts';
+  const inventory = await openInventory({ ...options, artifacts, plugins, logger });
   installRuntime(logger, options.metrics);
   const taskQueue = options.taskQueue ?? defaultTaskQueue;
   const { connection, namespace } = await connectTemporal();
@@ -121,7 +138,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     const missing = await ensureSearchAttributes(connection, namespace, logger);
     const temporal = await readNamespaceId(connection, namespace);
     const deps = {
-      ...wireDependencies({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
+      ...wireDependencies({ artifacts, plugins, temporal }),
       workflows: createWorkflowLookup(connection, namespace),
       // Lists the task queues of the backup workers.
       standBys: () => listBackupQueues(connection, namespace, taskQueue),
@@ -132,11 +149,15 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     };
     const client = new Client({ connection, namespace, dataConverter });
     const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
+    const callers = createCallerLookup(client);
+    const guarded = (activities: object): object =>
+      inventory ? guardActivities(activities, { ...inventory, callers, secrets: deps.secrets }) : activities;
+    const readInventory = inventory && (async () => (await inventory.read()).clusters);
     native = await NativeConnection.connect(nativeConnectOptions());
     const common = {
       connection: native,
       namespace,
-      identity: workerIdentity(),
+      identity: workerIdentity(inventory?.sealer.fingerprint),
       dataConverter,
       interceptors: options.interceptors,
       maxConcurrentActivityTaskExecutions: maxConcurrentActivities,
@@ -151,20 +172,20 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       workflowBundle: {
         codePath: dataConverter ? distPath('../workflow-bundle-encoded.cjs') : workflowBundle,
       },
-      activities: {
+      activities: guarded({
         ...createActivities(deps),
-        ...createTrainActivities(deps, train),
-        ...createLaunchActivities({ client, plugins, missing }),
+        ...createTrainActivities(deps, inventory ? withTrustedMetrics(train, inventory.read) : train),
+        ...createLaunchActivities({ client, plugins, missing, readInventory }),
         ...createHookActivities(deps),
         ...createPolicyActivities(deps),
-      },
+      }),
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxCachedWorkflows: options.maxCachedWorkflows,
     });
     const backupWorker = await Worker.create({
       ...common,
       taskQueue: backupQueue(taskQueue, common.identity),
-      activities: createBackupWorkerActivities(deps, attemptStatusReader(connection, namespace)),
+      activities: guarded(createBackupWorkerActivities(deps, attemptStatusReader(connection, namespace))),
     });
     logger.info({ taskQueue, namespace }, 'worker started');
     const shutdown = new AbortController();

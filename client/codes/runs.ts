@@ -264,6 +264,11 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
     means: "The request contains a host, command or secret reference that is not in the worker's inventory.",
     help: "Add the definition to the workers' `--clusters` directory, or refer to the cluster by name.",
   },
+  INVENTORY_KEY_MISMATCH: {
+    means:
+      'The run was planned by a worker with a different inventory key, so this worker cannot verify its pinned definitions.',
+    help: 'Give all workers the key that planned the run with `--inventory-key`, then retry. `rollgate doctor` shows the key fingerprint of each worker.',
+  },
   POLICY_VIOLATED: {
     means:
       "The cluster's `policy` does not allow the request, or a required signature is missing or invalid.",

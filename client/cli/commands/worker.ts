@@ -9,6 +9,13 @@ import { exitCodes } from '../print-error.js';
 
 /* Implements `rollgate worker`, and `rollgate doctor`, which checks Temporal, the workers and the nodes. */
 
+interface WorkerFlags {
+  readonly artifacts: string;
+  readonly clusters?: string;
+  readonly inventoryKey?: string;
+  readonly metrics?: string;
+}
+
 export function workerCommand(cli: Cli): Command {
   return new Command('worker')
     .description(
@@ -16,26 +23,34 @@ export function workerCommand(cli: Cli): Command {
     )
     .option('--artifacts <directory>', 'Directory for run reports', 'artifacts')
     .option(
+      '--clusters <directory>',
+      'Load the inventory from this directory, and reject any other host, command or secret reference',
+    )
+    .option(
+      '--inventory-key <reference>',
+      'Secret reference (env:NAME or file:/path) to a key that all workers with --clusters share (default: generated in the --artifacts directory)',
+    )
+    .option(
       '--metrics <ip:port>',
       'Serve Prometheus metrics at /metrics on this address, including metrics for waiting runs and release trains',
     )
     .action(
-      cli.gracefulAction(
-        async (invocation, options: { readonly artifacts: string; readonly metrics?: string }) => {
-          // Import the worker lazily, because most commands need neither the native Temporal module nor the
-          // drivers.
-          const { runWorker } = await import('../../../worker/index.js');
-          await runWorker({
-            taskQueue: invocation.taskQueue,
-            artifacts: options.artifacts,
-            metrics: options.metrics,
-            plugins: invocation.plugins,
-            codec: invocation.codec,
-            signal: invocation.context.signal,
-          });
-          return exitCodes.done;
-        },
-      ),
+      cli.gracefulAction(async (invocation, options: WorkerFlags) => {
+        // Import the worker lazily, because most commands need neither the native Temporal module nor the
+        // drivers.
+        const { runWorker } = await import('../../../worker/index.js');
+        await runWorker({
+          taskQueue: invocation.taskQueue,
+          artifacts: options.artifacts,
+          clusters: options.clusters,
+          inventoryKey: options.inventoryKey,
+          metrics: options.metrics,
+          plugins: invocation.plugins,
+          codec: invocation.codec,
+          signal: invocation.context.signal,
+        });
+        return exitCodes.done;
+      }),
     );
 }
 

@@ -1,0 +1,101 @@
+import type { LaunchActivities } from '../../core/api/launch.js';
+import type { HookActivities } from '../../core/hooks/state.js';
+import type { PolicyActivities } from '../../core/policy/state.js';
+import type { TrainActivities } from '../../core/ports/train.js';
+import {
+  type Activities,
+  type BackupWorkerActivities,
+  changingActivities,
+  changingMigrationActivities,
+} from '../../core/run/activities.js';
+import { inputRules } from './inputs.js';
+import { fields, inert, type Rule } from './rule.js';
+import { ownRunId } from './run-values.js';
+import { trainAction } from './trains.js';
+
+/* Lists the activities that a worker with an inventory executes. A missing activity or input key is a type error. */
+
+type RunActivities = Activities & BackupWorkerActivities & HookActivities & PolicyActivities;
+type AllActivities = RunActivities & TrainActivities & LaunchActivities;
+type Input<A extends keyof AllActivities> = Parameters<AllActivities[A]>[0];
+
+/** The activities that pin the definitions in their input. */
+export const planActivities = [
+  'makePlan',
+  'makeDrainPlan',
+  'makeSwitchPlan',
+  'makePipelinePlan',
+  'makeFormationPlan',
+  'makeGrowthPlan',
+  'makeStoragePlan',
+  'makeMigrationPlan',
+] as const;
+
+const runActivities = [
+  ...planActivities,
+  ...changingActivities,
+  ...changingMigrationActivities,
+  'auditFence',
+  'awaitGates',
+  'awaitStall',
+  'compareCopies',
+  'compareDefinitions',
+  'findAbandonedConsumers',
+  'findObstacles',
+  'findStalledConsumers',
+  'findStandBys',
+  'hashRanges',
+  'identifyNodes',
+  'inspectFormation',
+  'listTables',
+  'locateMismatches',
+  'lookAtCalendars',
+  'observeBackups',
+  'observeCluster',
+  'observeMembers',
+  'observeSides',
+  'observeStorage',
+  'readRouting',
+  'readSetting',
+  'readWire',
+  'readWriteLedger',
+  'rehearseGrowth',
+  'rehearseRestart',
+  'rehearseStorage',
+  'runCheck',
+  'sendNotification',
+  'standBy',
+  'synchronousRequest',
+  'tryWrites',
+  'verifyArtifact',
+  'watchFence',
+  'watchPrimaries',
+  'watchProbe',
+  'watchWriters',
+] as const;
+
+const runInput = fields<Input<keyof RunActivities>>(inputRules);
+const actionInput = fields<Input<'actForTrain'>>({
+  runId: ownRunId,
+  action: inert,
+  spec: inert,
+  pack: inert,
+});
+
+const otherActivities: Record<Exclude<keyof AllActivities, (typeof runActivities)[number]>, Rule> = {
+  // Resolution only parses the request. The guard checks the result.
+  resolveRequest: fields<Input<'resolveRequest'>>({ operation: inert, request: inert }),
+  // Any client in the namespace can send the same update.
+  forwardUpdate: fields<Input<'forwardUpdate'>>({ to: inert, action: inert, payload: inert }),
+  // `withTrustedMetrics` checks each metric when the activity queries it.
+  watchTrain: fields<Input<'watchTrain'>>({ runId: ownRunId, train: inert }),
+  async actForTrain(...args) {
+    await actionInput(...args);
+    await trainAction(...args);
+  },
+};
+
+export const activityRules: ReadonlyMap<string, Rule> = new Map([
+  ...runActivities.map((name) => [name, runInput] as const),
+  ...Object.entries(otherActivities),
+]);
