@@ -4,6 +4,7 @@ import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { comparesCopies } from '../core/plan/capabilities.js';
 import { type Check, CheckFailure, fails, type Finding, passes, skipped } from './check.js';
 import type { Harness } from './harness.js';
+import { timeoutSignal } from '../util/timeout-signal.js';
 
 /*
  * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
@@ -129,7 +130,7 @@ const compareMs = 3000;
  */
 async function comparisonPasses({ system, cluster, ctx, capabilities }: Harness): Promise<boolean> {
   if (!system.backup || !comparesCopies(await capabilities())) return false;
-  const signal = AbortSignal.any([ctx.signal, AbortSignal.timeout(compareMs)]);
+  const signal = timeoutSignal(compareMs, ctx.signal);
   try {
     return (await system.backup.compare(cluster, { ...ctx, signal })).verdict === 'pass';
   } catch (error) {

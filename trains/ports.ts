@@ -1,8 +1,8 @@
 import type { SecretResolver } from '../core/index.js';
 import type { TrainPorts } from '../core/ports/train.js';
-import { createNotify } from './notify.js';
+import { createNotify } from '../hooks/notify.js';
 import { unpack } from '../temporal/train-payload.js';
-import { createMetric } from './prometheus.js';
+import { createMetric } from '../hooks/prometheus.js';
 import { createTrainRuns } from './runs.js';
 
 /**

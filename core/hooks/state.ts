@@ -1,5 +1,6 @@
 import type { ClusterSpec } from '../spec.js';
 import type { CheckSpec, NotifyTarget } from './spec.js';
+import type { Delivery } from './delivery.js';
 
 /* The state and activities of custom checks and notifications. */
 
@@ -34,7 +35,20 @@ export interface Message {
   readonly commands?: readonly string[];
 }
 
-export interface HookState {}
+export interface PendingDelivery {
+  /** The URL or secret reference of the receiver. */
+  readonly receiver: string;
+  attempts: number;
+  /** The earliest time of the next attempt, in milliseconds since the epoch. */
+  notBefore: number;
+}
+
+export interface HookState {
+  /** Set if custom checks were still due after the last step of the run. */
+  onlyChecksRemain?: true;
+  /** The latest notification, and its deliveries that have neither succeeded nor been abandoned. */
+  notification?: { readonly id: string; pending: readonly PendingDelivery[] };
+}
 
 interface HookInput {
   readonly cluster: ClusterSpec;
@@ -49,5 +63,5 @@ export interface HookActivities {
   /** Makes one attempt to deliver a notification. */
   sendNotification(
     input: HookInput & { readonly to: NotifyTarget; readonly message: Message },
-  ): Promise<void>;
+  ): Promise<Delivery>;
 }

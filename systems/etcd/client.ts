@@ -3,6 +3,7 @@ import { Agent, request } from 'undici';
 import { z, type ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../core/index.js';
+import { timeoutSignal } from '../../util/timeout-signal.js';
 import { isUnreachable } from '../failures.js';
 import { callGrpc } from './grpc.js';
 import { createLogins, type Token } from './logins.js';
@@ -113,10 +114,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
         },
         headersTimeout: timeout,
         bodyTimeout: timeout,
-        signal: AbortSignal.any([
-          AbortSignal.timeout(path.endsWith('/snapshot') ? 3_600_000 : timeout),
-          ...(options.signal ? [options.signal] : []),
-        ]),
+        signal: timeoutSignal(path.endsWith('/snapshot') ? 3_600_000 : timeout, options.signal),
       });
     } catch (error) {
       options.signal?.throwIfAborted();
@@ -179,8 +177,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
       withToken(cluster, node, async (token) => {
         const settings = settingsOf(cluster);
         const { address } = nodeSpec(cluster, node);
-        const timeout = AbortSignal.timeout(options.timeoutMs ?? settings.requestTimeout);
-        const signal = AbortSignal.any([timeout, ...(options.signal ? [options.signal] : [])]);
+        const signal = timeoutSignal(options.timeoutMs ?? settings.requestTimeout, options.signal);
         const origin = `${settings.tls ? 'https' : 'http'}://${address}`;
         try {
           return await callGrpc({ origin, tls: readTlsFiles(settings), method, message, token, signal });

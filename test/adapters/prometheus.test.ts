@@ -11,7 +11,7 @@ import { installCondaBinary } from '../../lab/conda-forge.js';
 import { cacheDirectory } from '../../lab/find-binary.js';
 import { freePort } from '../../lab/free-port.js';
 import { createSecretResolver } from '../../registry/secrets.js';
-import { createMetric } from '../../trains/prometheus.js';
+import { createMetric } from '../../hooks/prometheus.js';
 
 const { signal } = new AbortController();
 let [directory, prometheus] = ['', ''];

@@ -1,5 +1,6 @@
 import { CancellationScope } from '@temporalio/workflow';
 import { endGates } from '../../core/gates/step-gates.js';
+import { receiversOf } from '../../core/hooks/run-message.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
@@ -18,6 +19,7 @@ import {
 } from './consumers.js';
 import { failStep, toRunFailure, now } from './failure.js';
 import { passGates } from './gates.js';
+import { notifyOfEnd } from './notifications.js';
 import { tryFinalWrite } from './probe-stalls.js';
 import { publish } from './publish.js';
 import { addEvent, recordEvent } from './record.js';
@@ -199,6 +201,8 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
     text: `The run ${outcomeTexts[outcome]}`,
     outcome,
   });
+  // Notify first, so that the report includes a failed delivery.
+  if (receiversOf(state).length > 0) await notifyOfEnd(run);
   try {
     await act('writeReport', 'Write the summary and report', { ...run.target, state });
   } catch (error) {

@@ -1,8 +1,10 @@
 import type { Ending, Work } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
-import { type StepResult, applyInterrupt } from './attempt.js';
+import { applyInterrupt } from './attempt.js';
+import { type Iteration, withChecks } from './checks.js';
 import { Interrupted } from './failure.js';
+import { notifyOfWaits } from './notifications.js';
 import { withProbeMonitor } from './probe-stalls.js';
 import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
@@ -10,21 +12,18 @@ import { safePoint } from './safe-point.js';
 /**
  * The control loop of every kind of run. Calls `iterate`, which observes the cluster and executes one step,
  * until the run completes, fails or is aborted. Pause, rollback and abort requests are applied between
- * iterations.
+ * iterations, and custom checks run as iterations of their own.
  *
  * `work` labels its status. `iterate` returns `done` after a step, `complete` if no step remains, and
  * `give-up` after an unrecoverable failure. Meanwhile, `withProbeMonitor` reports if the run's continuous
  * test writes stall.
  */
 export const loop: typeof runIterations = (run, work, iterate) =>
-  withProbeMonitor(run, () => runIterations(run, work, iterate));
+  withProbeMonitor(run, () => runIterations(run, work, withChecks(run, iterate)));
 
-async function runIterations<R extends Run>(
-  run: R,
-  work: Work,
-  iterate: (run: R) => Promise<StepResult | 'complete'>,
-): Promise<Ending> {
+async function runIterations<R extends Run>(run: R, work: Work, iterate: Iteration<R>): Promise<Ending> {
   const { state } = run;
+  void notifyOfWaits(run);
   for (;;) {
     try {
       // Waits during a pause, may continue as new, and throws `Interrupted` for a rollback or abort request.

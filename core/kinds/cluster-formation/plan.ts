@@ -16,6 +16,7 @@ import { knownMembers, membersOf, votersOf } from '../../run/members.js';
 import type { ClusterSpec, FormationStage } from '../../spec.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, formationRefusals } from './refusals.js';
+import { checkNotes } from '../../hooks/configured-checks.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -46,7 +47,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     // In a stored plan, `windows` lists the acknowledged risks and `means` the system's capabilities.
     windows: [],
     means: storedCapabilities(input.capabilities),
-    notes: notesOf(input),
+    notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,

@@ -11,6 +11,7 @@ import { reverseAsynchronous, withoutAccepted } from './loss.js';
 import type { MigrationView, Pair, Side } from './migration.js';
 import { type Draft, stepsFromStandby } from './standby-plan.js';
 import { maxValidationAgeMs } from './undo.js';
+import { checkNotes } from '../../hooks/configured-checks.js';
 
 export interface MigrationPlanInput {
   readonly pair: Pair;
@@ -44,6 +45,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
   const decided = {
     pair: { source: hashedFields(pair.source), destination: hashedFields(pair.destination) },
     migration,
+    checks: pair.source.checks,
     kind,
     versions: view?.versions,
     steps: decidedSteps(steps),
@@ -59,7 +61,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
     steps,
     refusals,
     windows: risksOf(input),
-    notes: view ? notesOf(view) : [],
+    notes: [...(view ? notesOf(view) : []), ...checkNotes(pair.source, migration, nodes)],
     routineNotes: view?.routineNotes ?? [],
     clientImpact: clientImpactOf(input),
     pointOfNoReturn: kind === 'possible' ? 'accept' : undefined,

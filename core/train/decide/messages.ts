@@ -1,4 +1,4 @@
-import type { NotifyTarget } from '../spec.js';
+import { type Delivery, describeReceiver, messageId, receiverKey } from '../../hooks/delivery.js';
 import type { TrainMessage, Undelivered } from '../state.js';
 import { clipText } from '../text.js';
 import { addAction, type Draft, iso, logEvent } from './draft.js';
@@ -17,12 +17,6 @@ const maxUndelivered = 20;
 const initialDelayMs = 10_000;
 const maxDelayMs = 900_000;
 
-const keyOf = (to: NotifyTarget): string => to.slack ?? to.webhook ?? '';
-
-/** Describes a receiver for display. The URL path is omitted because it may contain a secret. */
-export const describeReceiver = ({ slack, webhook = '' }: NotifyTarget): string =>
-  slack === undefined ? `webhook ${webhook.replace(/^(https?:\/\/[^/?]+).*/, '$1')}` : 'Slack';
-
 /**
  * Queues a notification for every receiver. A full queue drops its second message, because the first may be
  * in flight.
@@ -39,7 +33,7 @@ export function queueNotification(
   const { train, progress, at } = draft;
   const { name } = train.spec;
   const message = {
-    id: `${train.id}/${kind}/${key}`,
+    id: messageId(train.id, kind, key),
     kind,
     train: name,
     at,
@@ -49,7 +43,7 @@ export function queueNotification(
   // Only a receiver's oldest message is ever attempted, so this counts the failing receivers.
   const failingCount = progress.outbox.filter((m) => m.error !== undefined).length;
   for (const to of train.spec.notify) {
-    const queue = progress.outbox.filter((m) => keyOf(m.to) === keyOf(to));
+    const queue = progress.outbox.filter((m) => receiverKey(m.to) === receiverKey(to));
     const limit = queue[0]?.error === undefined ? maxUndelivered : Math.floor(maxUndelivered / failingCount);
     const dropped = queue.length >= limit ? queue[1] : undefined;
     if (dropped)
@@ -70,20 +64,21 @@ export function deliverNotifications(draft: Draft): void {
   for (const { action, outcome } of train.outcomes) {
     if (action.kind !== 'notify') continue;
     progress.outbox = progress.outbox.flatMap((m): Undelivered[] => {
-      if (m.message.id !== action.message.id || keyOf(m.to) !== keyOf(action.to)) return [m];
-      const wasDelivered = outcome.kind !== 'unknown';
-      if (wasDelivered) return [];
-      const delayMs = Math.min(maxDelayMs, initialDelayMs * 2 ** m.tries);
-      return [{ ...m, tries: m.tries + 1, nextAt: iso(now + delayMs), error: outcome.why }];
+      if (m.message.id !== action.message.id || receiverKey(m.to) !== receiverKey(action.to)) return [m];
+      return outcome.kind === 'unknown' ? afterFailure(draft, m, outcome) : [];
     });
   }
   // Drop the messages for receivers that were removed from the configuration.
-  progress.outbox = progress.outbox.filter((m) => train.spec.notify.some((to) => keyOf(to) === keyOf(m.to)));
-  const inFlight = new Set(draft.actionsInFlight.flatMap((a) => (a.kind === 'notify' ? [keyOf(a.to)] : [])));
+  progress.outbox = progress.outbox.filter((m) =>
+    train.spec.notify.some((to) => receiverKey(to) === receiverKey(m.to)),
+  );
+  const inFlight = new Set(
+    draft.actionsInFlight.flatMap((a) => (a.kind === 'notify' ? [receiverKey(a.to)] : [])),
+  );
   for (const to of train.spec.notify) {
-    const oldest = progress.outbox.find((m) => keyOf(m.to) === keyOf(to));
-    if (!oldest || inFlight.has(keyOf(to)) || Date.parse(oldest.nextAt) > now) continue;
-    inFlight.add(keyOf(to));
+    const oldest = progress.outbox.find((m) => receiverKey(m.to) === receiverKey(to));
+    if (!oldest || inFlight.has(receiverKey(to)) || Date.parse(oldest.nextAt) > now) continue;
+    inFlight.add(receiverKey(to));
     addAction(draft, {
       kind: 'notify',
       title: `Notify ${describeReceiver(to)} (${oldest.message.kind})`,
@@ -91,4 +86,22 @@ export function deliverNotifications(draft: Draft): void {
       to,
     });
   }
+}
+
+/** Reschedules a message whose delivery failed, or drops it if the receiver rejected it permanently. */
+function afterFailure(
+  draft: Draft,
+  entry: Undelivered,
+  { why, isPermanent, retryAfterMs = 0 }: Extract<Delivery, { kind: 'unknown' }>,
+): Undelivered[] {
+  if (isPermanent !== true) {
+    const delayMs = Math.max(retryAfterMs, Math.min(maxDelayMs, initialDelayMs * 2 ** entry.tries));
+    return [{ ...entry, tries: entry.tries + 1, nextAt: iso(draft.now + delayMs), error: why }];
+  }
+  const { progress } = draft;
+  // The workflow uses the last event of an ended train as its closing message.
+  const closing = progress.endedAt === undefined ? [] : progress.events.splice(-1);
+  logEvent(draft, `Could not deliver a notification (giving up): ${why}`);
+  progress.events.push(...closing);
+  return [];
 }

@@ -38,6 +38,8 @@ import {
   waitUntilIdle,
   workerOptions,
 } from '../../support/temporal-worker.js';
+import { createHookActivities } from '../../../hooks/activities.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 
 /*
  * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
@@ -252,9 +254,9 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
       .find(([, its]) => its === (input.cluster ?? input.pair?.source)?.name)?.[0]
       .onTask(name, input);
   const engine = await begin(
-    withTaskHook(
-      onTask,
-      createActivities({
+    withTaskHook(onTask, {
+      ...createHookActivities({ secrets: createSecretResolver() }),
+      ...createActivities({
         system: (cluster) => of(cluster).system(cluster),
         host: (node) => hostOf(models, node),
         router: (cluster) => of(cluster).router(cluster),
@@ -274,7 +276,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),
         writeArtifacts: (state) => of({ name: state.run.cluster }).writeArtifacts(state),
       }),
-    ),
+    }),
   );
   const start = async (type: WorkflowType, cluster: ClusterSpec, input: unknown): Promise<TestRun> =>
     testRun(await engine.start(type, `rollgate/${cluster.name}`, input));

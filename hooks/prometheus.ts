@@ -3,9 +3,9 @@ import { messageOf, type SecretResolver } from '../core/index.js';
 import type { TrainPorts } from '../core/ports/train.js';
 import { duration } from '../core/format.js';
 import type { MetricVerdict } from '../core/train/decide/halt.js';
-import type { MetricCheck } from '../core/train/spec.js';
+import type { MetricQuery } from '../core/hooks/spec.js';
+import { sendRequest } from './http.js';
 
-const requestTimeoutMs = 10_000;
 /**
  * The maximum age of a result. Prometheus omits older series, but a caching proxy can return a stale
  * response.
@@ -33,40 +33,56 @@ const QueryResponse = z.union([
 const unknown = (observed: string): MetricVerdict => ({ verdict: 'unknown', observed });
 
 /**
- * Creates the function that evaluates a release train's metric check with a Prometheus query. A single recent
- * number is compared with the limits. An error, an empty or stale result, several series or NaN yields
- * `unknown`.
+ * Evaluates a query on the Prometheus server at `server`. A single recent number is compared with the limits. An error,
+ * an empty or stale result, several series or NaN yields `unknown`.
  */
-export const createMetric =
-  (secrets: SecretResolver): TrainPorts['metric'] =>
-  async (check, signal) => {
-    try {
-      const base = check.prometheus.replace(/\/+$/, '');
-      const token = check.token === undefined ? undefined : await secrets.resolve(check.token);
-      const url = `${base}/api/v1/query?${new URLSearchParams({ query: check.query }).toString()}`;
-      const response = await fetch(url, {
-        headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-        signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
-      });
-      const text = await response.text();
-      const body = QueryResponse.safeParse(text.startsWith('{') ? JSON.parse(text) : undefined).data;
-      const verdict = body
-        ? evaluate(check, body)
-        : unknown(`${base} did not return a valid Prometheus response (HTTP status ${response.status})`);
-      return { ...verdict, observed: secrets.redact(verdict.observed) };
-    } catch (error) {
-      const cause = error instanceof Error ? (error.cause ?? error) : error;
-      return unknown(secrets.redact(`could not query Prometheus: ${messageOf(cause)}`));
+export async function queryMetric(
+  server: string,
+  metric: MetricQuery,
+  secrets: SecretResolver,
+  signal: AbortSignal,
+): Promise<MetricVerdict & { readonly retryAfterMs?: number }> {
+  const { query, token, basicAuth } = metric;
+  const base = server.replace(/\/+$/, '');
+  const url = `${base}/api/v1/query?${new URLSearchParams({ query }).toString()}`;
+  try {
+    const request = { url, token, basicAuth, followsRedirects: true };
+    const { body, summary, retryAfterMs } = await sendRequest(request, secrets, signal);
+    const response = QueryResponse.safeParse(body.startsWith('{') ? JSON.parse(body) : undefined).data;
+    const { verdict, observed } = response
+      ? evaluate(metric, response)
+      : unknown(`${base} did not return a valid Prometheus response (${summary})`);
+    return { verdict, observed: secrets.redact(observed), retryAfterMs };
+  } catch (error) {
+    return unknown(secrets.redact(`could not query Prometheus: ${messageOf(error)}`));
+  }
+}
+
+/** Creates the function with which trains poll their metrics. It repeats a failed result until `Retry-After` expires. */
+export function createMetric(secrets: SecretResolver): TrainPorts['metric'] {
+  const throttled = new Map<string, MetricVerdict>();
+  return async (check, signal) => {
+    const key = JSON.stringify(check);
+    const previous = throttled.get(key);
+    if (previous) return previous;
+    const { retryAfterMs, ...result } = await queryMetric(check.prometheus, check, secrets, signal);
+    if (retryAfterMs !== undefined) {
+      throttled.set(key, result);
+      setTimeout(() => throttled.delete(key), retryAfterMs).unref();
     }
+    return result;
   };
+}
 
 function evaluate(
-  { above = Infinity, below = -Infinity }: MetricCheck,
+  { above = Infinity, below = -Infinity }: MetricQuery,
   body: z.infer<typeof QueryResponse>,
 ): MetricVerdict {
   if (body.status === 'error') return unknown(`Prometheus returned an error: ${body.error}`);
-  // A distributed store uses warnings to report a partial response.
-  if (body.warnings.length > 0) return unknown(`Prometheus returned a warning: ${body.warnings.join('; ')}`);
+  // A distributed store uses warnings to report a partial response. Prometheus 2.48 to 2.53 also list
+  // harmless hints there.
+  const warnings = body.warnings.filter((warning) => !warning.startsWith('PromQL info:'));
+  if (warnings.length > 0) return unknown(`Prometheus returned a warning: ${warnings.join('; ')}`);
   const { data } = body;
   if (!('result' in data))
     return unknown(`the query returned a ${data.resultType} instead of a single number`);

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { TrainMessage } from '../../../core/train/state.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
-import { createNotify } from '../../../trains/notify.js';
+import { createNotify } from '../../../hooks/notify.js';
 
 const message: TrainMessage = {
   id: 'a/halted/1',
