@@ -120,6 +120,7 @@ export async function discoverFromSeed(
   // role, it goes into `primaryAddress` instead. A fixed address that all replicas use replaces `address`.
   let primaryAddress: string | undefined;
   for (const upstream of upstreams.filter((other) => other !== address && !isLoopback(other))) {
+    // An address that only the replicas can reach is of no use in the cluster file, so it is skipped.
     const server = await queryServerInfo(sessions, settings, upstream).catch(() => undefined);
     if (server?.identity !== info.identity || server.inRecovery) continue;
     // SSH may reject the virtual IP, whose host key changes, so try the known address first.

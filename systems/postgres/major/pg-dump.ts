@@ -61,6 +61,7 @@ export async function dumpSchema(
     ...baseEnv,
     ...Object.fromEntries([...conninfo].map(([key, value]) => [variables[key] ?? '', value])),
     PGAPPNAME: `${applicationName} dump`,
+    // The retry below matches the English text of the server's error.
     PGOPTIONS: '-c lc_messages=C',
   };
   const args = [
@@ -97,6 +98,7 @@ async function execute(
 ): Promise<string> {
   const heartbeat = setInterval(() => ctx.heartbeat(), heartbeatMs);
   try {
+    // The limit is about the longest string that Node.js can hold.
     const { stdout } = await run(binary, args, { env, signal: ctx.signal, maxBuffer: 2 ** 29 - 1 });
     return stdout;
   } catch (error) {

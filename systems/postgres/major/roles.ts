@@ -82,6 +82,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
       ]);
     }
     const targetUser = settingsOf(pair.destination).user;
+    // A shared role that rollgate connects as keeps its password, so that the cluster files remain valid.
     const users = [settingsOf(pair.source).user, targetUser];
     for (const statement of [
       ...created.flatMap((role) => roleStatements(role, onTarget.get(role.name))),

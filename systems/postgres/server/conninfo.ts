@@ -29,6 +29,7 @@ function parseUri(text: string): Conninfo {
   const parts = /^\w+:\/\/(?:([^:@/]*)(?::([^@/]*))?@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(text);
   const [user, password, hosts = '', dbname, query = ''] = parts?.slice(1) ?? [];
   const endpoints = hosts.split(',').map((host) => /^\[?(.*?)\]?(?::(\d*))?$/.exec(host) ?? []);
+  // libpq accepts JDBC's `ssl=true` in a URI, but has no such keyword.
   const options = query.replace(/(^|&)ssl=true(?=&|$)/, '$1sslmode=require');
   const named = options.split('&').map((option) => option.split('=', 2));
   const entries = Object.entries({
@@ -93,6 +94,7 @@ export function redirect(conninfo: Conninfo, replica: NodeSpec, upstream: NodeSp
   const targets = targetsOf(conninfo);
   const existing = targets.find((t) => leadsTo(t, replica, upstream));
   const { host, port } = endpointOf(upstream);
+  // A single host is the previous upstream, not a failover list, so it is replaced.
   const others = targets.length === 1 ? [] : targets.filter((t) => t !== existing);
   const changed = withTargets(conninfo, [existing ?? { host, hostaddr: '', port: String(port) }, ...others]);
   return new Map([...changed, ['application_name', replica.id]]);

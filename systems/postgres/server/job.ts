@@ -114,6 +114,7 @@ export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Prom
       'Check whether the host rebooted or its disk is full. A retry restarts the job.',
     );
   } catch (error) {
+    // The cleanup needs a new signal, because the activity's is already aborted.
     if (isCanceled(ctx)) await endJob(host, directory, { ...ctx, signal: new AbortController().signal });
     ctx.signal.throwIfAborted();
     throw error;

@@ -3,7 +3,7 @@ import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } fro
 import { messageOf } from '../../../core/index.js';
 import { fenceBypass } from './objects.js';
 import { locatePrimary, isPrimaryServer } from './primary.js';
-import { hasSqlState } from './query.js';
+import { hasSqlState, isCanceledSyncWait } from './query.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
@@ -67,7 +67,11 @@ interface ProbedNode {
   usesScratchDatabase?: boolean;
 }
 
-/** The probe stands for an application, so a fenced database must reject it even if it uses rollgate's role. */
+/**
+ * The probe stands for an application, so a fenced database must reject it even if it uses rollgate's role.
+ * It still overrides a read-only default, which an operator may have set on a writable primary. That option
+ * alone does not pass a fence, which rejects either the login or, with a trigger, the write.
+ */
 const subjectToFence = (config: ClientConfig): ClientConfig => ({
   ...config,
   options: config.options?.replace(fenceBypass, '-c default_transaction_read_only=off'),
@@ -108,15 +112,22 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   let writeSession: Session | undefined;
   let readSession: Session | undefined;
   const candidates = new Map<string, Session>();
+  let finishedSearches = 0;
   const closeCandidates = (): void => {
+    finishedSearches += 1;
     for (const session of candidates.values()) session.end();
     candidates.clear();
   };
   const findPrimary = async (timeoutMs: number): Promise<Session> => {
+    const search = finishedSearches;
     const primary = await firstSuccess(
       nodes.map(async (endpoint) => {
         const existing = candidates.get(endpoint.node);
         const session = existing && !existing.lost() ? existing : await open(endpoint, timeoutMs);
+        if (search !== finishedSearches) {
+          session.end();
+          throw new Error(`${endpoint.node} accepted the connection after the search had finished`);
+        }
         candidates.set(endpoint.node, session);
         try {
           if (await isPrimaryServer(session.client)) return { node: endpoint.node, session };
@@ -143,12 +154,10 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
         }
       }
       const session = writeSession;
-      session.warned = false;
+      session.syncWaitCanceled = false;
       try {
         await session.client.query(insert, [key.runId, key.writer, key.seq]);
-        // The notice "canceling the wait for synchronous replication" means that the commit may exist only on
-        // this node.
-        if (wasWarned(session))
+        if (wasSyncWaitCanceled(session))
           return { kind: 'unknown', reason: 'the wait for synchronous replication was canceled' };
         return { kind: 'acknowledged' };
       } catch (error) {
@@ -188,13 +197,13 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
 }
 
 /** The notice handler sets this flag during a query. A function hides it from TypeScript's narrowing. */
-const wasWarned = (session: Session): boolean => session.warned;
+const wasSyncWaitCanceled = (session: Session): boolean => session.syncWaitCanceled;
 
 interface Session {
   readonly client: Client;
   /** Whether the session has been closed or has failed. */
   lost(): boolean;
-  warned: boolean;
+  syncWaitCanceled: boolean;
   end(): void;
 }
 
@@ -229,14 +238,14 @@ async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
   const session: Session = {
     client,
     lost: () => ended || lost() !== undefined,
-    warned: false,
+    syncWaitCanceled: false,
     end: () => {
       ended = true;
       end().catch(() => undefined);
     },
   };
-  client.on('notice', () => {
-    session.warned = true;
+  client.on('notice', (notice) => {
+    if (isCanceledSyncWait(notice)) session.syncWaitCanceled = true;
   });
   return session;
 }

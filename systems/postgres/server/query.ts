@@ -89,6 +89,13 @@ export const currentDatabaseOid = '(SELECT oid FROM pg_database WHERE datname = 
 export const isQueryTimeout = (error: unknown): boolean =>
   error instanceof Error && error.message === 'Query read timeout';
 
+/**
+ * Whether a notice reports a canceled wait for synchronous standbys, after which the commit may exist only on
+ * the primary. The routine identifies it, because its text is localized and it has no SQLSTATE of its own.
+ */
+export const isCanceledSyncWait = (notice: { readonly routine?: string | undefined }): boolean =>
+  notice.routine === 'SyncRepWaitForLSN';
+
 /** Returns the SQLSTATE of an error. https://www.postgresql.org/docs/17/errcodes-appendix.html */
 export const sqlState = (error: unknown): string => errorCode(error) ?? '';
 

@@ -13,12 +13,13 @@ import { waitUntil } from '../../../util/poll.js';
 import { bypassDdlGuard, probeRole } from './objects.js';
 import { filterNodes, onPrimary, primaryOrError, locatePrimary, serverOf } from './primary.js';
 import {
-  yieldsRows,
-  hasSqlState,
   hasRollgateSchema,
+  hasSqlState,
+  isCanceledSyncWait,
   nullableLiteral,
   pollUntilEmpty,
   relationExists,
+  yieldsRows,
 } from './query.js';
 import {
   createScratchDatabase,
@@ -175,8 +176,8 @@ function findLaggingNodes(sessions: Sessions, cluster: ClusterSpec, scratch: Clu
  */
 async function writeCanary(client: ClientBase, canary: string, token: string): Promise<boolean> {
   let canceled = false;
-  const cancel = (): void => {
-    canceled = true;
+  const cancel = (notice: { readonly routine?: string | undefined }): void => {
+    canceled ||= isCanceledSyncWait(notice);
   };
   client.on('notice', cancel);
   try {

@@ -257,6 +257,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         }
       } catch (error) {
         signal?.throwIfAborted();
+        // A wrong server needs an operator, so this error must not become a retryable one.
         if (error instanceof RollgateError && error.code === 'IDENTITY_CHANGED') throw error;
         throw unreachable(id, node.address, error);
       }

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import { currentSettings, scalar } from './query.js';
+import { currentSettings, queryValues, scalar } from './query.js';
 
 /* Reads and changes the settings that `ALTER SYSTEM` stores in postgresql.auto.conf. */
 
@@ -25,9 +25,12 @@ export const queryBaseSetting = (client: ClientBase, name: string): Promise<stri
     [name],
   );
 
+const loadedFromAutoConf = `SELECT name FROM pg_settings
+  WHERE source = 'configuration file' AND sourcefile LIKE '%/postgresql.auto.conf' AND NOT pending_restart`;
+
 /**
- * Sets the values, or resets those that are `undefined`, and waits until the reload takes effect. Values must
- * be formatted as `SHOW` prints them. https://www.postgresql.org/docs/17/sql-altersystem.html
+ * Sets the values, or resets those that are `undefined`, and waits until the reload takes effect.
+ * https://www.postgresql.org/docs/17/sql-altersystem.html
  * @throws SYSTEM_REFUSED if another source overrides a setting.
  */
 export async function writeSettings(
@@ -36,7 +39,6 @@ export async function writeSettings(
   settings: Readonly<Record<string, string | undefined>>,
   ctx: EffectContext,
 ): Promise<void> {
-  const loadedAt = await scalar<string>(client, 'SELECT pg_conf_load_time()::text');
   const entries = Object.entries(settings);
   for (const [name, value] of entries) {
     await client.query(
@@ -45,12 +47,17 @@ export async function writeSettings(
         : `ALTER SYSTEM SET ${name} = ${client.escapeLiteral(value)}`,
     );
   }
+  const loadedAt = await scalar<string>(client, 'SELECT pg_conf_load_time()::text');
   await client.query('SELECT pg_reload_conf()');
   let mismatch: readonly [string, string | undefined] | undefined;
   const isInEffect = async (): Promise<boolean> => {
     if ((await scalar<string>(client, 'SELECT pg_conf_load_time()::text')) === loadedAt) return false;
     const shown = await currentSettings(client, ...Object.keys(settings));
-    mismatch = entries.find(([, value], i) => value !== undefined && value !== shown[i]);
+    // `SHOW` normalizes values, such as `100` to `100ms`, so a value loaded from the new file also counts.
+    const loaded = await queryValues<string>(client, loadedFromAutoConf);
+    mismatch = entries.find(
+      ([name, value], i) => value !== undefined && value !== shown[i] && !loaded.includes(name),
+    );
     return mismatch === undefined;
   };
   if (await waitUntil(isInEffect, { timeoutMs: 10_000, pollMs: 20 }, ctx)) return;

@@ -37,6 +37,7 @@ export async function requireSyncStandbys(
   value: string | undefined,
   ctx: EffectContext,
 ): Promise<void> {
+  // The setting has no effect on a standby.
   if (!(await isPrimaryServer(client))) return;
   const rule = parseStandbyNames(
     value ?? (await queryBaseSetting(client, 'synchronous_standby_names')) ?? '',

@@ -96,6 +96,7 @@ export async function awaitSlotSync(
     const copied = failoverSlots("((j->>'synced')::bool AND NOT temporary)");
     const isOn = "SELECT current_setting('sync_replication_slots', true) = 'on'";
     missing = await sessions.withClient(cluster, candidate, async (client) => {
+      // Without synchronization, waiting cannot help. The check `PG_LOGICAL_SLOTS` covers that case.
       if ((await scalar<boolean>(client, isOn)) !== true) return [];
       const synced = await queryValues<string>(client, copied);
       return required.filter((name) => !synced.includes(name));

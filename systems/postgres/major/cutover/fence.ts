@@ -83,10 +83,10 @@ export async function fence(
 ): Promise<SideFence> {
   const deadline = Date.now() + options.timeoutMs;
   const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
-  // `undefined` means that no step has affected clients yet. A resumed fence has already disabled logins.
-  let reached: FenceStep | undefined = prepared.priorFence && 'logins-disabled';
+  // A resumed fence has already disabled logins.
+  let hasInterruptedClients = prepared.priorFence !== undefined;
   const onStep = async (step: FenceStep): Promise<void> => {
-    reached = step;
+    hasInterruptedClients = true;
     await options.onStep?.(step);
   };
   try {
@@ -95,8 +95,11 @@ export async function fence(
     // replicated.
     await requireAllSent(prepared.onSender, prepared.sender.node, direction);
     const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
-    const lockDeadline =
-      prepared.priorFence || !options.hold ? deadline : await pauseClients(prepared, options, deadline, ctx);
+    let lockDeadline = deadline;
+    if (options.hold && !prepared.priorFence) {
+      lockDeadline = await pauseClients(prepared, options, deadline, ctx);
+      hasInterruptedClients = true;
+    }
     return await applyFence(prepared, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
   } catch (error) {
     // Revert after any error, so that clients do not have to wait for an operator.
@@ -104,10 +107,10 @@ export async function fence(
       .abort()
       .then(() => unfence(sessions, pair, direction, ctx))
       .catch((undoError: unknown) => {
-        throw revertFailedError(prepared.sender.node, error, undoError, reached);
+        throw revertFailedError(prepared.sender.node, error, undoError, hasInterruptedClients);
       });
     // A retryable error would interrupt the clients again without an operator's decision.
-    if (reached !== undefined && isUnreachable(error)) throw lateError(error.message);
+    if (hasInterruptedClients && isUnreachable(error)) throw lateError(error.message);
     throw await classifyError(error, [prepared.sender, prepared.receiver]);
   } finally {
     await prepared.close();
@@ -266,6 +269,7 @@ async function applyFence(
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
+  // The absence of `marker` identifies a legacy upgrade, whose publication must not be muted.
   const completion = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
   await step(sender, () => recordPosition(onSender, direction, fact, completion));
   await step(sender, () => requireStandbys(prepared, direction, requireTimeLeft(), ctx));
@@ -280,6 +284,7 @@ async function applyFence(
   requireHeld(senderHeld, sender.node);
   requireHeld(receiverHeld, receiver.node);
   await onStep?.('receiver-permitted');
+  // Even a complete fence is reverted if it has exceeded the allowed pause.
   requireTimeLeft();
   const at = new Date().toISOString();
   const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
@@ -408,6 +413,7 @@ const fenceChangedError = (): RollgateError =>
 /** @throws SYSTEM_UNREACHABLE if `action` does not finish in time */
 async function withinPause<T>(node: string, timeoutMs: number, action: () => Promise<T>): Promise<T> {
   const timer = new AbortController();
+  // The margin lets a step with the same time limit report its own, more specific error first.
   const timeout = delay(timeoutMs + graceMs / 4, undefined, { signal: timer.signal }).then(() => {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
@@ -422,15 +428,21 @@ async function withinPause<T>(node: string, timeoutMs: number, action: () => Pro
   }
 }
 
-/** After lost contact, a retry would interrupt the clients again. The workflow's compensation lifts the fence instead. */
+/**
+ * Reports a failed revert. The code is normally the retryable SYSTEM_UNREACHABLE, whatever the cause, because
+ * the fence may still be in place and the next attempt resumes it.
+ *
+ * If contact was lost after clients were interrupted, the sender's timeouts and watchdog may readmit them, and
+ * a retry would interrupt them again. FENCE_LATE is not retried, and leaves the revert to the workflow.
+ */
 const revertFailedError = (
   node: string,
   error: unknown,
   undoError: unknown,
-  reached: FenceStep | undefined,
+  hasInterruptedClients: boolean,
 ): RollgateError =>
   new RollgateError(
-    reached !== undefined && isUnreachable(undoError) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+    hasInterruptedClients && isUnreachable(undoError) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
     `fencing failed (${messageOf(error)}), and ${node} could not be unfenced immediately: ${messageOf(undoError)}`,
     'Check both clusters and the network between them and the workers. Then check rollgate status, and retry.',
     { cause: error },

@@ -57,6 +57,7 @@ export async function findForeignWrites(
   const since = await fencedSince(client, side);
   // A failover to a lagging standby can lose the fence itself.
   if (since === undefined) return { tables: [], isComplete: false };
+  // Without a usable audit slot, only the findings that earlier calls recorded can be reported.
   const isComplete = (await isAudited(client, side)) && (await readSlot(client, auditSlot))?.lost === false;
   if (isComplete) {
     await flushForDecoding(client);

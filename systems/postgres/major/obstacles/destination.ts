@@ -47,6 +47,7 @@ async function checkTablespaces(source: Inspected, destination: Inspected): Prom
 async function checkDefaultTablespace(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
                       WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
+  // Any dedicated tablespace keeps the tables out of the data directory, so its name may differ.
   if ((await queryValues<string>(destination.client, statement)).length > 0) return [];
   return obstaclesFrom(destination, await queryValues<string>(source.client, statement), (name) => ({
     code: 'PG_DEFAULT_TABLESPACE',

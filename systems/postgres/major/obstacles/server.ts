@@ -125,6 +125,9 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
 /** The values that logical replication requires for these settings. */
 const requiredSettings = { transaction_timeout: '0', default_transaction_read_only: 'off' } as const;
 
+/** Values are stored as written: zero with any unit, or an abbreviated Boolean in any case. */
+const zeroOrOff = /^(0+(\.0*)?\s*[a-z]*|off?|f[a-z]*|no?)$/i;
+
 interface StreamSetting {
   readonly name: keyof typeof requiredSettings;
   readonly value: string;
@@ -157,7 +160,7 @@ export const streamSettingsCheck = (server: Inspected, source: Inspected): Upgra
     ];
     // `settings` is in order of precedence, and a Map keeps the last entry for each name.
     const effective = [...new Map([...settings].reverse().map((s) => [s.name, s])).values()];
-    const rows = effective.filter(({ value }) => !['0', 'off', 'false', 'no'].includes(value));
+    const rows = effective.filter(({ value }) => !zeroOrOff.test(value.trim()));
     const { user, database } = settingsOf(server.cluster);
     return obstaclesFrom(server, rows, ({ name, value }) => ({
       code: 'PG_STREAM_SETTINGS',
@@ -351,7 +354,7 @@ async function checkWildcard(server: Inspected): Promise<Obstacle[]> {
       UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
     [rollgateSlots, server.cluster.nodes.map(({ id }) => id)],
   );
-  const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
+  const value = escapeLiteral(`${rule.method} ${rule.count} (${standbys.join(', ')})`);
   return obstacleOn(server, {
     code: 'PG_SYNCHRONOUS_STANDBYS',
     message: `synchronous_standby_names on ${serverLabel(server)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,

@@ -70,6 +70,7 @@ export async function endTransactions(client: ClientBase): Promise<void> {
   const survivors = await terminateBackends(client, isWriting, [], terminateTimeoutMs);
   if (survivors.length === 0) return;
   throw new RollgateError(
+    // This code is retryable, and the terminated sessions may have exited by the next attempt.
     'SYSTEM_UNREACHABLE',
     `could not enable writes, because open transactions on the fenced cluster did not terminate (pid ${survivors.join(', ')})`,
     'Check pg_stat_activity to see what these sessions are waiting for. rollgate retries automatically.',

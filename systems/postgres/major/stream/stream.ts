@@ -115,6 +115,7 @@ async function startStream(
     version: await majorVersion(client),
     publications: (await isLegacyUpgrade(client)) ? [name] : [name, markerPublication(direction)],
   }));
+  // The subscription must also be able to connect while the sender is fenced.
   const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
   const resumes = await canResume(sender, receiver, direction);
 

@@ -188,6 +188,7 @@ async function runDdl(client: ClientBase, body: () => Promise<void>): Promise<vo
     });
   } catch (error) {
     if (!isConnectionFailure(error)) throw error;
+    // An older libpq takes `sslrootcert=system` for a file name, and quotes it in its error.
     if (messageOf(error).includes('"system"')) {
       throw new RollgateError(
         'SYSTEM_REFUSED',

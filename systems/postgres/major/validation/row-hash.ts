@@ -158,6 +158,7 @@ async function beginRead(client: ClientBase, node: string, snapshot: string): Pr
   );
   // The connection check stops an abandoned query, which would block TRUNCATE. PostgreSQL 13 lacks it and
   // finishes the range.
+  // SQL_ASCII text is not converted, because it may be invalid as UTF-8.
   const results = (await client.query(
     `${settings.join(' ')}
      SELECT set_config('client_encoding', CASE current_setting('server_encoding')

@@ -69,6 +69,7 @@ async function checkArchive(
     const placeholders: Readonly<Record<string, string>> = {
       '%f': file,
       '%p': path,
+      // The command may delete segments older than `%r`, so pass the lowest possible name.
       '%r': '0'.repeat(24),
       '%%': '%',
     };

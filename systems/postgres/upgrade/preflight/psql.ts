@@ -138,6 +138,7 @@ const resolvePaths = (
 ): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(options).map(([key, value]) => {
+      // `sslrootcert=system` selects the system trust store and is not a path.
       const isRelative =
         fileOptions.includes(key) && value !== '' && value !== 'system' && !isAbsolute(value);
       return [key, isRelative ? join(directory, value) : value];

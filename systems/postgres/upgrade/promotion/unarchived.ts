@@ -74,6 +74,7 @@ export async function saveUnarchived(
   const mode = await sessions.withClient(cluster, upstream, (client) =>
     scalar<string>(client, 'SHOW archive_mode'),
   );
+  // With `always`, the node continues to archive as a standby.
   if (mode !== 'on') return;
   if (data === undefined) {
     ctx.warn?.(`cannot save the unarchived WAL of ${node}: its data directory is unknown`);

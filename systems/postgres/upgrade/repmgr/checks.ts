@@ -38,6 +38,7 @@ export async function repmgrObstacles(
   cluster: ClusterSpec,
   candidates: readonly NodeId[],
 ): Promise<Obstacle[]> {
+  // `repmgr.nodes` is replicated, so one node is enough.
   const [node] = candidates;
   if (node === undefined) return [];
   const { results, unreachable } = await queryNodes(sessions, cluster, [node], () =>

@@ -30,7 +30,10 @@ export interface Repmgr {
   readonly records: readonly NodeRecord[];
 }
 
-/** repmgrd needs the preloaded library. Without it, only likely databases are searched, because this runs before every step. */
+/**
+ * repmgrd needs the preloaded library. Without it, only likely databases are searched, because this runs
+ * before every step. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted.
+ */
 const databasesToSearch = `
   SELECT datname::text FROM pg_database
    WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2

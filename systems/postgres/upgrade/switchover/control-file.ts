@@ -88,6 +88,7 @@ const walPageSize = 8192n;
  * @throws `FORMAT_UNKNOWN` for an unsupported version or layout, or an incorrect checksum.
  */
 export function parseControlFile(bytes: Buffer): ControlFile {
+  // A file shorter than `ControlFileData` is rejected below as version 0.
   const version = bytes.length >= 296 ? bytes.readUInt32LE(8) : 0;
   const size = checkpointSizes[version];
   if (size === undefined) {
@@ -95,6 +96,7 @@ export function parseControlFile(bytes: Buffer): ControlFile {
       `unsupported pg_control version ${version} (supported: ${Object.keys(checkpointSizes).join(', ')})`,
     );
   }
+  // Called only for its error if the checksum is incorrect.
   findChecksum(bytes);
   // An incorrect structure size would silently produce an incorrect end of WAL.
   if (bytes.readDoubleLE(checkpointOffset + size + toFloatFormat) !== floatFormat) {

@@ -444,7 +444,7 @@ const blockerCases: readonly BlockerCase[] = [
     make: "ALTER SYSTEM SET synchronous_standby_names = '*'\nSELECT pg_reload_conf()",
     undo: 'ALTER SYSTEM RESET synchronous_standby_names\nSELECT pg_reload_conf()',
     told: ['synchronous_standby_names', "'*'", 'rollgate_forward'],
-    remedy: `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ("pg-1")';`,
+    remedy: `ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 ("pg-1")';`,
     reload: true,
   },
   ...['ANY 1 (a, b)', '*'].map((rule): BlockerCase => ({

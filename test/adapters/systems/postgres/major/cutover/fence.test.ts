@@ -274,6 +274,25 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     await unfence();
   });
 
+  it('FENCE_LATE: is not retried if contact is lost after pooled clients were paused', async () => {
+    const lost = new RollgateError('SYSTEM_UNREACHABLE', 'pg-1 is unreachable', 'Retry.');
+    let isLost = false;
+    const sessions: Sessions = {
+      ...two.sessions,
+      withClient: (...args) => (isLost ? Promise.reject(lost) : two.sessions.withClient(...args)),
+    };
+    const hold = async (): Promise<void> => {
+      isLost = true;
+      await two.sql(
+        'source',
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'rollgate fence%'",
+      );
+    };
+    const fencing = fence(sessions, two.pair, 'forward', { ...limits, hold }, two.ctx);
+    await expect(fencing).rejects.toMatchObject({ code: 'FENCE_LATE' });
+    await unfence();
+  });
+
   it("spares Patroni's sessions, and replication and rewind roles that cannot write", async () => {
     await two.sql(
       'source',
