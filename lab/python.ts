@@ -1,6 +1,8 @@
 import { execFile } from 'node:child_process';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { errorCode } from '../util/errors.js';
+import { cacheArtifact } from './artifact-cache.js';
 
 /**
  * Returns the real path of the Python interpreter. `python3` may be a version manager's shim, which takes
@@ -19,4 +21,24 @@ export async function findPython(system: string): Promise<string> {
       },
     );
   }
+}
+
+/**
+ * Returns the interpreter of a cached virtual environment that has a pinned package from PyPI. Run it with `-B`,
+ * because new bytecode files would invalidate the cache.
+ */
+export async function pythonWith(name: string, version: string): Promise<string> {
+  const run = promisify(execFile);
+  const python = (await run('python3', ['--version'])).stdout.trim().replace(' ', '-');
+  const { directory } = await cacheArtifact(`${python}-${name}-${version}`, async (to) => {
+    await run('python3', ['-m', 'venv', '--copies', to]);
+    await run(join(to, 'bin', 'python'), [
+      '-m',
+      'pip',
+      'install',
+      '--only-binary=:all:',
+      `${name}==${version}`,
+    ]);
+  });
+  return join(directory, 'bin', 'python');
 }

@@ -1,6 +1,7 @@
+import { CancellationScope } from '@temporalio/workflow';
 import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
 import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
-import { planEntry, runEntry } from './launch/entry.js';
+import { internalEntry, planEntry, runEntry } from './launch/entry.js';
 import * as plans from './plan.js';
 import { nodeDrain as drain } from './node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
@@ -9,15 +10,12 @@ import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js'
 import { storageChange as changeStorage } from './storage-change/storage-change.js';
 import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
-import { CancellationScope } from '@temporalio/workflow';
+import * as migration from './major-upgrade/procedure.js';
 import { launch } from './launch/launcher.js';
 
 /*
  * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.
  */
-
-export { inspectCluster, inspectFormation } from './plan.js';
-export { discardMigration, validateMigration } from './major-upgrade/procedure.js';
 
 export const clusterFormation = runEntry('ClusterFormation', form);
 export const clusterGrowth = runEntry('ClusterGrowth', grow);
@@ -40,3 +38,8 @@ export const planPipeline = planEntry('Pipeline', plans.planPipeline);
 export const planRollingUpgrade = planEntry('RollingUpgrade', plans.planRollingUpgrade);
 export const planStorageChange = planEntry('StorageChange', plans.planStorageChange);
 export const planVersionSwitch = planEntry('VersionSwitch', plans.planVersionSwitch);
+
+export const discardMigration = internalEntry('discardMigration', migration.discardMigration);
+export const inspectCluster = internalEntry('inspectCluster', plans.inspectCluster);
+export const inspectFormation = internalEntry('inspectFormation', plans.inspectFormation);
+export const validateMigration = internalEntry('validateMigration', migration.validateMigration);

@@ -1,48 +1,150 @@
 import { runKinds } from '../kinds/registry.js';
+import type { RunState } from '../run/state.js';
 import type { Operation } from './launch.js';
 
 /*
  * Recognizes the input that rollgate's client sends, in which documents are already parsed and have their defaults.
  * Workflows use such input directly. Any other value goes to the `resolveRequest` activity for validation.
+ *
+ * Workflow code cannot use Zod, so the structure is repeated here. A missing field would otherwise cause a `TypeError`
+ * in the middle of a run, which Temporal retries indefinitely. Require only the fields that every release has sent.
  */
+
+type Check = (value: unknown) => boolean;
+type Fields = Readonly<Record<string, Check>>;
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-const isListOf = (value: unknown, isItem: (item: unknown) => boolean): boolean =>
-  Array.isArray(value) && value.length > 0 && value.every(isItem);
+const text: Check = (value) => typeof value === 'string';
+const number: Check = (value) => typeof value === 'number';
+const flag: Check = (value) => typeof value === 'boolean';
+const absent: Check = (value) => value === undefined;
+const either =
+  (...checks: Check[]): Check =>
+  (value) =>
+    checks.some((check) => check(value));
+const optional = (check: Check): Check => either(absent, check);
+const list =
+  (item: Check, min = 0): Check =>
+  (value) =>
+    Array.isArray(value) && value.length >= min && value.every(item);
+const map =
+  (item: Check): Check =>
+  (value) =>
+    isRecord(value) && Object.values(value).every(item);
+const object =
+  (fields: Fields): Check =>
+  (value) =>
+    isRecord(value) && Object.entries(fields).every(([key, check]) => check(value[key]));
+const all = (check: Check, ...keys: string[]): Fields => Object.fromEntries(keys.map((key) => [key, check]));
 
-const isNamed = (value: unknown): value is Record<string, unknown> =>
-  isRecord(value) && typeof value['name'] === 'string';
+const period = object(all(text, 'from', 'to'));
+const sharedFields = {
+  ...all(optional(list(period)), 'windows', 'freezes'),
+  ...all(optional(list(isRecord)), 'checks', 'notify'),
+};
+const adapter = object({ kind: text });
 
-const isCluster = (value: unknown): boolean =>
-  isNamed(value) &&
-  typeof value['system'] === 'string' &&
-  isRecord(value['artifacts']) &&
-  isListOf(value['nodes'], isRecord);
+const cluster = object({
+  ...all(text, 'name', 'system'),
+  settings: isRecord,
+  nodes: list(object({ ...all(text, 'id', 'group', 'address'), host: adapter }), 1),
+  artifacts: map(isRecord),
+  routing: either(adapter, list(adapter, 1)),
+  ...sharedFields,
+});
 
-const hasRunDefaults = (value: unknown): boolean =>
-  isRecord(value) &&
-  typeof value['poll'] === 'number' &&
-  Array.isArray(value['accept']) &&
-  ['approvals', 'timeouts', 'probe'].every((key) => isRecord(value[key]));
+const runFields = {
+  ...all(number, 'poll', 'soak', 'maxLag', 'maxObservationAge'),
+  accept: list(text),
+  approvals: object({ before: list(text), expireAfter: number }),
+  onFailure: text,
+  timeouts: object(all(number, 'gate', 'drain', 'stop', 'start', 'rejoin', 'switchover')),
+  probe: object({ enabled: flag, ...all(number, 'writers', 'interval', 'timeout') }),
+  ...sharedFields,
+};
+const switchFields = { approval: flag, burnIn: number };
 
-const isStage = (value: unknown): boolean =>
-  (['RollingUpgrade', 'VersionSwitch', 'StorageMigration'] as const).some((kind) =>
-    isParsedInput(kind, value),
-  );
+/** `state` is present after continue-as-new. */
+const runOptions = {
+  expectPlan: optional(text),
+  state: optional(object(all(isRecord, 'run', 'spec', 'status'))),
+};
 
-function isTrain({ spec, fleet, packs }: Record<string, unknown>): boolean {
-  const hasSpec = isNamed(spec) && isListOf(spec['waves'], isNamed) && hasRunDefaults(spec['upgrade']);
-  return hasSpec && isRecord(fleet) && Array.isArray(fleet['clusters']) && Array.isArray(packs);
-}
+/** The kind of a run is inferred from the key of its document, so the keys of the other kinds must be absent. */
+const run = (kind: RunState['kind'], document: Fields, others: Fields = {}): Check =>
+  object({
+    ...all(absent, 'pipeline', ...Object.values(runKinds).map((other) => other.document)),
+    [runKinds[kind].document]: object({ name: text, ...runFields, ...document }),
+    cluster,
+    ...runOptions,
+    ...others,
+  });
 
-export function isParsedInput(operation: Operation, input: unknown): boolean {
-  if (!isRecord(input)) return false;
-  if (operation === 'ReleaseTrain') return isTrain(input);
-  if (!isCluster(input['cluster'])) return false;
-  if (operation === 'Pipeline') return isNamed(input['pipeline']) && isListOf(input['stages'], isStage);
-  if (operation === 'StorageMigration' && !isCluster(input['destination'])) return false;
-  if (operation === 'ClusterFormation' && !Array.isArray(input['stages'])) return false;
-  return hasRunDefaults(input[runKinds[operation].document]);
-}
+const stages = {
+  RollingUpgrade: run('RollingUpgrade', { to: text, replacements: map(text), switch: object(switchFields) }),
+  VersionSwitch: run('VersionSwitch', { to: text, ...switchFields }),
+  StorageMigration: run(
+    'StorageMigration',
+    {
+      ...all(object({ streams: number }), 'copy', 'validation'),
+      cutover: object({ approval: flag, maxWritePause: number, window: optional(period) }),
+      observe: object({ for: number, ...all(flag, 'synchronousReverse', 'acceptance') }),
+    },
+    { destination: cluster },
+  ),
+};
+
+const formationFields = { ...all(text, 'seed', 'version'), ...all(list(text), 'expand', 'remove') };
+
+const inputs = {
+  ...stages,
+  ClusterFormation: run('ClusterFormation', formationFields, { stages: list(text) }),
+  ClusterGrowth: run('ClusterGrowth', { ...all(list(text), 'add', 'rebuild'), catchUp: number }),
+  StorageChange: run('StorageChange', {
+    to: isRecord,
+    nodes: optional(list(text)),
+    feedFor: number,
+    acceptance: flag,
+  }),
+  NodeDrain: run('NodeDrain', { node: text }),
+  Pipeline: object({
+    cluster,
+    pipeline: object({ name: text, stages: list(text) }),
+    stages: list(either(...Object.values(stages)), 1),
+    ...runOptions,
+  }),
+  ReleaseTrain: object({
+    spec: object({
+      ...sharedFields,
+      ...all(text, 'name', 'to'),
+      waves: list(
+        object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }),
+        1,
+      ),
+      halt: object({ failed: either(number, text), metrics: list(isRecord) }),
+      upgrade: object({ ...runFields, switch: object(switchFields) }),
+      notify: list(isRecord),
+      lookEvery: number,
+    }),
+    fleet: object({
+      system: text,
+      clusters: list(object(all(text, 'name', 'wave'))),
+      calendars: list(isRecord),
+    }),
+    packs: list(text),
+    state: optional(object(all(isRecord, 'wanted', 'progress'))),
+  }),
+} satisfies Record<Operation, Check>;
+
+export const isParsedInput = (operation: Operation, input: unknown): boolean => inputs[operation](input);
+
+/** Recognizes the inputs of the workflows that only rollgate's client starts. */
+export const internalInputs = {
+  inspectCluster: object({ cluster }),
+  inspectFormation: object({ cluster, formation: object(formationFields) }),
+  discardMigration: stages.StorageMigration,
+  validateMigration: (input) =>
+    stages.StorageMigration(input) && object(all(text, 'name', 'direction'))(input),
+} satisfies Fields;

@@ -6,7 +6,11 @@ import { inCheckout } from '../checkout.js';
  * type that is inferred from a schema, which repeats the file reference in each signature.
  */
 
-const entryPoints = { rollgate: 'client/index.ts', 'rollgate/worker': 'worker/index.ts' };
+const entryPoints = {
+  rollgate: 'client/index.ts',
+  'rollgate/worker': 'worker/index.ts',
+  'rollgate/workflow': 'client/workflow.ts',
+};
 
 /** The sections of `docs/reference/api.md`, one for each entry point. */
 export function apiSections(): string {

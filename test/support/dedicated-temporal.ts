@@ -15,6 +15,9 @@ import { settings } from '../setup/temporal.js';
  * it.
  */
 export interface DedicatedTemporal {
+  readonly client: Client;
+  readonly address: string;
+  readonly uiUrl?: string;
   /** Kills the server and restarts it on the same database after `ms`. */
   lose(ms: number): Promise<void>;
   /** Terminates the cluster's run, as `temporal workflow terminate` does. */
@@ -22,9 +25,16 @@ export interface DedicatedTemporal {
   stop(): Promise<void>;
 }
 
-export async function startDedicatedTemporal(): Promise<DedicatedTemporal> {
+export async function startDedicatedTemporal(
+  overrides: { ui?: boolean; settings?: Record<string, string> } = {},
+): Promise<DedicatedTemporal> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-temporal-'));
-  const options = { port: await freePort(), dbFile: join(directory, 'temporal.db'), settings };
+  const options = {
+    port: await freePort(),
+    dbFile: join(directory, 'temporal.db'),
+    ui: overrides.ui,
+    settings: { ...settings, ...overrides.settings },
+  };
   const start = async () => {
     vi.stubEnv('TEMPORAL_ADDRESS', undefined);
     try {
@@ -36,7 +46,11 @@ export async function startDedicatedTemporal(): Promise<DedicatedTemporal> {
   let server = await start();
   const { connection, namespace } = await connectTemporal();
   await registerSearchAttributes(connection, namespace);
+  const client = new Client({ connection, namespace });
   return {
+    client,
+    address: server.address,
+    uiUrl: server.uiUrl,
     async lose(ms) {
       if (server.pid === undefined) throw new Error('the Temporal server is not ours');
       process.kill(server.pid, 'SIGKILL');
@@ -44,7 +58,7 @@ export async function startDedicatedTemporal(): Promise<DedicatedTemporal> {
       server = await start();
     },
     async terminate(cluster) {
-      await new Client({ connection, namespace }).workflow.getHandle(workflowIdOf(cluster)).terminate();
+      await client.workflow.getHandle(workflowIdOf(cluster)).terminate();
     },
     async stop() {
       await connection.close();

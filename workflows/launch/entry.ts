@@ -1,11 +1,11 @@
 import { CancellationScope, defineQuery, patched, setHandler, workflowInfo } from '@temporalio/workflow';
 import { launchMemoOf, type Operation } from '../../core/api/launch.js';
-import { isParsedInput } from '../../core/api/parsed-input.js';
+import { internalInputs, isParsedInput, isRecord } from '../../core/api/parsed-input.js';
 import { summarize, type Summary, summaryQuery } from '../../core/api/summary.js';
 import { workflowIdOf } from '../../core/run/control.js';
 import type { CommonInput } from '../../core/run/input.js';
 import { currentState } from '../engine/current-state.js';
-import { launch, resolveRequest } from './launcher.js';
+import { codedFailure, launch, resolveRequest } from './launcher.js';
 import { reportProgress } from './report-progress.js';
 
 /** Executions that earlier releases started always used their input directly. */
@@ -34,10 +34,13 @@ export const runEntry =
 function needsLauncher(operation: Operation, input: unknown): boolean {
   const info = workflowInfo();
   if (launchMemoOf(info).reportsToLauncher !== undefined) return false;
+  // After continue-as-new, the input comes from the run itself, and another release may have written it.
+  if (info.continuedFromExecutionRunId !== undefined && isRecord(input) && isRecord(input['state']))
+    return false;
   if (!isParsedInput(operation, input)) return true;
-  const { cluster, state } = input as CommonInput;
-  // `state` is set after continue-as-new. Terminating a train is safe, because its runs are independent workflows.
-  if (state !== undefined || operation === 'ReleaseTrain') return false;
+  // Terminating a train is safe, because its runs are independent workflows.
+  if (operation === 'ReleaseTrain') return false;
+  const { cluster } = input as CommonInput;
   return info.parent !== undefined || info.workflowId !== workflowIdOf(cluster.name);
 }
 
@@ -47,4 +50,16 @@ export const planEntry =
   async (input: Input): Promise<Result> => {
     if (isParsedInput(operation, input) || !patched(patch)) return plan(input);
     return plan((await resolveRequest(operation, input)).input as Input);
+  };
+
+/** Creates a Temporal workflow that accepts only the input that rollgate's client builds. */
+export const internalEntry =
+  <Input, Result>(type: keyof typeof internalInputs, perform: (input: Input) => Promise<Result>) =>
+  async (input: Input): Promise<Result> => {
+    if (internalInputs[type](input) || !patched(patch)) return perform(input);
+    throw codedFailure(
+      'SPEC_INVALID',
+      `workflow ${type} accepts only the input that the rollgate client builds`,
+      'Use the rollgate command or library, or one of the workflow types in docs/reference/workflows.md.',
+    );
   };

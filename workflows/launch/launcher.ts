@@ -69,8 +69,9 @@ function throwCause(error: unknown): never {
   throw error instanceof ActivityFailure && error.cause ? error.cause : error;
 }
 
-const codedFailure = (code: ErrorCode, message: string, remedy: string): ApplicationFailure =>
-  ApplicationFailure.nonRetryable(message, code, { remedy });
+/** The Temporal UI and most SDKs show only the message, so it includes the remedy. */
+export const codedFailure = (code: ErrorCode, message: string, remedy: string): ApplicationFailure =>
+  ApplicationFailure.nonRetryable(`${message}\n${remedy}`, code, { remedy });
 
 export const resolveRequest = (operation: Operation, request: unknown): Promise<WorkflowStart> =>
   activities.resolveRequest

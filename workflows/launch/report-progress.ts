@@ -17,6 +17,9 @@ import { currentState } from '../engine/current-state.js';
  */
 const maxReports = { summary: 2000, state: 100 };
 
+/** The details of a large release train are long enough to exceed the history limit otherwise. */
+const maxDetailsLength = 12_000;
+
 /**
  * Signals the launcher, if there is one, whenever the run or train reaches another phase or step. The launcher
  * answers queries from the last report, because a query handler cannot call another workflow.
@@ -36,7 +39,7 @@ export async function reportProgress(): Promise<void> {
     reported = milestone(limit);
     const progress: Progress = {
       summary: summarize(state, workflowId),
-      details: getCurrentDetails(),
+      details: getCurrentDetails().slice(0, maxDetailsLength),
       state: content === 'state' && 'run' in state ? state : undefined,
     };
     try {

@@ -2,7 +2,7 @@ import { Argument, Command, InvalidArgumentError } from 'commander';
 import { type Kind, kinds, messageOf, RollgateError } from '../../../core/index.js';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
 import { loadPlugins } from '../../../registry/plugins.js';
-import { adapterSchema, jsonSchema } from '../../../spec/index.js';
+import { adapterSchema, jsonSchema, workflowSchema } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 import { kindName, storedKind } from '../../../spec/former-spellings.js';
@@ -12,7 +12,7 @@ import { kindName, storedKind } from '../../../spec/former-spellings.js';
  * Temporal.
  */
 
-const schemaNames = [...Object.keys(kinds).map(kindName), 'adapter'];
+const schemaNames = [...Object.keys(kinds).map(kindName), 'adapter', 'workflows'];
 
 /**
  * Accepts either name of a renamed document kind, and returns the internal (stored) name that keys the
@@ -23,10 +23,18 @@ function parseSchemaName(name: string): string {
   throw new InvalidArgumentError(`Allowed choices are ${schemaNames.join(', ')}.`);
 }
 
+type SchemaName = Kind | 'adapter' | 'workflows';
+
+async function schemaNamed(name: SchemaName | undefined, modules: readonly string[]): Promise<object> {
+  if (name === 'adapter') return adapterSchema();
+  const plugins = await loadPlugins(modules);
+  return name === 'workflows' ? workflowSchema(plugins) : jsonSchema(name, plugins);
+}
+
 export function schemaCommand(cli: Cli): Command {
   return new Command('schema')
     .description(
-      'Print the JSON Schema for configuration files.\n\nUse the schema for validation and completion in an editor. "rollgate schema adapter" prints the schema of the adapter protocol.',
+      'Print the JSON Schema for configuration files.\n\nUse the schema for validation and completion in an editor. "rollgate schema adapter" prints the schema of the adapter protocol. "rollgate schema workflows" prints the schemas of workflow inputs, signals, updates, queries and results.',
     )
     .addArgument(
       new Argument('[kind]', 'Document kind; omit to include all kinds')
@@ -34,9 +42,8 @@ export function schemaCommand(cli: Cli): Command {
         .argParser(parseSchemaName),
     )
     .action(
-      cli.action(async (invocation, kind: Kind | 'adapter' | undefined) => {
-        const schema =
-          kind === 'adapter' ? adapterSchema() : jsonSchema(kind, await loadPlugins(invocation.plugins));
+      cli.action(async (invocation, kind: SchemaName | undefined) => {
+        const schema = await schemaNamed(kind, invocation.plugins);
         invocation.data(schema, JSON.stringify(schema, undefined, 2));
         return exitCodes.done;
       }),

@@ -207,12 +207,38 @@ describe('the installed library', () => {
     expect(seen.workflowBundle).toBe(join(installed, 'dist', 'workflow-bundle.js'));
   });
 
+  it("provides typed helpers that add no package to a user's workflow bundle", async () => {
+    const misuse = `
+      export async function misuse() {
+        // @ts-expect-error the version is text
+        await executeChild(workflows.rollingUpgrade, { args: [{ cluster: 'orders', to: 17 }] });
+        const waves = [{ clusters: 'others', maxConcurrent: 2 }] as const;
+        const train = await executeChild(workflows.releaseTrain, { args: [{ to: '17.10', waves }] });
+        // @ts-expect-error only a run has this field
+        return train.cluster;
+      }`;
+    writeFileSync(inProject('release.ts'), textOf('docs/examples/temporal/release.ts') + misuse);
+    expect(await compile('release.ts')).toEqual([]);
+    writeFileSync(
+      inProject('bundle.js'),
+      `import { writeFileSync } from 'node:fs';
+       import { bundleWorkflowCode } from '@temporalio/worker';
+       const { code } = await bundleWorkflowCode({ workflowsPath: process.argv[2] });
+       writeFileSync('bundled.txt', code);`,
+    );
+    await succeed(process.execPath, ['bundle.js', inProject('release.ts')], project);
+    const bundled = new Set(
+      readFileSync(inProject('bundled.txt'), 'utf8').match(/(?<=node_modules\/rollgate\/)dist\/[\w/-]+\.js/g),
+    );
+    expect(bundled).toContain('dist/client/workflow.js');
+    expect([...bundled].filter((path) => /^import .*'[^.][^']*';$/m.test(textOf(path)))).toEqual([]);
+  });
+
   it('has types that accept the documented examples and reject misuse', async () => {
     const examples = [...textOf('docs/library.md').matchAll(/```ts\n([^]*?)```/g)].map(
       ([, code = '']) => code,
     );
-    // The workflow example needs a package that this consumer does not install.
-    const shown = examples.filter((code) => !code.includes('@temporalio/workflow')).join('');
+    const shown = examples.join('');
     const more = `
       import { errorCatalogue, type DataSystem } from 'rollgate/core';
       import { runWorker, type WorkerOptions } from 'rollgate/worker';

@@ -1,7 +1,7 @@
 import { executeChild } from '@temporalio/workflow';
 import type { RunState, StartInput } from '../../../client/index.js';
 
-/** The child workflow example from docs/library.md, with the task queue as a parameter. */
+/** Starts a run with parsed input and the run's own workflow ID, as earlier releases documented. */
 export async function upgradeCluster(input: StartInput, taskQueue: string): Promise<RunState> {
   return executeChild<(input: StartInput) => Promise<RunState>>('rollingUpgrade', {
     workflowId: `rollgate/${input.cluster.name}`,

@@ -33,8 +33,7 @@ export interface ClientFixture {
 /**
  * Creates an in-memory model cluster with its own task queue. `startWorker` serves the queue in this process.
  */
-export async function createClientFixture(): Promise<ClientFixture> {
-  const address = temporalAddress();
+export async function createClientFixture(address = temporalAddress()): Promise<ClientFixture> {
   const connection = await Connection.connect({ address });
   await registerSearchAttributes(connection, 'default');
   const taskQueue = `test-${randomUUID()}`;

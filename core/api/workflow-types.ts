@@ -1,0 +1,33 @@
+import type { TrainControl } from '../train/controls.js';
+import type { Operation } from './launch.js';
+import type { Workflows } from './requests.js';
+
+/** Maps the workflow types of the stable API to the operation that each one performs or plans. */
+export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
+  rollingUpgrade: 'RollingUpgrade',
+  majorUpgrade: 'StorageMigration',
+  versionSwitch: 'VersionSwitch',
+  clusterGrowth: 'ClusterGrowth',
+  storageChange: 'StorageChange',
+  clusterFormation: 'ClusterFormation',
+  pipeline: 'Pipeline',
+  nodeDrain: 'NodeDrain',
+  releaseTrain: 'ReleaseTrain',
+  planRollingUpgrade: 'RollingUpgrade',
+  planMajorUpgrade: 'StorageMigration',
+  planVersionSwitch: 'VersionSwitch',
+  planGrowth: 'ClusterGrowth',
+  planStorageChange: 'StorageChange',
+  planFormation: 'ClusterFormation',
+  planPipeline: 'Pipeline',
+};
+
+/** `update` is omitted, because only rollgate's client can build its payload. */
+export const publicTrainControls = [
+  'pause',
+  'resume',
+  'approve',
+  'skip',
+  'retry',
+  'abort',
+] as const satisfies readonly TrainControl[];

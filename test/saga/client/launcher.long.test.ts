@@ -1,0 +1,83 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { errorCatalogue } from '../../../core/index.js';
+import { resolveRequest } from '../../../requests/resolve.js';
+import { causeChain } from '../../../temporal/errors.js';
+import * as workflowTypes from '../../../workflows/index.js';
+import { publicWorkflows } from '../../../core/api/workflow-types.js';
+import { damage, exampleRequests } from '../../support/client/example-requests.js';
+import { setUpLauncher } from '../../support/client/launcher.js';
+import { type DedicatedTemporal, startDedicatedTemporal } from '../../support/dedicated-temporal.js';
+
+let temporal: DedicatedTemporal;
+beforeAll(async () => {
+  temporal = await startDedicatedTemporal({ settings: { 'limit.historyCount.suggestContinueAsNew': '150' } });
+});
+afterAll(() => temporal.stop());
+
+it.each(['cancel', 'terminate', 'approve'] as const)(
+  'reaches a run that has continued as new: %s',
+  async (action) => {
+    const { request, start, client, workflow } = await setUpLauncher(temporal.address);
+    const launcher = await start('rollingUpgrade', { ...request, approvals: { before: ['switchover'] } });
+    await expect
+      .poll(() => launcher.query('summary'), { timeout: 300_000, interval: 500 })
+      .toHaveProperty('phase', 'waiting-for-approval');
+    const run = await client.get(launcher.workflowId);
+    expect((await workflow.getHandle(run.workflowId).describe()).runId).not.toBe(run.runId);
+    const { plan, status } = await run.status();
+    expect(status.kind).toBe('waiting-for-approval');
+
+    if (action === 'approve') {
+      await launcher.executeUpdate(action, { args: [{ planHash: plan?.hash }] });
+      expect(await launcher.result()).toMatchObject({ outcome: 'completed', runId: run.runId });
+      return;
+    }
+    await launcher[action]();
+    expect(await run.result()).toMatchObject({ status: { outcome: 'aborted' }, borrowed: [] });
+    await expect(launcher.result()).rejects.toMatchObject({
+      cause: action === 'cancel' ? { type: 'aborted' } : { name: 'TerminatedFailure' },
+    });
+  },
+);
+
+const operations: Readonly<Record<string, string>> = {
+  ...publicWorkflows,
+  inspectCluster: 'RollingUpgrade',
+  inspectFormation: 'ClusterFormation',
+  nodeDrain: 'RollingUpgrade',
+};
+const failureTypes = [...Object.keys(errorCatalogue), 'failed', 'aborted', 'rolled-back'];
+
+it('never fails a workflow task on damaged parsed input', async () => {
+  const { start } = await setUpLauncher(temporal.address);
+  let seed = 0;
+  for (const type of Object.keys(workflowTypes)) {
+    const example = exampleRequests.findLast(
+      ({ operation }) => operation === (operations[type] ?? 'StorageMigration'),
+    );
+    if (!example) throw new Error(`no example for ${type}`);
+    const { input } = resolveRequest(
+      example.operation,
+      [example.document, ...example.stages],
+      example.context,
+    );
+    for (let i = 0; i < 8; i++) {
+      const label = `${type}, seed ${++seed}`;
+      const handle = await start(type, damage(input, seed));
+      // Harmless damage leaves a valid run, which would wait for an operator.
+      if (!type.startsWith('plan')) await handle.cancel();
+      await expect
+        .poll(async () => (await handle.describe()).status.name, { message: label })
+        .not.toBe('RUNNING');
+      await handle.result().catch((error: unknown) => {
+        const types = [...causeChain(error)].map(
+          (cause) => (cause as { type?: string }).type ?? (cause as Error).name,
+        );
+        expect(
+          types.some((name) => [...failureTypes, 'CancelledFailure'].includes(name)),
+          `${label}: ${types.join()}`,
+        ).toBe(true);
+      });
+    }
+  }
+});
