@@ -102,7 +102,7 @@ export interface HealthyGroup {
  * Indicates that the cluster does not meet a check's preconditions. The adapter is not necessarily at fault.
  */
 export class PreconditionError extends Error {
-  override readonly name = 'Unfit';
+  override readonly name = 'PreconditionError';
   constructor(
     message: string,
     readonly remedy = 'Make sure that all nodes are running and healthy, then run the test again.',

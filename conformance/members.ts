@@ -1,5 +1,6 @@
 import { type EffectContext, findNode, type NodeId, RollgateError, valueOf } from '../core/index.js';
 import { whyLagExceeds } from '../core/gates/checks.js';
+import { waitUntil } from '../util/poll.js';
 import { type Check, fails, passes, unsupported } from './check.js';
 import type { Harness } from './harness.js';
 
@@ -70,10 +71,12 @@ async function join(harness: Harness, id: NodeId, ctx: EffectContext): Promise<v
   const { system, cluster } = harness;
   await system.membership?.addLearner(cluster, id, ctx);
   await system.membership?.startMember(cluster, id, ctx);
-  await harness.until((view) => {
-    const node = findNode(view, id);
+  const isCaughtUp = async (): Promise<boolean> => {
+    const node = findNode(await system.observe(cluster, ctx), id);
     // Require a lag of 0. The empty string is the unit for a message that is not used here.
     return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
-  });
+  };
+  // `harness.until` would throw after a cancellation, when this function runs as an undo action.
+  await waitUntil(isCaughtUp, harness.recovery, ctx);
   await system.membership?.promoteLearner(cluster, id, ctx);
 }

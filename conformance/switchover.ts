@@ -12,7 +12,7 @@ import type { Harness, HealthyGroup } from './harness.js';
  * write was lost, that the epoch (leadership term) increased, and that the replicas follow the new primary.
  */
 
-/** The switchover timeout, which matches that of a run. */
+/** The test has no run document, so this value replaces `timeouts.switchover`. */
 const switchoverMs = 20_000;
 /**
  * The minimum number of switchovers with asynchronous replication. An adapter that fails to pause writes

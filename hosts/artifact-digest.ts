@@ -136,6 +136,8 @@ async function hashFile(path: string): Promise<string> {
   const file = await open(path, 'r');
   try {
     const { size } = await file.stat();
+    // The extra byte keeps the buffer from being empty, in which case any read would look like the end of the
+    // file.
     const buffer = Buffer.allocUnsafe(Math.min(size + 1, maxReadBytes));
     for (;;) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, null);

@@ -161,6 +161,7 @@ async function startAndWait(
     const ended = launched?.ended();
     // A launched process also exits if a concurrent one claimed the journals first, which is not a failure.
     if (!alive && ended !== undefined) throw await startError(layout, ended);
+    // A probe at stage `ended` still owns the journals until it exits, so a new one must wait for that.
     if (session?.state !== 'alive' && !launched) {
       // Existing journals keep their assignment of writers, even if another release created them.
       const { writers, groups } = existsSync(layout.config)

@@ -73,6 +73,7 @@ interface Pool {
 
 const waitForSlot = ({ waiting }: Pool, signal: AbortSignal): Promise<void> =>
   new Promise((resolve, reject) => {
+    // Many scripts of one activity can wait with the same signal.
     setMaxListeners(0, signal);
     const wake = (): void => {
       signal.removeEventListener('abort', onAbort);

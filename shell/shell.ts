@@ -59,6 +59,7 @@ export function openShell({ program, args, env }: Invocation): Shell {
     state.err += chunk.toString();
     wake();
   });
+  // Ignore EPIPE, because the `close` event reports why the shell exited.
   child.stdin.on('error', () => undefined);
   const markEnded = (reason: string): void => {
     state.ended ??= reason;

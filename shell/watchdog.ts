@@ -15,7 +15,7 @@ const actionRunningCode = 45;
 const armScript = loadScript(import.meta.url, './arm-watchdog.sh');
 const timerScript = loadScript(import.meta.url, './run-watchdog.sh');
 const cancelScript = loadScript(import.meta.url, './cancel-watchdog.sh');
-/** Defines the shell function `lasts`, which succeeds if background processes survive a logout. */
+/** Defines the shell function `survives_logout`, which succeeds if background processes survive a logout. */
 export const logoutCheckScript = loadScript(import.meta.url, './survives-logout.sh');
 
 /**

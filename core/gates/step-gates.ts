@@ -226,7 +226,7 @@ export const joinGates = (
     group: GroupId;
     version: string;
     learnerLag: number;
-    /** Whether an interrupted attempt has already added the learner. If so, blockers do not stop the step. */
+    /** Whether an interrupted attempt has already added the learner, which would itself count as a blocker. */
     joined: boolean;
     /** In a downgrade, the members that must reach `level` first. */
     members: readonly NodeId[];

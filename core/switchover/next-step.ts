@@ -261,6 +261,7 @@ function replacePrimary(
   // The fenced primary cannot start, or the selected candidate is on a later epoch and could not replicate from it.
   const others = replicas.filter((id) => id !== selected?.node && !asides[id]);
   const node = caughtUpCandidate(situation, old, others);
+  // `begun` lets this replica skip an epoch that the selected candidate has already used.
   return node === undefined ? undefined : { kind: 'promote', begun: true, node, old };
 }
 

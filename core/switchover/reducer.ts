@@ -223,6 +223,8 @@ function selectStepForClients(state: SwitchoverState, observation: Observation):
   const advancesFailback = primary?.node === state.failback?.from && ['rejoin', 'fence'].includes(step.kind);
   // Clients resume as soon as a node accepts writes, even after a crash or a promotion outside rollgate.
   if (primary && step.kind !== 'split' && !advancesFailback) {
+    // Clients need no routing to a primary that is about to be fenced, but must not stay paused during
+    // `prepare`.
     const needsRelease = step.kind === 'fence' ? observation.clientsPaused : !observation.clientsOnPrimary;
     if (needsRelease) return { kind: 'release', node: primary.node };
   }

@@ -128,6 +128,7 @@ async function findPasswordPrompts(
   });
   if (candidates.length === 0) return [];
   // Rules need no NOPASSWD tag if sudo never prompts, for example with `!authenticate` or key-based PAM.
+  // `sudo -v` proves that only without `verifypw`, which sets a separate password policy for `-v`.
   const neverPrompts = !listing.includes('verifypw') && (await host.asLogin('sudo -n -k -v', [])).code === 0;
   return candidates.flatMap(({ always, text }) => (always || !neverPrompts ? [text] : []));
 }

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { access, constants, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { chmodSync, mkdirSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { type ArtifactSpec, type DirectoryArtifact, type NodeSpec, RollgateError } from '../../core/index.js';
 import { digestDirectory, digestEntries, sha256Hex } from '../artifact-digest.js';
@@ -22,6 +22,7 @@ import { requireSuccess } from './errors.js';
 export function scratchNode(directory: string, node: NodeSpec, name: string): NodeSpec {
   const nodeDir = join(directory, node.id);
   mkdirSync(nodeDir, { recursive: true, mode: 0o700 });
+  // The copies contain user data, and `mkdirSync` does not restrict a directory that already exists.
   chmodSync(directory, 0o700);
   return localScratchNode({ ...node, host: { kind: 'local', directory: nodeDir } }, name);
 }
@@ -90,15 +91,18 @@ async function linkWorkerBinaries(
 ): Promise<void> {
   const [first = ''] = names;
   const mismatches: string[] = [];
-  for (const source of (process.env['PATH'] ?? '').split(delimiter)) {
-    const binaries = names.map((name) => join(source, name));
+  for (const entry of (process.env['PATH'] ?? '').split(delimiter)) {
+    // A relative link target would be resolved against the directory of the link.
+    const source = resolve(entry);
     const actual = await readVersion(join(source, first));
     if (actual === undefined) continue;
-    if (actual === version && (await Promise.all(binaries.map(isExecutable))).every(Boolean)) {
+    const present = await Promise.all(names.map((name) => isExecutable(join(source, name))));
+    const missing = names.filter((_, i) => !present[i]).join(' or ');
+    if (actual === version && missing === '') {
       await Promise.all(names.map((name) => symlink(join(source, name), join(directory, name))));
       return;
     }
-    mismatches.push(`${source} has ${first} ${actual}`);
+    mismatches.push(`${source} has ${first} ${actual}${missing && ` but no ${missing}`}`);
   }
   throw missingBinaries(
     node,

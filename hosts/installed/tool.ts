@@ -18,6 +18,7 @@ export async function runTool(host: InstalledNode, tool: ToolRun): Promise<ToolR
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const seconds = String(Math.ceil(timeoutMs / 1000));
   const scriptArgs = [host.dataDir, seconds, input, ...variables, '--', binary, ...args];
+  // The margin lets the host's timeout expire first, which returns an exit code instead of closing the shell.
   const result = await host.asOwner(runScript, scriptArgs, timeoutMs + 3000);
   return { ...result, stdout: result.stdout.toString() };
 }

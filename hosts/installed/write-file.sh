@@ -2,6 +2,7 @@
 # `printf %b`. Runs inside change.sh, which provides `flush` (fsync) and `record_change` (a journal entry).
 directory=$1 file=$1/$2 content=$3
 temporary=${file%/*}/.${file##*/}.rollgate-tmp
+# PostgreSQL uses the same rule for its own files (`initdb --allow-group-access`).
 if [ "$(stat -c %a "$directory")" = 750 ]; then mode=640; else mode=600; fi
 umask 077
 rm -f "$temporary" && printf '%b' "$content" >"$temporary" && chmod "$mode" "$temporary" && flush "$temporary" || exit

@@ -139,7 +139,7 @@ async function requireDisjoint(from: LocalNode, to: LocalNode): Promise<void> {
 
 /** A special file or a link that cannot be copied safely. */
 class UnsupportedEntry extends Error {
-  override readonly name = 'NotCopied';
+  override readonly name = 'UnsupportedEntry';
 }
 
 /**

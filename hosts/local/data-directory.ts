@@ -90,6 +90,7 @@ export async function moveDataAside(local: LocalNode, suffix: string, launch: La
   if (await pathExists(target)) throw targetExistsError(local, target);
   await guardedOps(local, local.ctx).move(local.dataDir, target);
   await flushDirectory(dirname(target));
+  // Verify the move before recording it.
   await lstat(target);
   await appendToJournal(local, { action: 'move-data-aside', detail: { to: target } });
   return target;

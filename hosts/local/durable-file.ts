@@ -44,6 +44,7 @@ export async function writeDurably(
   await withFile(open(temporary, flags, options.mode), async (handle) => {
     await handle.writeFile(content);
     if (options.owner) await handle.chown(options.owner.uid, options.owner.gid);
+    // The umask restricts the mode that is passed to `open`.
     await handle.chmod(options.mode);
     await handle.sync();
   });

@@ -67,6 +67,7 @@ function scratchId(id: string, name: string): string {
 export async function makeScratchDirectory(local: LocalNode): Promise<void> {
   if (local.scratchOf === undefined) return;
   const stateDir = dirname(local.directory);
+  // Fail if the original node's directory is missing.
   await realpath(local.scratchOf);
   await ensureDirectory(stateDir);
   await requireRealDirectory(local, local.scratchOf, stateDir);
@@ -96,6 +97,7 @@ export async function removeScratch(local: LocalNode): Promise<void> {
   if (scratchOf === undefined) {
     throw refused(local, 'is not a temporary directory created by rollgate');
   }
+  // Fail if the original node's directory is missing, so that an unmounted disk does not count as a removal.
   await realpath(scratchOf);
   const stateDir = dirname(directory);
   const removing = join(stateDir, `.removing-${basename(directory)}`);

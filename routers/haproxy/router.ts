@@ -65,6 +65,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsForHost: Scripts
   /** Sends commands that change state. HAProxy responds to these only if they fail. */
   const change = async (commands: readonly string[], ctx: EffectContext, watchdogName?: string) => {
     if (commands.length === 0) return;
+    // Servers that track the same health source produce duplicate commands.
     const response = await send([...new Set(commands)], ctx, watchdogName);
     if (response !== '') throw refused(name, response);
   };

@@ -49,6 +49,7 @@ keep_latest_rows() { awk '{ latest[$1 == "process" ? $1 : $1 " " $2 ($1 == "pool
 query_including_hidden() {
   socket=$1 wanted_entries=$2 pause_active=$3; shift 3
   rows=$(query_process "$socket" "$@")
+  # An entry can be hidden again before it is listed, and an unknown one never appears, so retry a few times.
   for _ in 1 2 3 4; do
     # `$@` collects the psql options, with one RECONNECT for each name.
     set --

@@ -165,6 +165,7 @@ function checkPoolMode({ settings, config, rows, add }: Inspection, entry: strin
     ...usersWithoutPool.map(([name]) => name),
   ];
   const entryMode = mode === '-' ? config.get('pool_mode') : mode;
+  // Pools report the effective mode, but exist only after a client has connected.
   if (entryPools.length === 0 ? entryMode === 'session' : sessions.length > 0) {
     add(
       'ROUTER_SESSION_POOL',

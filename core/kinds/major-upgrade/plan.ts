@@ -303,6 +303,7 @@ const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInpu
 
 /** Returns the acknowledged risks, which a plan stores as `windows`. */
 function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['windows'] {
+  // This risk is listed once below, and only if reverse replication is configured as asynchronous.
   const blockers = [...(view?.obstacles ?? []), ...obstacles].filter(
     (o) => o.acceptAs !== reverseAsynchronous,
   );

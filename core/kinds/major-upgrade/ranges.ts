@@ -65,8 +65,8 @@ export function estimateBytes(ranges: readonly TableRange[], tables: readonly Ta
   return ranges.reduce((sum, { table, from, below }) => {
     const { pages: total, bytes } = sizes.get(table) ?? { pages: 0, bytes: 0 };
     const end = Math.max(from, below ?? total);
-    // Round the boundaries instead of the lengths, so that rounding errors do not accumulate.
     if (total === 0) return sum + bytes;
+    // Round the boundaries instead of the lengths, so that rounding errors do not accumulate.
     return sum + Math.round((bytes * end) / total) - Math.round((bytes * from) / total);
   }, 0);
 }

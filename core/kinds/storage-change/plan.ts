@@ -186,6 +186,7 @@ function changeStep(
     id: `change/${id}`,
     title: `Change the storage of ${id}`,
     action: { kind: 'change', node: id },
+    // A rollback skips a node whose old storage is partially deleted, so this step has nothing to undo.
     reversibility: pending.storage.isOldPartial ? 'free' : 'cut-back',
     gates: gateNames(storageGates(id, group, storageChange)),
     effects: [

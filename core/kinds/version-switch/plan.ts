@@ -168,6 +168,7 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
       message: `${view.system} does not support lowering the feature level from ${from} to ${to}`,
       remedy: `Specify a feature level higher than ${from}. To return to a lower level, restore a backup.`,
     });
+  // `from` is empty if no group reports a level, in which case there is nothing to compare.
   if (Number.isNaN(order) && from !== '')
     refusals.push({
       code: 'FEATURE_LEVEL_UNKNOWN',

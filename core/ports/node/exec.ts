@@ -6,7 +6,8 @@ export interface NodeExec {
    * Runs a binary from an installation directory as the node's operating system user, and waits for the
    * process to exit.
    *
-   * @throws `HOST_UNKNOWN` if the binary cannot be run or times out.
+   * @throws `HOST_UNKNOWN` if the binary cannot be run or times out. A host of kind `installed` instead returns
+   * the exit code of `timeout`, such as 127 or 124.
    */
   run(tool: ToolRun, ctx: EffectContext): Promise<ToolResult>;
 }

@@ -22,5 +22,6 @@ cache_installed withdrawn "$install_repack_command" $package_names || exit
 # apt releases the hold on a package that it installs.
 held_names=$(apt-mark showhold $package_names)
 install_with_retry "$@"; code=$?
+# A failed hold does not fail the installation, because an operator can acknowledge `hold-lost` (pins.ts).
 for name in $held_names; do as_root apt-mark hold "$name"; done
 exit "$code"

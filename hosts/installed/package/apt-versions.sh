@@ -1,5 +1,5 @@
 # Lists the versions of a Debian package for apt.ts, according to the `existing` or the `fresh` package lists.
-# Prints `available VERSION` for cached installed, downloadable or cached version, and `dependent NAME` for each
+# Prints `available VERSION` for each installed, downloadable or cached version, and `dependent NAME` for each
 # installed package that requires the exact version of this one.
 package=$1 package_lists=$2
 . ./deb-dependents.sh

@@ -71,6 +71,7 @@ export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
       ...lockCommands([name]),
     ]);
     const args = [names, offline, ...restore];
+    // The exit code is ignored, because restoring a version lock may fail (the risk `hold-lost` in pins.ts).
     const { output } = await runInstaller(host, installScript, args);
     if (await isInstalled(host, artifact)) return;
     throw notInstalled(host, exactRpms(artifact), output);
@@ -210,6 +211,7 @@ async function areOffered(host: InstalledNode, artifact: PackageArtifact): Promi
   const names = Object.keys(artifact.packages);
   const result = await host.asLogin(listOffered, names, dnfTimeoutMs);
   const lines = result.stdout.toString('utf8').split('\n');
+  // dnf omits an epoch of 0.
   return exactRpms(artifact).every((rpm) => lines.includes(rpm.replace(/-0:/, '-')));
 }
 

@@ -113,6 +113,7 @@ export const binaryInstaller = (
 
   const fetch: NonNullable<Installer['fetch']> = async (version, artifact) => {
     const state = await inspect(version, artifact);
+    // An unavailable release is not an error here, because `install` verifies it again.
     if (artifact.path === undefined || state.kind !== 'ok' || state.fetch === undefined) return;
     const commands =
       from === undefined || (await installed()) === version

@@ -13,6 +13,7 @@ as_owner /bin/sh -c "$claim_script" rollgate "$token_file" "$token" || exit
 
 # Write to a file, because a broken pipe would terminate the installation midway. The script can read that file.
 INSTALL_LOG=$(mktemp) || exit 1
+# Every failure exits with 1, so that an installer's own code 75 is not mistaken for a superseded operation.
 # Close descriptor 4, so that a server that the installation starts does not inherit the lock.
 if (eval "$install_script") >"$INSTALL_LOG" 2>&1 4<&-; then code=0; else code=1; fi
 tail -n 20 "$INSTALL_LOG"; rm -f "$INSTALL_LOG"; exit $code

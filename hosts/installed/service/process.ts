@@ -69,6 +69,7 @@ function parseProcess(host: InstalledNode, launch: LaunchSpec, output: string): 
   // binary in the data directory.
   if (!server || launch.pidFile === undefined) return server;
   const exe = basename((field('exe') ?? '').replace(/ \(deleted\)$/, ''));
+  // An unreadable link, as for another user's process, does not prove that the process ID was reused.
   if (exe !== '' && exe !== basename(launch.executable)) return undefined;
   if (field('cwd') === field('data')) return server;
   throw unknownHost(

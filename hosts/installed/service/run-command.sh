@@ -2,4 +2,5 @@
 # output goes to a file, so that a server started in the background does not hold the connection open.
 log=$(mktemp) || exit 1
 "$@" >"$log" 2>&1; code=$?
+# The command's own exit code is dropped, because 75 would be read as a superseded operation.
 tail -n 20 "$log"; rm -f "$log"; [ $code = 0 ]

@@ -53,6 +53,7 @@ export async function startNode(host: InstalledNode, launch: LaunchSpec): Promis
   let attempt = await runFenced(host, manager.start, startTimeoutMs);
   const deadline = performance.now() + startTimeoutMs;
   const pidFileDeadline = performance.now() + pidFileDelayMs;
+  // A supervisor's service counts as started before the supervisor starts the server.
   const graceMs = launch.supervisor === undefined ? manager.startDelayMs : startTimeoutMs;
   let graceDeadline = attempt.code === 0 ? performance.now() + graceMs : 0;
   const mayOverlap = host.service.kind === 'command' || wasStarting;

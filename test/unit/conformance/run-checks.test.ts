@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { known, type NodeView } from '../../../core/index.js';
+import { known, type Member, type MembershipFacet, type NodeView } from '../../../core/index.js';
 import { runChecks, type CheckResult } from '../../../conformance/run-checks.js';
 import { type Flaws, SmallService } from '../../fakes/small-service.js';
 
@@ -162,6 +162,27 @@ describe('R-OWN-2: side effects and cleanup', () => {
     expect(service.nodes.map((n) => n.state)).toEqual(['running', 'running', 'running']);
     expect(service.nodes.some((n) => n.pid > 10)).toBe(true);
     expect(service.holders.size).toBe(0);
+  });
+
+  it('makes a removed member a voter again when interrupted', async () => {
+    const service = new SmallService();
+    const interrupt = new AbortController();
+    let role: Member['role'] | undefined = 'voter';
+    const membership: MembershipFacet = {
+      members: () => Promise.resolve(role ? [{ id: '3', node: 'c', role, started: true }] : []),
+      removeMember() {
+        role = undefined;
+        Object.assign(service.node('c'), { log: [], behindFor: 3 });
+        interrupt.abort();
+        return Promise.reject(interrupt.signal.reason as Error);
+      },
+      addLearner: () => Promise.resolve(void (role = 'learner')),
+      startMember: () => Promise.resolve(),
+      promoteLearner: () => Promise.resolve(void (role = 'voter')),
+    };
+    Object.assign(service.system, { membership });
+    await expect(run(service, { signal: interrupt.signal })).rejects.toMatchObject({ name: 'AbortError' });
+    expect(role).toBe('voter');
   });
 
   const heldBy = (service: SmallService, pid: number): void => {

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { dirname, join, relative } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { DirectoryArtifact, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
 import { sudoers } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
@@ -203,4 +203,25 @@ test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed versi
   ]);
   await host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx);
   expect(readdirSync(path).sort()).toEqual(['thing', 'thingctl']);
+});
+
+function linkFromPath(path: string, names: readonly string[]): Promise<DirectoryArtifact> {
+  vi.stubEnv('PATH', path);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const directory = join(stub.directory, 'copies/of/binaries');
+  return host(node).scratch.fetchBinaries('1.2.4', undefined, { names, directory }, ctx);
+}
+
+test("links to binaries in a relative entry of the worker's PATH", async () => {
+  const source = at('1.2.4').path;
+  const { path } = await linkFromPath(relative(process.cwd(), source), ['thing', 'thingutl']);
+  expect(realpathSync(join(path, 'thingutl'))).toBe(realpathSync(join(source, 'thingutl')));
+});
+
+test("names the companion binary that is missing from the worker's PATH", async () => {
+  const source = at('1.2.4').path;
+  rmSync(join(source, 'thingutl'));
+  const linking = linkFromPath(source, ['thing', 'thingutl']);
+  await expect(linking).rejects.toMatchObject({ code: 'ARTIFACT_ABSENT' });
+  await expect(linking).rejects.toThrow(/\(.*thingutl\)/);
 });

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
@@ -38,6 +38,7 @@ beforeEach(() => {
   stub = createStubHost();
   machine = createHostContext(createInstalledHost()(installedNode(stub, 'data', 'unit')), ctx);
   stub.stand('systemctl', 'echo 0');
+  stub.stand('pg_verifybackup');
   stub.stand(
     'pg_basebackup',
     `mkdir -p "$2/pg_tblspc" "$2/conf.d" && cd "$2" && touch PG_VERSION postgresql.conf conf.d/primary.conf backup_manifest
@@ -103,6 +104,12 @@ it('R-FORM-5: a copy that fails verification is not installed and is removed fro
   await discardCopy(machine);
   await removeWorkDir(machine);
   expect(leftOver()).toEqual([]);
+});
+
+it('R-FORM-5: a copy does not start without pg_verifybackup', async () => {
+  rmSync(at('bin/pg_verifybackup'));
+  await expect(copy()).rejects.toThrow('pg_verifybackup');
+  expect(stub.calls('pg_basebackup')).toEqual([]);
 });
 
 it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {

@@ -64,6 +64,7 @@ describe.runIf(process.platform === 'linux')(
       mkdirSync(at('place'));
       stub.stand('sync');
       stub.stand('pg_controldata', 'cat "$1/global/pg_control"');
+      stub.stand('pg_verifybackup');
       stub.stand('pg_basebackup', 'cp -a "$desk/source" "$2" && mkdir "$desk/place/PG_14_1"');
       stub.stand(
         'initdb',
