@@ -22,15 +22,13 @@ import {
 } from '../core/index.js';
 import { poll, sleep as delay } from '../util/poll.js';
 import { requireOpenWindow } from './not-after.js';
+import { startHeartbeats } from './heartbeats.js';
 
 /*
  * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
  * of its input and an `EffectContext`. The wrappers here add heartbeats, cancellation, fencing tokens and
  * error conversion.
  */
-
-/** This interval must be well below the shortest heartbeat timeout. */
-const defaultHeartbeatMs = 250;
 
 const inProgress = new AsyncLocalStorage<EffectContext>();
 
@@ -68,11 +66,10 @@ export async function effect<T>(
   { runId, identities }: RunReference,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
-  heartbeatEveryMs = defaultHeartbeatMs,
+  heartbeatEveryMs?: number,
 ): Promise<T> {
   const context = Context.current();
-  let details: unknown = context.info.heartbeatDetails;
-  const timer = setInterval(() => context.heartbeat(details), heartbeatEveryMs);
+  const heartbeats = startHeartbeats(context, heartbeatEveryMs);
   try {
     const { scheduledTimestampMs: firstScheduledAt, currentAttemptScheduledTimestampMs: scheduledAt } =
       context.info;
@@ -86,15 +83,13 @@ export async function effect<T>(
       clockAheadMs: Date.now() - scheduledAt,
       resumed: context.info.heartbeatDetails as unknown,
       signal: context.cancellationSignal,
-      heartbeat: (latest) => {
-        details = latest;
-        context.heartbeat(latest);
-      },
+      heartbeat: heartbeats.report,
     });
   } catch (error) {
+    heartbeats.flush();
     throw toFailure(error, secrets);
   } finally {
-    clearInterval(timer);
+    heartbeats.stop();
   }
 }
 

@@ -42,6 +42,7 @@ const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }
  */
 export function createTrainRuns(temporal: StartContext & { readonly connection: Connection }): TrainRuns {
   const { client, connection } = temporal;
+  const waits: WaitCache = new Map();
   const withTimeout = <T>(call: () => Promise<T>): Promise<T> =>
     connection.withDeadline(Date.now() + requestTimeoutMs, call);
   const describe = (cluster: string, runId?: string): Promise<WorkflowExecutionDescription | undefined> =>
@@ -77,18 +78,18 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
         const noTrainRun = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
           const known = latest && firstRunIdOf(latest) === runId ? latest : await describe(cluster, runId);
-          return known ? observeRun(client, known) : noTrainRun;
+          return known ? observeRun(client, waits, known) : noTrainRun;
         }
         if (!latest) return noTrainRun;
         const isAdoptable =
           isOpen(latest) && markOf(latest).train === mark.train && markOf(latest).to === mark.to;
-        if (isAdoptable || isMarked(latest, mark)) return observeRun(client, latest);
+        if (isAdoptable || isMarked(latest, mark)) return observeRun(client, waits, latest);
         // The latest run can hide the train's run only if it started after the train requested that run.
         const from = since === undefined ? Infinity : Date.parse(since) - maxClockSkewMs;
         if (latest.startTime.getTime() <= from) return noTrainRun;
         const markedId = await findMarkedRun(latest, mark, from);
         const marked = markedId === undefined ? undefined : await describe(cluster, markedId);
-        return marked ? observeRun(client, marked) : noTrainRun;
+        return marked ? observeRun(client, waits, marked) : noTrainRun;
       }),
 
     // The deadline prevents a late start by a worker that was suspended after it checked the time.
@@ -121,17 +122,21 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
 /**
  * Summarizes a run for the train. The outcome `cut-off` means that the workflow closed without a final state.
  */
-async function observeRun(client: Client, run: WorkflowExecutionDescription): Promise<RunObservation> {
+async function observeRun(
+  client: Client,
+  cache: WaitCache,
+  run: WorkflowExecutionDescription,
+): Promise<RunObservation> {
   const runId = firstRunIdOf(run);
   const startedAt = run.startTime.toISOString();
   if (isOpen(run)) {
     // Check the search attribute first, because a query makes a worker load the run's history.
     const phase = attributeOf(run, 'phase');
     const mayWait = phase === undefined || waitingPhases.some((waiting) => waiting === phase);
-    const current = mayWait ? await readState<RunState>(client, run) : undefined;
-    const waits = current && describeWait(current);
+    const waits = mayWait ? await readWait(client, cache, run) : undefined;
     return { kind: 'open', runId, startedAt, ...(waits && { waits }) };
   }
+  cache.delete(run.workflowId);
   const state = await readState<RunState>(client, run);
   if (state?.status.kind !== 'ended') {
     const reason = `the workflow ended abnormally (Temporal status: ${run.status.name.toLowerCase()}) and may have left a node stopped`;
@@ -153,6 +158,24 @@ async function observeRun(client: Client, run: WorkflowExecutionDescription): Pr
       gapMs: writes.writeGaps[0]?.ms ?? 0,
     }),
   };
+}
+
+/** The last wait of each open run by workflow ID, and the position in its history at which it was read. */
+type WaitCache = Map<string, { readonly position: string; readonly wait: RunWait | undefined }>;
+
+/** Queries a run only if its history has grown, because Temporal Cloud bills each query. */
+async function readWait(
+  client: Client,
+  cache: WaitCache,
+  run: WorkflowExecutionDescription,
+): Promise<RunWait | undefined> {
+  const position = `${run.runId}/${run.historyLength}`;
+  const cached = cache.get(run.workflowId);
+  if (cached?.position === position) return cached.wait;
+  const state = await readState<RunState>(client, run);
+  const wait = state && describeWait(state);
+  cache.set(run.workflowId, { position, wait });
+  return wait;
 }
 
 /** Describes what a run is waiting for, or returns undefined if it is not waiting. */

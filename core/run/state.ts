@@ -282,6 +282,14 @@ export interface WindowWait {
   rested?: true;
 }
 
+/** A wait inside a step, which the run has left in order to continue as new. */
+export interface ParkedWait {
+  /** What the step waits for. A blocked run waits for an operator's `decision`. */
+  readonly kind: 'approval' | 'decision' | 'rejoin' | 'timer';
+  /** The node of the step. */
+  readonly node?: NodeId;
+}
+
 /** A request to pause a run before its next step. */
 export interface Pause {
   /**
@@ -330,6 +338,10 @@ export interface RunRecord extends HookState, PolicyState {
   restingSince?: string;
   /** The step that completed its burn-in period before it started to wait for a maintenance window. */
   burntIn?: StepId;
+  /** The wait to resume after continue-as-new. */
+  parked?: ParkedWait;
+  /** The nodes to which activities were restricted at the last continue-as-new. */
+  targetedNodes?: readonly NodeId[];
   plan?: Plan;
   /** `back` during and after a rollback. */
   direction: 'forward' | 'back';

@@ -3,6 +3,7 @@ import type { Activities } from '../../core/run/activities.js';
 import type { HookActivities } from '../../core/hooks/state.js';
 import type { PolicyActivities } from '../../core/policy/state.js';
 import { withAuthorization } from './authorization.js';
+import { idleHeartbeatTimeoutMs } from '../../core/run/idle.js';
 
 /*
  * Functions through which workflows call activities, one for each combination of timeouts and retry policy.
@@ -21,7 +22,7 @@ const base: ActivityOptions = {
 type AllActivities = Activities & HookActivities & PolicyActivities;
 type Name = keyof AllActivities;
 
-type Call = <N extends Name>(
+export type Call = <N extends Name>(
   name: N,
   /** The description that the Temporal UI shows for the call. */
   summary: string,
@@ -61,6 +62,12 @@ export const actPersistently = callerWith({
   heartbeatTimeout: '1500ms',
   retry: { initialInterval: 50, maximumAttempts: 100 },
 });
+/** Like `actPersistently`, for a run that is blocked until the cluster can have a primary again. */
+export const actWhileBlocked = callerWith({
+  startToCloseTimeout: '1d',
+  heartbeatTimeout: idleHeartbeatTimeoutMs,
+  retry: { initialInterval: 50, maximumAttempts: 100 },
+});
 /** Calls an activity whose duration depends on the data size. Its retries outlast a network outage of minutes. */
 export const actLong = callerWith({
   startToCloseTimeout: '7d',
@@ -71,7 +78,7 @@ export const actLong = callerWith({
 export const actReadOnly = callerWith({
   cancellationType: ActivityCancellationType.TRY_CANCEL,
   startToCloseTimeout: '2m',
-  heartbeatTimeout: '30s',
+  heartbeatTimeout: idleHeartbeatTimeoutMs,
   retry: { maximumAttempts: 3 },
 });
 /** Calls a monitoring activity that is retried until it is canceled. */
@@ -80,4 +87,11 @@ export const watch = callerWith({
   startToCloseTimeout: '7d',
   heartbeatTimeout: '5s',
   retry: { maximumAttempts: Infinity },
+});
+/** Like `watch`, for a run that only waits. Retries slow down too, because each one is a Temporal action. */
+export const watchIdly = callerWith({
+  cancellationType: ActivityCancellationType.TRY_CANCEL,
+  startToCloseTimeout: '7d',
+  heartbeatTimeout: idleHeartbeatTimeoutMs,
+  retry: { backoffCoefficient: 1.3, maximumInterval: idleHeartbeatTimeoutMs, maximumAttempts: Infinity },
 });

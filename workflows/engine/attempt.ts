@@ -3,11 +3,11 @@ import type { NodeStatus, RunState } from '../../core/run/state.js';
 import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { tryReconcile } from './idle-wait.js';
-import { Deferred, toRunFailure, Interrupted, now, StepObsolete } from './failure.js';
+import { Deferred, toRunFailure, Interrupted, now, Parked, StepObsolete } from './failure.js';
 import { addEvent, setNodeStatus } from './record.js';
 import { tryReactivate } from './suspend.js';
 import type { Run, Unblock } from './run.js';
-import { awaitApproval, awaitUnblock } from './safe-point.js';
+import { awaitApproval, awaitUnblock } from './waits.js';
 import { compensate } from './saga.js';
 import { setFailure } from './status.js';
 import { awaitWindow, isProceeding } from './windows.js';
@@ -22,6 +22,7 @@ import { unblockWrites } from './writers.js';
  *   the step throws  meaning                         recorded as  then
  *   Deferred         postponed by a window or pause  (no record)  select a step again
  *   StepObsolete     the cluster changed             skipped      select a step again
+ *   Parked           the history is long             (still open) continue as new
  *   Interrupted      an operator's request           interrupted  roll back or abort
  *   anything else    failure                         failed       apply `onFailure`
  *
@@ -58,13 +59,15 @@ export async function attempt(
   const isStep = planned !== undefined || !unrecordedIds.includes(id);
   const step = { id, node, stack: [...state.compensations] };
   if (isStep) state.step = id;
-  const progress: RunState['steps'][number] = {
+  // A step whose wait was parked still has an open record.
+  const open = state.steps.slice(-1).find((s) => s.id === id && s.endedAt === undefined);
+  const progress: RunState['steps'][number] = open ?? {
     id,
     // The titles in the plan do not apply to a rollback.
     title: state.direction === 'forward' ? (planned?.title ?? title) : title,
     startedAt: now(),
   };
-  if (isStep) state.steps.push(progress);
+  if (isStep && !open) state.steps.push(progress);
   try {
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
     // A long wait may have stopped the run's test writes. Forward steps restart them in `awaitWindow`.
@@ -79,6 +82,10 @@ export async function attempt(
     if (currentFailure(state)?.step !== undefined) setFailure(state, undefined);
     return value ?? 'done';
   } catch (error) {
+    if (error instanceof Parked) {
+      state.parked = { kind: error.kind, node };
+      return 'done';
+    }
     progress.endedAt = now();
     progress.result = resultOf(error);
     // A deferred step never started, so remove its record.
@@ -156,11 +163,24 @@ async function handleFailure(
   }
   // The operator may take hours to respond, so first try to ensure a writable primary.
   await tryReconcile(run);
-  const wait = (): Promise<Unblock> => awaitUnblock(run, failure);
-  const decision = await (run.procedure.duringWait?.(run, wait) ?? wait());
-  if (decision === 'skip') skipStep(run, step.node);
-  if (decision === 'retry' || decision === 'skip') return 'done';
+  // A rollback or abort that arrived during the failed step already counts as the decision.
+  run.unblock = run.interrupt;
+  const decision = await awaitDecision(run, failure, step.node);
+  if (decision !== 'rollback' && decision !== 'abort') return 'done';
   return (await applyInterrupt(run)) ? 'done' : 'abort';
+}
+
+/** Blocks the run until an operator decides, and applies a `skip`. Returns `undefined` if the wait was parked. */
+export async function awaitDecision(
+  run: Run,
+  failure: RunFailure,
+  node: NodeId | undefined,
+): Promise<Unblock | undefined> {
+  const wait = (): Promise<Unblock | undefined> => awaitUnblock(run, failure);
+  const decision = await (run.procedure.duringWait?.(run, wait) ?? wait());
+  if (decision === undefined) run.state.parked = { kind: 'decision', node };
+  if (decision === 'skip') skipStep(run, node);
+  return decision;
 }
 
 const rollsBackAutomatically = (run: Run): boolean =>
@@ -231,6 +251,11 @@ export async function attemptApproved(
   ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<void>]
 ): Promise<StepResult> {
   if (!needsApproval(run, id)) return attempt(run, id, title, node, body);
+  return attemptApproval(run, id, title, node);
+}
+
+/** Waits for the approval of a step without executing the step. */
+export async function attemptApproval(...[run, id, title, node]: StepArgs): Promise<StepResult> {
   const result = await attempt(run, id, title, node, () => awaitApproval(run, id, title));
   // Only the approval has finished, so remove the step's record.
   if (run.state.steps.at(-1)?.result === 'done') run.state.steps.pop();

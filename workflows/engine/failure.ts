@@ -1,6 +1,7 @@
 import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
 import type { RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
+import type { ParkedWait } from '../../core/run/state.js';
 
 /* The errors that end a step of a run early. `attempt.ts` catches them and decides how the run continues. */
 
@@ -33,6 +34,14 @@ export class StepObsolete extends Error {
  * already gives the reason.
  */
 export class Deferred extends StepObsolete {}
+
+/** A step has left its wait, so that the run can continue as new. See `safe-point.ts`. */
+export class Parked extends Error {
+  override readonly name = 'Parked';
+  constructor(readonly kind: ParkedWait['kind']) {
+    super('the workflow history is too long to keep waiting');
+  }
+}
 
 export function failStep(code: string, message: string, remedy: string, node?: NodeId): never {
   throw new StepFailure({ code, message, remedy, node, at: now() });

@@ -1,6 +1,6 @@
 import { condition, isCancellation } from '@temporalio/workflow';
 import { reconcilesPrimary } from '../../core/plan/capabilities.js';
-import { watch } from './activities.js';
+import { watchIdly } from './activities.js';
 import { withMonitor } from './monitor.js';
 import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
@@ -84,7 +84,7 @@ const describeRoles = (roles: string): string =>
 /** Waits until the roles differ from `run.roles`, and stores them there. */
 async function watchRoles(run: Run): Promise<void> {
   try {
-    run.roles = await watch('watchPrimaries', 'Monitor the cluster for failovers', {
+    run.roles = await watchIdly('watchPrimaries', 'Monitor the cluster for failovers', {
       ...run.target,
       known: run.roles,
       pollMs: run.settings.poll * idlePollFactor,

@@ -1,11 +1,12 @@
 import { condition, isCancellation, patched } from '@temporalio/workflow';
 import { capitalized } from '../../core/format.js';
-import { act, watch } from './activities.js';
+import { act } from './activities.js';
 import { withMonitor } from './monitor.js';
 import { toRunFailure } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import { type Run, writableCluster } from './run.js';
 import { compensate } from './saga.js';
+import { watcherOf } from './watch.js';
 
 /*
  * Detects that a cluster has stopped accepting writes. During a run, the evidence comes from the probe, a
@@ -32,7 +33,7 @@ async function watchProbe(run: Run): Promise<void> {
     await condition(() => state.probePlace !== undefined);
     while (state.probePlace) {
       // The activity returns when the status differs from `known`.
-      const result = await watch('watchProbe', 'Monitor the probe for stalled writes', {
+      const result = await watcherOf(run)('watchProbe', 'Monitor the probe for stalled writes', {
         runId: run.target.runId,
         place: state.probePlace,
         forMs: stallAfterMs,

@@ -11,7 +11,7 @@ import { setWork } from './status.js';
 
 /*
  * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
- * report are rendered. The timeline and samples are bounded, because the state must fit in a Temporal
+ * report are rendered. The lists are bounded, because the state must fit in a Temporal
  * payload.
  *
  * A gate is a health condition that a step waits for. `publish` refreshes the run's display in the Temporal
@@ -19,6 +19,8 @@ import { setWork } from './status.js';
  */
 
 const maxTimeline = 1500;
+
+const maxRecords = 500;
 
 const maxSamples = 900;
 
@@ -42,7 +44,26 @@ export function recordEvent(run: Run, event: Omit<TimelineEvent, 'at' | 'step'>,
   timeline.splice(index, 0, { at, step, ...event });
   // Drop an event from the middle, which preserves the start and the end of the run.
   if (timeline.length > maxTimeline) timeline.splice(maxTimeline / 2, 1);
+  trimRecords(run.state);
   publish(run.state);
+}
+
+/** Bounds the lists that grow with each request or retry. Every addition to them is accompanied by an event. */
+function trimRecords({ decisions, steps, switchovers }: Run['state']): void {
+  // Ignored requests are dropped first, so that they cannot displace the record of an accepted one.
+  trim(decisions, (d) => !d.accepted);
+  trim(decisions, (d) => d.action !== 'approve');
+  trim(steps, (s) => s.result !== 'done');
+  trim(switchovers, (s) => s.result === 'restored');
+}
+
+/** Drops the oldest expendable records beyond the limit, but never the first or last record. */
+function trim<T>(records: T[], isExpendable: (record: T) => boolean): void {
+  while (records.length > maxRecords) {
+    const index = records.slice(1, -1).findIndex(isExpendable);
+    if (index < 0) return;
+    records.splice(index + 1, 1);
+  }
 }
 
 /**

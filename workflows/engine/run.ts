@@ -84,6 +84,8 @@ export interface Procedure<S extends RunState = RunState> {
    * service.
    */
   isHalfDone?(run: Run<S>): boolean;
+  /** Set if the stored state alone leads a step back to its wait, so that the step resumes a parked wait itself. */
+  readonly reentersWaits?: true;
   /** Set if a later run can resume the work of an unfinished one. */
   readonly isResumable?: true;
 }
@@ -119,6 +121,8 @@ export interface Run<S extends RunState = RunState> {
    * expired.
    */
   hasWaited?: boolean;
+  /** Set while a step only waits for time to pass, although the status is `running`. */
+  isSleeping?: boolean;
   /** The replication roles that were last observed during a wait. */
   roles?: string;
   /**
@@ -149,7 +153,11 @@ export const createRun = <S extends RunState>(
   procedure,
   nextInput,
   settings: documentOf(state.spec),
-  target: { cluster: state.spec.cluster, runId: state.run.id, identities: state.identities },
+  target: {
+    cluster: state.targetedNodes ? withOnly(state.spec.cluster, state.targetedNodes) : state.spec.cluster,
+    runId: state.run.id,
+    identities: state.identities,
+  },
   shielded: false,
 });
 

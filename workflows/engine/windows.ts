@@ -1,4 +1,3 @@
-import { workflowInfo } from '@temporalio/workflow';
 import { stepName } from '../../core/plan/step-name.js';
 import type { CalendarStatus, NotAfter } from '../../core/run/activities.js';
 import { calendarsOf } from '../../core/run/calendars.js';
@@ -12,8 +11,9 @@ import { cannotWait, mustPause, mustPauseForOwner } from './pause-rules.js';
 import { addEvent } from './record.js';
 import { isAtStart, longWaitMs, suspend, reactivate, tryReactivate } from './suspend.js';
 import { checkInterrupt, interruptible, type Run } from './run.js';
-import { waitWhilePaused } from './safe-point.js';
+import { waitWhilePaused } from './waits.js';
 import { changeStatus, runningStatus } from './status.js';
+import { hasIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } from './history.js';
 
 /*
  * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
@@ -50,7 +50,7 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
   if (mustPauseForOwner(run)) throw new Deferred();
   const schedule = await checkSchedule(run);
   if (schedule.kind === 'closed') {
-    await waitUntilOpen(run, schedule, true);
+    await waitUntilOpen(run, schedule, isHistoryLong);
     throw new Deferred();
   }
   endWait(run.state);
@@ -62,16 +62,20 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
 /**
  * Waits for a window without leaving the step, to preserve hours of work that has not affected clients. The
  * caller must check its gates again afterward.
+ * @throws Deferred if the history has grown so long that the run must continue as new.
  */
 export async function awaitWindowInStep(run: Run): Promise<void> {
   if (run.deferrable === undefined) return;
+  const mustLeave = hasIdleWaits() ? isHistoryCritical : () => false;
   let schedule = await checkSchedule(run);
   while (schedule.kind === 'closed') {
-    await waitUntilOpen(run, schedule, false);
-    while (mustPause(run)) {
-      await waitWhilePaused(run, runningStatus(run.state).work);
+    await waitUntilOpen(run, schedule, mustLeave);
+    while (mustPause(run) && !mustLeave()) {
+      await waitWhilePaused(run, runningStatus(run.state).work, mustLeave);
       checkInterrupt(run);
     }
+    if (mustLeave())
+      throw new Deferred("Restarting the step because the workflow history is approaching Temporal's limit");
     schedule = await checkSchedule(run);
   }
   await reactivate(run);
@@ -141,9 +145,9 @@ async function checkSchedule(run: Run): Promise<CalendarStatus> {
 
 /**
  * Waits until the window opens, or until a `proceed` or pause request arrives.
- * @param mayLeave Also returns when continue-as-new is due, which happens between steps.
+ * @param isAtLimit Returns whether the history is too long, which also ends the wait.
  */
-async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
+async function waitUntilOpen(run: Run, first: Closed, isAtLimit: () => boolean): Promise<void> {
   const { state } = run;
   const title = state.steps.at(-1)?.title ?? state.step ?? '';
   state.proceeding = undefined;
@@ -166,12 +170,12 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
       await waitAndReconcile(
         run,
         () => changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-window', window }),
-        () => isOver() || state.calendars !== override,
+        orHistoryLimit(() => isOver() || state.calendars !== override, isAtLimit),
         Math.min(Math.max(opensAt - Date.now(), recheckMs.min), recheckMs.max),
       );
       if (isOver()) break;
       // Leave the wait record open, so that the next workflow execution continues it.
-      if (mayLeave && workflowInfo().continueAsNewSuggested) return;
+      if (isAtLimit()) return;
       schedule = await checkSchedule(run);
     }
     endWait(state);

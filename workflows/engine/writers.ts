@@ -1,10 +1,10 @@
 import { isCancellation, patched, sleep } from '@temporalio/workflow';
-import { watch } from './activities.js';
 import { withMonitor, ignoreCancellation } from './monitor.js';
 import { publish } from './publish.js';
 import { addEvent, recordError } from './record.js';
 import { type Run, writableCluster, cancelIfStalled } from './run.js';
 import { overrideSettings } from './saga.js';
+import { isIdle, watcherOf } from './watch.js';
 
 /*
  * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
@@ -14,7 +14,7 @@ import { overrideSettings } from './saga.js';
  */
 
 /** The delay before the monitor restarts after a non-retryable failure. */
-const retryMs = 10_000;
+const retryMs = { active: 10_000, idle: 60_000 };
 
 /** Keeps `state.stall` current while `body` runs. */
 export const withWriteMonitor = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
@@ -37,7 +37,7 @@ async function recordNextChange(run: Run): Promise<boolean> {
   const { state } = run;
   const previous = state.stall;
   try {
-    const result = await watch('watchWriters', 'Monitor the cluster for blocked writes', {
+    const result = await watcherOf(run)('watchWriters', 'Monitor the cluster for blocked writes', {
       ...run.target,
       cluster: writableCluster(run),
       ...(previous && { known: previous }),
@@ -47,7 +47,7 @@ async function recordNextChange(run: Run): Promise<boolean> {
   } catch (error) {
     if (isCancellation(error)) throw error;
     recordError(run, 'Could not monitor the cluster for blocked writes', error);
-    await sleep(retryMs);
+    await sleep(isIdle(run) ? retryMs.idle : retryMs.active);
     return true;
   }
   const { stall } = state;

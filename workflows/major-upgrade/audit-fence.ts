@@ -2,11 +2,12 @@ import { CancellationScope, condition, isCancellation, patched, sleep } from '@t
 import { auditKey, type FenceAudit } from '../../core/kinds/major-upgrade/fence-audit.js';
 import { receiverOf, type Side } from '../../core/kinds/major-upgrade/migration.js';
 import { replicationDirection } from '../../core/kinds/major-upgrade/phases.js';
-import { actLong, watch } from '../engine/activities.js';
+import { actLong } from '../engine/activities.js';
 import { withMonitor, ignoreCancellation } from '../engine/monitor.js';
 import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { recordVerdicts } from '../engine/record.js';
 import { type MigrationRun, migrationParts, mayBeFenced, toTarget } from './migration-run.js';
+import { watcherOf } from '../engine/watch.js';
 
 /*
  * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
@@ -69,7 +70,7 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
   for (;;) {
     try {
       const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
-      recordAudit(run, await watch('watchFence', summary, { ...pairInput, side, known }));
+      recordAudit(run, await watcherOf(run)('watchFence', summary, { ...pairInput, side, known }));
       return;
     } catch (error) {
       if (isCancellation(error)) throw error;

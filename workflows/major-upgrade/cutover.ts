@@ -1,4 +1,3 @@
-import { condition } from '@temporalio/workflow';
 import { counted } from '../../core/format.js';
 import {
   preCutoverValidationName,
@@ -11,7 +10,7 @@ import { toRunFailure, now, StepObsolete } from '../engine/failure.js';
 import { reactivate } from '../engine/suspend.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt } from '../engine/run.js';
-import { awaitApproval } from '../engine/safe-point.js';
+import { awaitApproval, sleepInStep } from '../engine/waits.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
 import { requireFenceIntact, unlessFenceBypassed } from './audit-fence.js';
 import { compareNewSnapshots } from './compare.js';
@@ -101,7 +100,7 @@ async function awaitCutoverWindow(run: MigrationRun): Promise<void> {
       'migration',
       `Waiting ${counted(Math.ceil(action.ms / 60_000), 'minute')} for the cutover window`,
     );
-    await condition(() => run.interrupt !== undefined, action.ms);
+    await sleepInStep(run, action.ms);
     checkInterrupt(run);
   }
 }

@@ -4,13 +4,14 @@ import { replicaGates, streamGates } from '../../core/gates/step-gates.js';
 import { type Direction, senderOf } from '../../core/kinds/major-upgrade/migration.js';
 import { counted } from '../../core/format.js';
 import type { Obstacle } from '../../core/view.js';
-import { actLong, actReadOnly, watch } from '../engine/activities.js';
+import { actLong, actReadOnly } from '../engine/activities.js';
 import { backOff, withMonitor, ignoreCancellation } from '../engine/monitor.js';
 import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { buildGateInput } from '../engine/gates.js';
 import { addEvent, recordError, recordVerdicts } from '../engine/record.js';
 import { restoreSettings } from '../engine/saga.js';
 import { type MigrationRun, migrationParts, toSource } from './migration-run.js';
+import { watcherOf } from '../engine/watch.js';
 
 /*
  * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
@@ -21,6 +22,8 @@ import { type MigrationRun, migrationParts, toSource } from './migration-run.js'
  * it. A gate is a named check, whose verdict (`pass`, `hold` for a failure, or `unknown`) appears in the
  * status. `withMonitor(monitor, wait)` cancels the monitor when `wait` finishes.
  */
+
+const retryMs = 10_000;
 
 const compareSchemasSummary = 'Compare the schemas and roles of both clusters';
 
@@ -84,17 +87,21 @@ async function watchCommits(run: MigrationRun): Promise<void> {
     while (waitsForSource(run)) {
       try {
         // After a stall was detected, a retry repeats only the change to asynchronous replication.
-        reason ??= await watch('awaitStall', `Monitor ${pair.destination.name} for blocked commits`, {
-          ...pairInput,
-          direction: toSource,
-          forMs: spec.observe.maxCommitWait,
-        });
+        reason ??= await watcherOf(run)(
+          'awaitStall',
+          `Monitor ${pair.destination.name} for blocked commits`,
+          {
+            ...pairInput,
+            direction: toSource,
+            forMs: spec.observe.maxCommitWait,
+          },
+        );
         await switchToAsynchronous(run, reason);
       } catch (error) {
         if (isCancellation(error)) throw error;
         const { name } = pair.destination;
         recordError(run, `Could not enforce observe.maxCommitWait, so commits on ${name} may block`, error);
-        await backOff(startedAt, minPollMs);
+        await backOff(startedAt, retryMs);
       }
     }
   } catch (error) {
@@ -183,14 +190,15 @@ async function checkOrUnknown(
   }
 }
 
-const minPollMs = 10_000;
+/** Each poll costs two Temporal actions: an activity and a timer. */
+const serverPollMs = 3 * 60_000;
 
 /** Shows the state of the target's replicas and of reverse replication in the status, until canceled. */
 function watchServers(run: MigrationRun): Promise<void> {
   const { spec, pair } = migrationParts(run);
   const gates = [...replicaGates(spec), ...streamGates(toSource, spec)];
   const names = gates.map((g) => g.gate);
-  return pollVerdicts(run, minPollMs, names, async () => {
+  return pollVerdicts(run, serverPollMs, names, async () => {
     const input = buildGateInput(run, { gates, timeoutMs: 0, on: { cluster: pair.destination, pair } });
     return (await actReadOnly('awaitGates', 'Check the target replicas and reverse replication lag', input))
       .verdicts;

@@ -1,4 +1,3 @@
-import { condition } from '@temporalio/workflow';
 import { listed } from '../../core/format.js';
 import { type Direction, passedFrom } from '../../core/kinds/major-upgrade/migration.js';
 import { postCutoverValidationName, validationOf } from '../../core/kinds/major-upgrade/phases.js';
@@ -21,6 +20,7 @@ import {
 } from './migration-run.js';
 import { endStream, releaseFenceSnapshots, requireReplicas } from './move-writes.js';
 import { withClusterMonitors, withCommitMonitor } from './monitor-clusters.js';
+import { sleepInStep } from '../engine/waits.js';
 
 /*
  * The steps after the cutover of a major upgrade: validating and monitoring the target cluster, and
@@ -76,9 +76,7 @@ async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
   state.observedSince ??= now();
   const remainingMs = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
   if (remainingMs > 0)
-    await withClusterMonitors(run, () =>
-      unlessFenceBypassed(run, () => condition(() => run.interrupt !== undefined, remainingMs)),
-    );
+    await withClusterMonitors(run, () => unlessFenceBypassed(run, () => sleepInStep(run, remainingMs)));
   checkInterrupt(run);
   await awaitStream(run, toSource);
   state.observedUntil = now();

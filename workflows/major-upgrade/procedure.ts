@@ -124,6 +124,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
 
   // While the run waits for an operator, make reverse replication asynchronous if it blocks commits.
   duringWait: withCommitMonitor,
+  reentersWaits: true,
 
   undo: undoInMigration,
 

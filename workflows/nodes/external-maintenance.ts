@@ -9,7 +9,7 @@ import { passGates } from '../engine/gates.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { awaitRejoinRequest } from '../engine/safe-point.js';
+import { awaitRejoinRequest } from '../engine/waits.js';
 import { trackChange, isInLedger, routingId, dropUndo } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } from './upgrade-node.js';

@@ -2,7 +2,7 @@ import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/a
 import { currentFailure } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
 import type { GroupId, NodeId } from '../../core/view.js';
-import { actPersistently, actUrgently } from '../engine/activities.js';
+import { actPersistently, actUrgently, actWhileBlocked } from '../engine/activities.js';
 import { failStep, Interrupted, now } from '../engine/failure.js';
 import { addEvent, recordChanges } from '../engine/record.js';
 import { type Run, unlessInterrupted, unlessStalled } from '../engine/run.js';
@@ -10,6 +10,7 @@ import { changeStatus, runningStatus } from '../engine/status.js';
 import { plannedSpecialReplicas } from './upgrade-node.js';
 import { withBackupWorkers } from './backup-workers.js';
 import { managesPrimary } from './capabilities.js';
+import { isHistoryCritical } from '../engine/history.js';
 
 interface ReconcileOptions {
   /** The switchover to perform. `epoch` is the PostgreSQL timeline or Raft term before it. */
@@ -101,6 +102,11 @@ function scheduleReconcile(
   };
   // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.
   if (!managesPrimary(run)) return actUrgently('settlePrimary', summary, input);
+  if (request.reported !== undefined) {
+    // The run cannot continue as new before the group has a primary. `waitMs` stops reports of changing blockers.
+    const quiet = isHistoryCritical() && { waitMs: Number.MAX_SAFE_INTEGER };
+    return actWhileBlocked('settlePrimary', summary, { ...input, ...quiet });
+  }
   const schedule = (): Promise<ReconcileResult> => actPersistently('settlePrimary', summary, input);
   return startsSwitchover ? withBackupWorkers(run, input, schedule) : schedule();
 }

@@ -3,6 +3,7 @@ import type { Ending } from '../../core/run/status.js';
 import { applyInterrupt } from '../engine/attempt.js';
 import { attemptPrepare } from '../engine/prepare.js';
 import type { Run } from '../engine/run.js';
+import { resumeParkedWait } from '../engine/safe-point.js';
 
 /**
  * Prepares the nodes for the rollback of a completed pipeline stage, which has already released its locks and
@@ -12,11 +13,15 @@ import type { Run } from '../engine/run.js';
  */
 export async function prepareStageRollback(run: Run): Promise<Ending | undefined> {
   for (;;) {
+    if (run.state.parked) {
+      await resumeParkedWait(run);
+      if (run.interrupt !== undefined && !(await applyInterrupt(run))) return 'aborted';
+    }
     const result = await attemptPrepare(run);
     if (result !== 'done') return result === 'abort' ? 'aborted' : 'failed';
     // `result` is also `done` after a handled failure, so only the step's record shows whether it succeeded.
     const isPrepared = run.state.steps.at(-1)?.result === 'done';
     if (isPrepared || !patched('stage-rollback-retries-prepare')) return undefined;
-    if (run.interrupt !== undefined && !(await applyInterrupt(run))) return 'aborted';
+    if (!run.state.parked && run.interrupt !== undefined && !(await applyInterrupt(run))) return 'aborted';
   }
 }

@@ -17,6 +17,7 @@ import { newTrain, packFor, applyDecision, recordOutcome } from '../../core/trai
 import { summarizeTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { installTrainControls, type LoopState, withoutPacks, publishTrain } from './controls.js';
+import { idleHeartbeatTimeoutMs } from '../../core/run/idle.js';
 
 /*
  * A train runs for weeks and across rollgate releases, so its decisions are made in an activity instead of in
@@ -28,7 +29,6 @@ const { watchTrain } = proxyActivities<TrainActivities>({
   // The activity is read-only, so cancellation does not wait for it.
   cancellationType: ActivityCancellationType.TRY_CANCEL,
   startToCloseTimeout: '2d',
-  heartbeatTimeout: '5s',
   retry: { initialInterval: 200, maximumInterval: 10_000 },
 });
 
@@ -109,6 +109,13 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   });
 }
 
+/** Returns whether the train has nothing to process, and none of its runs is executing a step. */
+const isOnlyWaiting = ({ progress, wanted, underway, outcomes }: TrainState): boolean =>
+  underway.length + outcomes.length === 0 &&
+  progress.events.length > 0 &&
+  progress.revision === wanted.revision &&
+  Object.values(progress.clusters).every(({ status, waits }) => status !== 'running' || waits !== undefined);
+
 /**
  * Waits for a decision. Returns `undefined` if the activity failed, or if a request or action outcome
  * superseded it.
@@ -117,10 +124,11 @@ async function nextDecision(state: TrainState, loop: LoopState): Promise<TrainDe
   const [revision, outcomes] = [state.wanted.revision, state.outcomes.length];
   const isCurrent = (): boolean => state.wanted.revision === revision && state.outcomes.length === outcomes;
   const input = { runId: state.id, train: { ...withoutPacks(state), requests: undefined } };
+  const heartbeatTimeout = isOnlyWaiting(state) ? idleHeartbeatTimeoutMs : '5s';
   loop.watching = new CancellationScope();
   try {
     const decision = await loop.watching.run(() =>
-      watchTrain.executeWithOptions({ summary: summarizeTrain(state) }, [input]),
+      watchTrain.executeWithOptions({ summary: summarizeTrain(state), heartbeatTimeout }, [input]),
     );
     return isCurrent() ? decision : undefined;
   } catch (error) {

@@ -60,13 +60,18 @@ export class Execution {
     firstRunId?: string,
   ) {
     const runId = randomUUID();
-    const isLong = (): boolean => this.#calls >= maxActivities;
+    const calls = (): number => this.#calls;
     this.info = {
       workflowId,
       runId,
       firstExecutionRunId: firstRunId ?? runId,
+      historySize: 0,
+      /** An activity and the workflow task that follows it add three events each. */
+      get historyLength() {
+        return 6 * calls();
+      },
       get continueAsNewSuggested() {
-        return isLong();
+        return calls() >= maxActivities;
       },
     };
   }

@@ -116,7 +116,7 @@ export const proxyActivities = (options: ActivityOptions): object =>
 export const condition = (holds: () => boolean, timeout?: Duration): Promise<boolean | undefined> =>
   new Promise((resolve, reject) => {
     const { execution } = currentContext();
-    const wait = { holds, settle: resolve };
+    const wait = { holds: AsyncLocalStorage.bind(holds), settle: resolve };
     execution.await(wait);
     onCancel((error) => {
       execution.forget(wait);

@@ -1,0 +1,168 @@
+import { condition } from '@temporalio/workflow';
+import { stepName } from '../../core/plan/step-name.js';
+import { isPausedBy } from '../../core/run/pauses.js';
+import {
+  type AwaitedApproval,
+  awaitedApproval,
+  currentFailure,
+  type RunFailure,
+  type Work,
+} from '../../core/run/status.js';
+import { rejoinCommand } from '../../core/run/view.js';
+import { duration } from '../../core/format.js';
+import type { NodeId } from '../../core/view.js';
+import { waitAndReconcile } from './idle-wait.js';
+import { failStep, now, Parked } from './failure.js';
+import { mustPause } from './pause-rules.js';
+import { addEvent } from './record.js';
+import { longWaitMs, suspend } from './suspend.js';
+import { checkInterrupt, type Run, type Unblock } from './run.js';
+import { changeStatus, runningStatus, setWork } from './status.js';
+import { isHistoryLong, orHistoryLimit } from './history.js';
+import { publish } from './publish.js';
+
+/*
+ * The places where a run waits for outside input: a pause, an approval, the end of external maintenance, or a
+ * decision about a failed step. The handlers in `controls.ts` set the fields that end these waits.
+ *
+ *   status                the wait ends when
+ *   paused                no pause applies any longer
+ *   waiting-for-approval  `run.verdict` is set, or the request expires
+ *   waiting-for-caller    `run.rejoinRequested` is set (the node's `withCaller` is the start time)
+ *   blocked               `run.unblock` is set to retry, skip, rollback or abort
+ *
+ * A rollback or abort request (`run.interrupt`) ends all four, and makes `checkInterrupt` throw. The first
+ * two revoke `state.proceeding`, an operator's permission to start a step outside its maintenance window.
+ * A long history also ends them, but leaves the status unchanged (see `safe-point.ts`).
+ */
+
+/** Waits until the run is resumed or interrupted, or its history reaches a limit. */
+export async function waitWhilePaused(run: Run, work: Work, isAtLimit = isHistoryLong): Promise<void> {
+  const { state } = run;
+  const showPaused = (): void => {
+    if (mustPause(run)) changeStatus(state, { kind: 'paused', work, failure: currentFailure(state) });
+  };
+  // A pause by automation, such as a release train, has an owner. An operator's pause has none.
+  const byOperator = (): boolean => isPausedBy(state, undefined);
+  const isOver = orHistoryLimit(() => !mustPause(run) || run.interrupt !== undefined, isAtLimit);
+  const wasPaused = state.status.kind === 'paused';
+  state.proceeding = undefined;
+  showPaused();
+  if (wasPaused) publish(state);
+  else addEvent(run, 'step', 'Paused before the next step');
+  while (!isOver()) {
+    if (byOperator()) {
+      // The operator may be working on the nodes, so do not reconcile them during this pause.
+      showPaused();
+      await condition(() => !byOperator() || isOver());
+      continue;
+    }
+    // Keep a writable primary during the pause. If it outlasts `longWaitMs`, stop the run's test writes and
+    // re-enable automatic package updates on the hosts.
+    if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs))
+      await suspend(run);
+    if (isAtLimit()) return;
+  }
+}
+
+function requestApproval(run: Run, step: string, title: string): AwaitedApproval {
+  const { state } = run;
+  const { expireAfter } = run.settings.approvals;
+  const since = now();
+  const expiresAt = new Date(Date.parse(since) + expireAfter).toISOString();
+  const approval = { step, title, since, expiresAt };
+  changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-approval', approval });
+  addEvent(
+    run,
+    'step',
+    `Waiting for approval of step ${stepName(step)} (the request expires at ${expiresAt})`,
+  );
+  delete run.verdict;
+  state.proceeding = undefined;
+  return approval;
+}
+
+/** Waits for an operator to approve a step. Fails the step if the request is rejected or expires. */
+export async function awaitApproval(run: Run, step: string, title: string): Promise<void> {
+  const { state } = run;
+  if (state.approved.includes(step)) return;
+  const { expireAfter } = run.settings.approvals;
+  // A request that was parked keeps its expiry, and any verdict that has arrived since.
+  const pending = awaitedApproval(state);
+  const { expiresAt } = pending?.step === step ? pending : requestApproval(run, step, title);
+  const isAnswered = (): boolean => run.verdict !== undefined || run.interrupt !== undefined;
+  const inTime = await condition(orHistoryLimit(isAnswered), Math.max(1, Date.parse(expiresAt) - Date.now()));
+  if (inTime && !isAnswered()) throw new Parked('approval');
+  changeStatus(state, runningStatus(state));
+  checkInterrupt(run);
+  const remedy = 'Retry the step to request approval again, or roll back or abort the run.';
+  if (!inTime) {
+    state.decisions.push({
+      action: 'approval-expired',
+      by: 'rollgate',
+      reason: `not approved within ${duration(expireAfter)}`,
+      at: now(),
+      step,
+      accepted: true,
+    });
+    failStep(
+      'APPROVAL_EXPIRED',
+      `the approval request for step ${stepName(step)} expired at ${expiresAt}`,
+      remedy,
+    );
+  }
+  if (run.verdict === 'rejected') {
+    failStep('APPROVAL_REJECTED', `an operator rejected step ${stepName(step)}`, remedy);
+  }
+  state.approved.push(step);
+}
+
+/** Waits for the `rejoin` request that ends the external maintenance of a node. */
+export async function awaitRejoinRequest(run: Run, node: NodeId): Promise<void> {
+  const { state } = run;
+  // The request has already arrived if this wait was parked.
+  if (run.rejoinRequested === true) setWork(state, 'rejoining');
+  else {
+    const since = state.nodes.find((n) => n.id === node)?.withCaller ?? now();
+    changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-caller', node, since });
+    const text = `${node} is out of service and ready for maintenance. When it is back up, run: ${rejoinCommand(state) ?? ''}`;
+    addEvent(run, 'step', text, node);
+    if (!(await waitUntilRejoinRequested(run))) throw new Parked('rejoin');
+  }
+  delete run.rejoinRequested;
+  checkInterrupt(run);
+}
+
+/** Waits for a `rejoin`, rollback or abort request. Returns false if the history has grown long first. */
+export async function waitUntilRejoinRequested(run: Run): Promise<boolean> {
+  const { state } = run;
+  const { resumeHint } = state;
+  state.resumeHint = rejoinCommand(state) ?? '';
+  publish(state);
+  const isRequested = (): boolean => run.rejoinRequested === true || run.interrupt !== undefined;
+  await condition(orHistoryLimit(isRequested));
+  state.resumeHint = resumeHint;
+  if (!isRequested()) return false;
+  if (state.status.kind === 'waiting-for-caller') changeStatus(state, runningStatus(state));
+  return true;
+}
+
+/** Blocks the run after a failed step. Returns the operator's decision, or `undefined` if the history is long. */
+export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblock | undefined> {
+  changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
+  await condition(orHistoryLimit(() => run.unblock !== undefined));
+  const decision = run.unblock;
+  run.unblock = undefined;
+  return decision;
+}
+
+/** Waits for a period, or until a rollback or abort request arrives. The procedure must set `reentersWaits`. */
+export async function sleepInStep(run: Run, ms: number): Promise<void> {
+  const isInterrupted = (): boolean => run.interrupt !== undefined;
+  run.isSleeping = true;
+  try {
+    if ((await condition(orHistoryLimit(isInterrupted), ms)) && !isInterrupted()) throw new Parked('timer');
+  } finally {
+    run.isSleeping = false;
+  }
+}
