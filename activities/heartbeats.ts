@@ -6,9 +6,11 @@ import { watchCancellation } from './watch-cancellation.js';
 const defaultIntervalMs = 250;
 /** The three monitors of a waiting run send 3.3 heartbeats a minute. A late heartbeat only restarts its monitor. */
 const idleIntervalMs = 0.9 * idleHeartbeatTimeoutMs;
+/** An idle activity that lasts this long shows its details in the Temporal UI before its first regular heartbeat. */
+const firstDetailsMs = 3000;
 
 interface Heartbeats {
-  /** Sets the details. An idle activity sends only its first details immediately. */
+  /** Sets the details. An idle activity keeps them for its next heartbeat. */
   readonly report: (details?: unknown) => void;
   /** Sends any details that are still unsent, so that a retry can resume from them. */
   flush(): void;
@@ -20,25 +22,25 @@ export function startHeartbeats(context: Context, intervalMs = defaultIntervalMs
   const isIdle = context.info.heartbeatTimeoutMs === idleHeartbeatTimeoutMs;
   let details: unknown = context.info.heartbeatDetails;
   let sent = details;
-  let hasReported = false;
   const send = (): void => {
     sent = details;
     context.heartbeat(details);
   };
+  const flush = (): void => {
+    if (sent !== details && !context.cancellationSignal.aborted) send();
+  };
+  const firstDetails = setTimeout(flush, firstDetailsMs);
   const timer = setInterval(send, isIdle ? idleIntervalMs : intervalMs);
   // Temporal delivers a cancellation only in its response to a heartbeat.
   const stopWatching = isIdle ? watchCancellation(context, send) : undefined;
   return {
     report(latest) {
       details = latest;
-      if (isIdle && (hasReported || latest === undefined)) return;
-      hasReported = true;
-      send();
+      if (!isIdle) send();
     },
-    flush() {
-      if (sent !== details && !context.cancellationSignal.aborted) send();
-    },
+    flush,
     stop() {
+      clearTimeout(firstDetails);
       clearInterval(timer);
       stopWatching?.();
     },

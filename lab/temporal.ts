@@ -26,6 +26,10 @@ interface TemporalOptions {
   /** Defaults to a free port. */
   readonly port?: number;
   readonly uiPort?: number;
+  /** The port on which the server publishes its Prometheus metrics. */
+  readonly metricsPort?: number;
+  /** The namespaces to create in addition to `default`. */
+  readonly namespaces?: readonly string[];
   /** The server's dynamic configuration, with JSON-encoded values. */
   readonly settings?: Readonly<Record<string, string>>;
   /** Keeps the server running after this process exits, unless `stop()` is called. Defaults to false. */
@@ -78,6 +82,8 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
       '--log-level',
       'error',
       ...(uiPort === undefined ? ['--headless'] : ['--ui-port', String(uiPort)]),
+      ...(options.metricsPort === undefined ? [] : ['--metrics-port', String(options.metricsPort)]),
+      ...(options.namespaces ?? []).flatMap((name) => ['--namespace', name]),
       ...(options.dbFile === undefined ? [] : ['--db-filename', options.dbFile]),
       ...Object.entries({ ...unthrottled, ...options.settings }).flatMap(([name, value]) => [
         '--dynamic-config-value',

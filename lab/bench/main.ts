@@ -1,6 +1,7 @@
 import { loadavg } from 'node:os';
 import { RollgateError } from '../../core/index.js';
 import { runWithMachines } from '../machines/machine.js';
+import { benchActions } from './actions/bench.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
@@ -18,6 +19,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   migration: benchMigration,
   commits: benchCommits,
   major: benchStarts,
+  actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,
   machines: benchMachines,

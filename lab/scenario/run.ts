@@ -156,7 +156,8 @@ export async function runOn<S extends Sample>(
       const backup = supervise('other-worker.log');
       cleanUp.push(() => backup.stop());
     }
-    const { connection, namespace } = await connectTemporal();
+    const { connection, namespace: configured } = await connectTemporal();
+    const namespace = steps.env?.['TEMPORAL_NAMESPACE'] ?? configured;
     cleanUp.push(() => connection.close());
     const codec = { ...setup.env, ...steps.env }['ROLLGATE_CODEC'];
     const client = createRollgateClient({ connection, namespace, taskQueue, codec });

@@ -41,6 +41,7 @@ import {
 import { newMembers, spareNode, type ModelMembers } from './model-members.js';
 import { isDetached, type ModelAttaching, type ModelLeading, newLeading } from './model-roles.js';
 import { modelSystem } from './model-system.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 
 export interface ModelNode {
   id: string;
@@ -502,7 +503,8 @@ function modelProbe(model: Model, ledger: Partial<WriteLedger>): ProbeRunner {
       model.probing = false;
       return Promise.resolve();
     },
-    stalled: () => Promise.resolve(model.probing ? model.unwritable : undefined),
+    // Yield as real I/O does, so that a burst of stalls cannot starve the workflow.
+    stalled: () => nextTurn(model.probing ? model.unwritable : undefined),
     tryWrites: () => Promise.resolve(model.unwritable),
     ledger: () =>
       Promise.resolve({

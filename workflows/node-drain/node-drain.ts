@@ -5,7 +5,7 @@ import type { DrainInput } from '../../core/run/input.js';
 import type { DrainRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type StepResult, attempt } from '../engine/attempt.js';
+import { type StepResult, attempt, attemptApproved } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
@@ -107,7 +107,7 @@ function movePrimary(run: DrainRun, { node, group }: NodeStep, view: ClusterView
     : { version: '', candidates: [] };
   const step = { kind: 'switchover', group, from: node, candidates } as const;
   const gates = switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
-  return attempt(run, `switchover/${group}`, `Switch over from ${node}`, node, () =>
+  return attemptApproved(run, `switchover/${group}`, `Switch over from ${node}`, node, () =>
     switchOver(run, step, view, gates),
   );
 }

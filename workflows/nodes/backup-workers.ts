@@ -10,6 +10,7 @@ import { withMonitor } from '../engine/monitor.js';
 import { toRunFailure, now } from '../engine/failure.js';
 import { addEvent, notBefore } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
+import { withAuthorization } from '../engine/authorization.js';
 
 /*
  * Schedules backup workers for a switchover. Writes are blocked between fencing and promotion, so a backup
@@ -59,7 +60,7 @@ export async function withBackupWorkers(
   const takeovers: TakeoverResult[] = [];
   const runBackup = async (taskQueue: string): Promise<void> => {
     const summary = 'Take over the switchover if the active worker fails';
-    const result = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
+    const result = await standBy.executeWithOptions({ summary, taskQueue }, [withAuthorization(input)]);
     // This worker did not take over.
     if (!result) return;
     takeovers.push(result);

@@ -112,7 +112,7 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
 /** Returns whether the train has nothing to process, and none of its runs is executing a step. */
 const isOnlyWaiting = ({ progress, wanted, underway, outcomes }: TrainState): boolean =>
   underway.length + outcomes.length === 0 &&
-  progress.events.length > 0 &&
+  (progress.isSurveyed === true || progress.waits.length > 0) &&
   progress.revision === wanted.revision &&
   Object.values(progress.clusters).every(({ status, waits }) => status !== 'running' || waits !== undefined);
 

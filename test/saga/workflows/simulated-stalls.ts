@@ -1,4 +1,4 @@
-import { expect } from 'vitest';
+import { vi } from 'vitest';
 import { RollgateError } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 
@@ -8,7 +8,7 @@ export async function simulateStalls(model: Model, count: number, timeout = 120_
   Object.defineProperty(model, 'unwritable', {
     get: () => (++reported > count ? [] : [{ since: new Date().toISOString(), reason: `stall ${reported}` }]),
   });
-  await expect.poll(() => reported, { timeout }).toBeGreaterThan(count + 1);
+  await vi.waitUntil(() => reported > count + 1, { timeout });
 }
 
 /** Returns a model in which the first drain of `b` fails. A repeated step would therefore unblock the run. */
