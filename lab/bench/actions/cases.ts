@@ -142,7 +142,7 @@ export const cases: Readonly<Record<string, Case>> = {
     runOn(
       {
         make: createSampleCluster,
-        start: (client, cluster) => client.drain({ cluster, node: 'pg-2', probe }),
+        start: (client, cluster) => client.drain({ cluster, node: 'pg-2' }),
       },
       { env: meter.env, during: (run) => measure(meter, run, 'waiting-for-caller', 'abort') },
     ),
