@@ -11,6 +11,7 @@ import { clipText } from '../core/train/text.js';
 import { type ActivityDependencies, effect, pollInActivity } from './effect.js';
 import { makePlan } from './make-plan.js';
 import { sha256 } from './plan-facts.js';
+import { deliveryOutcome } from '../core/hooks/delivery.js';
 
 /*
  * The activities of a release train, which upgrades a fleet by starting one run per cluster. `watchTrain`
@@ -180,8 +181,7 @@ export async function act(
       return sendControl(action, 'reschedule', { reason: "the release train's schedule changed", calendars });
     }
     case 'notify':
-      await ports.notify(action.to, action.message, ports.signal);
-      return { kind: 'done' };
+      return deliveryOutcome(ports.notify(action.to, action.message, ports.signal));
     default:
       // Temporal retries the activity, possibly on a newer worker.
       throw new RangeError(

@@ -12,6 +12,7 @@ import { compensate } from './saga.js';
 import { setFailure } from './status.js';
 import { awaitWindow, isProceeding } from './windows.js';
 import { unblockWrites } from './writers.js';
+import { skipFailedCheck } from '../../core/hooks/check-steps.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -205,6 +206,7 @@ function giveUp(run: Run): StepResult {
 }
 
 function skipStep(run: Run, node: NodeId | undefined): void {
+  if (skipFailedCheck(run.state)) return;
   if (node !== undefined) run.state.skipped.push(node);
   else run.procedure.skip?.apply?.(run);
 }

@@ -8,6 +8,7 @@ import { failStep, toRunFailure, now } from './failure.js';
 import { publish } from './publish.js';
 import type { Run } from './run.js';
 import { setWork } from './status.js';
+import { isCheckStep } from '../../core/hooks/check-steps.js';
 
 /*
  * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
@@ -53,7 +54,7 @@ function trimRecords({ decisions, steps, switchovers }: Run['state']): void {
   // Ignored requests are dropped first, so that they cannot displace the record of an accepted one.
   trim(decisions, (d) => !d.accepted);
   trim(decisions, (d) => d.action !== 'approve');
-  trim(steps, (s) => s.result !== 'done');
+  trim(steps, (s) => s.result === 'failed' || (s.result === 'skipped' && !isCheckStep(s.id)));
   trim(switchovers, (s) => s.result === 'restored');
 }
 

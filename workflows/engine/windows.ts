@@ -14,6 +14,7 @@ import { checkInterrupt, interruptible, type Run } from './run.js';
 import { waitWhilePaused } from './waits.js';
 import { changeStatus, runningStatus } from './status.js';
 import { hasIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } from './history.js';
+import { nextCheck } from '../../core/hooks/check-steps.js';
 
 /*
  * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
@@ -53,7 +54,10 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
     await waitUntilOpen(run, schedule, isHistoryLong);
     throw new Deferred();
   }
+  const wasWaiting = run.state.waits?.some((wait) => wait.to === undefined) === true;
   endWait(run.state);
+  // The window opened during continue-as-new, so the custom checks have not been repeated yet.
+  if (wasWaiting && nextCheck(run.state)) throw new Deferred();
   if (!isProceeding(run.state, run.state.step)) run.state.proceeding = undefined;
   await reactivate(run);
   run.deferrable = 'untouched';

@@ -1,12 +1,41 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createTemporalHarness } from '../workflows/harness.js';
 import { failingOnce } from '../workflows/simulated-stalls.js';
+import type { Connection } from '@temporalio/client';
+import { createTrainRuns } from '../../../trains/runs.js';
+
+let harness: Awaited<ReturnType<typeof createTemporalHarness>>;
+beforeAll(async () => {
+  harness = await createTemporalHarness();
+});
+afterAll(() => harness.close());
+
+it('lets a train query a waiting run only when its history has grown', async () => {
+  const { client } = harness;
+  const runs = createTrainRuns({
+    client,
+    connection: client.connection as Connection,
+    taskQueue: '',
+    missing: [],
+  });
+  const run = await harness.start(failingOnce(), { approvals: { before: ['start'] } });
+  const { cluster, id: runId } = (await run.until('approval', (s) => s.status.kind !== 'running')).run;
+  const look = () =>
+    runs.look({ cluster, runId, attempt: 1 }, { train: 't', trainId: 't', to: '1.1', attempt: 1 });
+  const query = vi.spyOn(client.workflowService, 'queryWorkflow');
+  for (let i = 0; i < 20; i++)
+    expect(await look()).toMatchObject({ waits: { phase: 'waiting-for-approval' } });
+  // The monitors that the wait replaces may still add events.
+  expect(query.mock.calls.length).toBeOneOf([1, 2, 3, 4, 5]);
+  await run.update('reject');
+  await expect.poll(look).toMatchObject({ waits: { phase: 'blocked' } });
+  await run.update('abort');
+  await run.result();
+});
 
 it('replaces the monitors of a waiting run with quiet ones, which stop promptly when the wait ends', async () => {
-  const harness = await createTemporalHarness();
-  onTestFinished(() => harness.close());
   const model = failingOnce();
   const monitors: Context[] = [];
   Object.defineProperty(model, 'unwritable', {

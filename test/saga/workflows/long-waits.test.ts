@@ -1,5 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { awaitedApproval, currentFailure, outcomeOf, type Phase, phaseOf } from '../../../core/run/status.js';
+import {
+  awaitedApproval,
+  currentFailure,
+  drainedNode,
+  outcomeOf,
+  type Phase,
+  phaseOf,
+} from '../../../core/run/status.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
 import type { WorkflowHandle } from '@temporalio/client';
@@ -104,6 +111,17 @@ describe.concurrent('R-SAGA-1: a waiting run continues as new', () => {
     const state = await run.result();
     expect(outcomeOf(state)).toBe(outcome);
     expect(state.steps.filter((s) => s.id === 'rejoin/b')).toMatchObject([{ result }]);
+  });
+
+  it('while the caller upgrades a node', async () => {
+    const model = new Model();
+    const run = await harness.start(model, { install: 'by-caller' });
+    await outlastHistory(run, model, 'waiting-for-caller');
+    Object.assign(model.node('b'), { version: '1.1', installed: '1.1' });
+    await run.update('rejoin');
+    await run.until('the next node is drained', (s) => drainedNode(s) === 'c');
+    await run.update('abort');
+    await run.result();
   });
 
   it('in a stage of a pipeline', async () => {
