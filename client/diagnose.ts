@@ -5,6 +5,7 @@ import { orAccept } from '../core/plan/input.js';
 import { registrationCommands, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
 import { asRollgateError, noNamespace } from '../temporal/errors.js';
 import { versionMismatch } from '../temporal/worker-identity.js';
+import { checkInventory } from './diagnose-inventory.js';
 import { type Session, type SessionSource, listWorkers } from './session.js';
 
 /* The checks that `rollgate doctor` reports for Temporal, the workers and the nodes of a cluster. */
@@ -41,7 +42,12 @@ export async function diagnose(sessions: SessionSource): Promise<readonly Check[
   checks.push(namespace);
   if (!namespace.ok) return checks;
   checks.push(await runCheck('search attributes', () => checkSearchAttributes(session)));
-  checks.push(await runCheck('workers', () => checkWorkers(session)));
+  const workers = await runCheck('workers', () => checkWorkers(session));
+  checks.push(workers);
+  if (workers.ok)
+    checks.push(
+      await runCheck('inventory', async () => checkInventory((await listWorkers(session)).filter(isPolling))),
+    );
   return checks;
 }
 
@@ -81,13 +87,16 @@ async function checkSearchAttributes(session: Session): Promise<Omit<Check, 'nam
   };
 }
 
+const isPolling = ({ lastSeen }: { readonly lastSeen: string }): boolean =>
+  Date.now() - Date.parse(lastSeen) < maxPollAgeMs;
+
 const secondsSince = (time: string): number =>
   Math.max(0, Math.round((Date.now() - Date.parse(time)) / 1000));
 
 async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
   const workers = await listWorkers(session);
   const remedy = `Start a worker with: rollgate worker --task-queue ${session.taskQueue}`;
-  const alive = workers.filter((w) => Date.now() - Date.parse(w.lastSeen) < maxPollAgeMs);
+  const alive = workers.filter(isPolling);
   if (alive.length > 0) {
     const mismatches = alive.flatMap((w) => versionMismatch(w.identity) ?? []);
     if (mismatches.length > 0) {

@@ -9,8 +9,8 @@ import {
   changingMigrationActivities,
 } from '../../core/run/activities.js';
 import { inputRules } from './inputs.js';
-import { fields, inert, type Rule } from './rule.js';
-import { ownRunId } from './run-values.js';
+import { allOf, fields, inert, requireRecord, type Rule } from './rule.js';
+import { ownRunId, ownState, resumedProbe } from './run-values.js';
 import { trainAction } from './trains.js';
 
 /* Lists the activities that a worker with an inventory executes. A missing activity or input key is a type error. */
@@ -89,13 +89,25 @@ const otherActivities: Record<Exclude<keyof AllActivities, (typeof runActivities
   forwardUpdate: fields<Input<'forwardUpdate'>>({ to: inert, action: inert, payload: inert }),
   // `withTrustedMetrics` checks each metric when the activity queries it.
   watchTrain: fields<Input<'watchTrain'>>({ runId: ownRunId, train: inert }),
-  async actForTrain(...args) {
-    await actionInput(...args);
-    await trainAction(...args);
-  },
+  actForTrain: allOf(actionInput, trainAction),
+};
+
+const reportInput = fields<Input<'writeReport'> & { authorization: unknown }>({
+  authorization: inert,
+  runId: ownRunId,
+  state: ownState,
+  cluster: inert,
+  identities: inert,
+});
+
+const exceptions: Partial<Record<keyof RunActivities, Rule>> = {
+  // A run whose cluster was rejected has no pin, but still writes a report, which does not access the cluster.
+  writeReport: (input, path, scope) =>
+    ('pin' in requireRecord(input, path) ? runInput : reportInput)(input, path, scope),
+  startProbe: allOf(runInput, resumedProbe),
 };
 
 export const activityRules: ReadonlyMap<string, Rule> = new Map([
-  ...runActivities.map((name) => [name, runInput] as const),
+  ...runActivities.map((name) => [name, exceptions[name] ?? runInput] as const),
   ...Object.entries(otherActivities),
 ]);

@@ -38,6 +38,12 @@ export const label = matching('a label', /^(?!.*\/\.\.)(\w[\w .,+~:@/-]*)?$/);
 /** Free text, which adapters pass only as a parameter or a quoted literal. */
 export const text = satisfying('a string', (value) => typeof value === 'string');
 
+export const allOf =
+  (...rules: readonly Rule[]): Rule =>
+  async (...args) => {
+    for (const rule of rules) await rule(...args);
+  };
+
 export const listOf =
   (rule: Rule): Rule =>
   async (value, path, scope) => {

@@ -1,5 +1,9 @@
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { RunState } from '../../core/index.js';
+import { Context } from '@temporalio/activity';
+import type { ProbeLocation, RunState, Target } from '../../core/index.js';
 import { currentExecution } from '../caller.js';
 import type { Sealer } from '../guarded-call.js';
 import { unexpectedInput } from '../rejections.js';
@@ -25,6 +29,17 @@ export const ownState: Rule = async (value, path, scope) => {
 export const ownNode: Rule = (value, path, { clusters }) => {
   if (!clusters.some(({ nodes }) => nodes.some((node) => isDeepStrictEqual(node, value))))
     throw unexpectedInput(path, 'the value is not a node of the cluster');
+};
+
+/**
+ * A retry of `startProbe` takes its directory from the last heartbeat, which any client can send. A real attempt on
+ * this host has created the run's subdirectory before its first heartbeat.
+ */
+export const resumedProbe: Rule = (input) => {
+  const { place } = (Context.current().info.heartbeatDetails ?? {}) as { place?: Partial<ProbeLocation> };
+  if (!place || (place.host ?? hostname()) !== hostname()) return;
+  if (!existsSync(join(place.directory ?? '', (input as Target).runId)))
+    throw unexpectedInput('the last heartbeat', 'its directory was not created by a worker');
 };
 
 /** The activities that return a path which later activities receive, and the property that holds the path. */
