@@ -1,0 +1,52 @@
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Client, Connection } from '@temporalio/client';
+import { expect, onTestFinished } from 'vitest';
+import { createRollgateClient } from '../../../client/index.js';
+import { apiVersion, type ClusterSpec } from '../../../core/index.js';
+import { createSampleCluster } from '../../../lab/postgres/cluster.js';
+import { spawnCli } from '../../support/client/cli-process.js';
+import { temporalAddress } from '../../support/client/temporal.js';
+
+export const clusterDocument = ({ name, ...spec }: ClusterSpec) => ({
+  apiVersion,
+  kind: 'Cluster',
+  metadata: { name },
+  spec,
+});
+
+/** Starts a PostgreSQL cluster, and a worker process that has the cluster in its inventory. */
+export async function startWithInventory() {
+  const taskQueue = `inventory-${randomUUID().slice(0, 8)}`;
+  const sample = await createSampleCluster({ name: taskQueue });
+  onTestFinished(() => sample.destroy());
+  const { cluster, directory } = sample;
+  const clusters = join(directory, 'clusters');
+  mkdirSync(clusters);
+  const publish = (definition: ClusterSpec): void =>
+    writeFileSync(join(clusters, 'cluster.json'), JSON.stringify(clusterDocument(definition)));
+  publish(cluster);
+
+  const cli = (...argv: string[]) => spawnCli([...argv, '--task-queue', taskQueue], {});
+  function startWorker(): () => Promise<void> {
+    const { child, ended } = cli('worker', '--clusters', clusters, '--artifacts', join(directory, 'reports'));
+    const stop = async (): Promise<void> => {
+      child.kill('SIGKILL');
+      await ended;
+    };
+    onTestFinished(stop);
+    return stop;
+  }
+  const stopWorker = startWorker();
+
+  const connection = await Connection.connect({ address: temporalAddress() });
+  onTestFinished(() => connection.close());
+  const client = createRollgateClient({ connection, taskQueue });
+  await expect
+    .poll(async () => (await client.diagnose()).at(-1))
+    .toMatchObject({ name: 'inventory', ok: true });
+  const start = (type: string, input: object) =>
+    new Client({ connection }).workflow.start(type, { taskQueue, workflowId: randomUUID(), args: [input] });
+  return { cluster, directory, client, cli, start, publish, startWorker, stopWorker };
+}

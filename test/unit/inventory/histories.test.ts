@@ -1,0 +1,44 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import type { ClusterSpec, RunState } from '../../../core/index.js';
+import { inCheckout } from '../../../lab/checkout.js';
+import { guardOver } from './guarded.js';
+
+interface Arguments {
+  readonly input: { readonly payloads: readonly [{ readonly data: string }] };
+}
+
+interface Event {
+  readonly workflowExecutionStartedEventAttributes?: Arguments & { readonly firstExecutionRunId: string };
+  readonly activityTaskScheduledEventAttributes?: Arguments & { readonly activityType: { name: string } };
+}
+
+const inputOf = ({ input }: Arguments) =>
+  JSON.parse(Buffer.from(input.payloads[0].data, 'base64').toString()) as {
+    cluster: ClusterSpec;
+    destination?: ClusterSpec;
+    place?: object;
+    state?: RunState;
+  };
+
+// The recorded trains use a test encoding for their clusters.
+const files = readdirSync(inCheckout('test/histories')).filter((file) => !file.startsWith('train-'));
+
+it.each(files)('the guard accepts every activity input in %s', async (file) => {
+  const { events } = JSON.parse(readFileSync(inCheckout(`test/histories/${file}`), 'utf8')) as {
+    events: Event[];
+  };
+  const start = events[0]?.workflowExecutionStartedEventAttributes ?? expect.unreachable();
+  const { cluster, destination = cluster, state } = inputOf(start);
+  // One history was recorded by starting a new workflow with the state of another run.
+  const firstRunId = state?.kind === 'StorageMigration' ? state.run.id : start.firstExecutionRunId;
+  const { call } = guardOver(() => ({ clusters: [cluster, destination], entries: [] }));
+  const options = { firstRunId, result: { directory: '/artifacts', path: '/snapshot' } };
+  const place = await call('startProbe', {}, options);
+  const tasks = events.flatMap((event) => event.activityTaskScheduledEventAttributes ?? []);
+  expect(tasks).not.toEqual([]);
+  for (const task of tasks) {
+    const input = inputOf(task);
+    await call(task.activityType.name, { ...input, place: input.place && place }, options);
+  }
+});
