@@ -12,13 +12,18 @@ import { cacheDirectory } from '../../lab/find-binary.js';
 import { freePort } from '../../lab/free-port.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { createMetric } from '../../hooks/prometheus.js';
+import { runCheck } from '../../hooks/run-check.js';
 
 const { signal } = new AbortController();
 let [directory, prometheus] = ['', ''];
 let server: ChildProcess | undefined;
 
+const secrets = createSecretResolver({ PASSWORD: 'sample-password' });
+const passwordHash = '$2b$04$1gO8frIb0AjterT09yc0t..5nGzNp.LXjONAUQJ0.yWNTrq9vDggy';
+const basicAuth = { username: 'rollgate', password: 'env:PASSWORD' };
+
 const checkMetric = (query: string, more: Partial<MetricCheck> = {}) =>
-  createMetric(createSecretResolver())({ name: 'm', prometheus, query, above: 2, for: 0, ...more }, signal);
+  createMetric(secrets)({ name: 'm', basicAuth, prometheus, query, above: 2, for: 0, ...more }, signal);
 
 /** Prometheus scrapes this exporter. The `stale` sample is ten minutes old. */
 const exporter = createServer((_request, response) =>
@@ -38,8 +43,15 @@ beforeAll(async () => {
     static_configs: [{ targets: [`127.0.0.1:${scraped}`] }],
   };
   await writeFile(join(directory, 'prometheus.yml'), JSON.stringify({ scrape_configs: [job] }));
+  await writeFile(
+    join(directory, 'web.yml'),
+    JSON.stringify({ basic_auth_users: { rollgate: passwordHash } }),
+  );
   prometheus = `http://127.0.0.1:${own}/`;
-  server = spawn(program, [`--web.listen-address=127.0.0.1:${own}`], { cwd: directory, stdio: 'ignore' });
+  server = spawn(program, [`--web.listen-address=127.0.0.1:${own}`, '--web.config.file=web.yml'], {
+    cwd: directory,
+    stdio: 'ignore',
+  });
   await vi.waitUntil(async () => (await checkMetric('min(burn)')).verdict === 'fine', {
     timeout: 120_000,
     interval: 500,
@@ -72,6 +84,18 @@ describe('R-TRAIN-3, failure 9: metric checks against a real Prometheus', () => 
       verdict,
       observed: expect.stringContaining(observed) as string,
     });
+  });
+
+  it.each([
+    ['min(burn)', 'rollgate', 'pass', '0.5'],
+    ['max(burn)', 'rollgate', 'fail', 'above the limit'],
+    ['min(burn)', 'mistyped', 'unknown', 'status 401'],
+  ])("a run's check of %s as user %s has the verdict %s", async (query, username, verdict, observed) => {
+    const metric = { url: prometheus, query, above: 2, basicAuth: { ...basicAuth, username } };
+    const context = { check: 'm', when: 'before-run', cluster: 'c', runId: 'r', target: '1' } as const;
+    expect(
+      await runCheck({ name: 'm', prometheus: metric, interval: 60_000 }, context, secrets, signal),
+    ).toEqual({ verdict, observed: expect.stringContaining(observed) as string });
   });
 
   it('reports unknown for a wrong path, an unreachable server or a missing token', async () => {
