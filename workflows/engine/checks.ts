@@ -5,6 +5,7 @@ import { checksOf, type CheckStep, nextCheck } from '../../core/hooks/check-step
 import { checkSettings } from '../../core/hooks/configured-checks.js';
 import type { CheckContext, CheckResult } from '../../core/hooks/state.js';
 import { outOfService } from '../../core/kinds/rolling-upgrade/next-step.js';
+import { migrationIn } from '../../core/run/state.js';
 import { callerWith } from './activities.js';
 import { attempt, type StepResult } from './attempt.js';
 import { runCheckWorkflow } from './check-workflow.js';
@@ -37,10 +38,19 @@ export function withChecks<R extends Run>({ state }: R, iterate: Iteration<R>): 
 }
 
 /** A check must not prolong a state in which writes may be fenced or a node is out of service. */
-const isMidChange = (run: Run): boolean =>
-  run.procedure.isHalfDone?.(run) === true ||
-  run.state.switchovers.at(-1)?.result === 'failed' ||
-  run.state.nodes.some((node) => node.withCaller !== undefined || outOfService.includes(node.status));
+function isMidChange(run: Run): boolean {
+  const { state, procedure } = run;
+  // After a cutover, the source stays fenced until the upgrade is finalized, but the target accepts writes.
+  const hasCutOver = migrationIn(state)?.authority === 'destination';
+  // A step that continued as new during a wait must be entered again first.
+  const isInStep = state.steps.length > 0 && state.steps.at(-1)?.result === undefined;
+  return (
+    isInStep ||
+    (procedure.isHalfDone?.(run) === true && !hasCutOver) ||
+    state.switchovers.at(-1)?.result === 'failed' ||
+    state.nodes.some((node) => node.withCaller !== undefined || outOfService.includes(node.status))
+  );
+}
 
 async function attemptCheck(run: Run, step: CheckStep): Promise<StepResult> {
   const { settings, procedure } = run;

@@ -84,6 +84,10 @@ describe.each<[string, string, typeof drainAndRejoin]>([
     const state = await (await start({ checks })).result();
     expect(calls()).toBe(expected);
     expectCleanRun(state);
+    for (const [i, { id }] of state.steps.entries()) {
+      const trigger = /^check\/smoke\/(?!before-run|switchover)(.+)/.exec(id)?.[1];
+      if (trigger !== undefined) expect(state.steps[i - 1]?.id).toBe(trigger);
+    }
     expect(state.plan?.notes).toContainEqual(expect.stringContaining('Check smoke'));
   });
 

@@ -41,7 +41,7 @@ it('does not repeat a notification when a waiting run resumes from its stored st
   const state = await first.until('has notified', (s) => s.notification?.pending.length === 0);
   await first.handle.signal('abort');
   await first.result();
-  const second = await harness.start(model, upgrade, { state });
+  const second = await harness.start(model, upgrade, { state: { ...state, parked: { kind: 'approval' } } });
   await second.until('waits', (s) => s.status.kind === 'waiting-for-approval');
   await second.handle.signal('approve');
   await second.result();
