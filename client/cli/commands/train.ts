@@ -1,9 +1,11 @@
 import { Command, Option } from 'commander';
 import { type ControlReply, RollgateError } from '../../../core/index.js';
 import { whyTrainRejects } from '../../../core/train/controls.js';
+import type { Train } from '../../../core/train/state.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
 import { writeTrainReport } from '../../../report/write-artifacts.js';
 import { checkTrain, loadSpecs } from '../../../spec/index.js';
+import { hasCode } from '../../../temporal/errors.js';
 import type { TrainAsker, TrainHandle } from '../../train/handle.js';
 import type { TrainListing } from '../../train/list.js';
 import { type Cli, type Invocation, plain } from '../cli.js';
@@ -166,6 +168,12 @@ const clusterControl = (cli: Cli, action: 'skip' | 'retry'): Command =>
     }),
   );
 
+interface UpdateOptions extends TrainAsker {
+  readonly file: readonly string[];
+  readonly train?: string;
+  readonly ignoreFinished?: boolean;
+}
+
 const updateCommand = (cli: Cli): Command =>
   addAuditOptions(
     new Command('update')
@@ -175,20 +183,42 @@ const updateCommand = (cli: Cli): Command =>
       .addOption(
         fileOption('the ReleaseTrain document and all of its Cluster documents').makeOptionMandatory(),
       )
-      .option('--train <name>', 'Select a ReleaseTrain document by name'),
+      .option('--train <name>', 'Select a ReleaseTrain document by name')
+      .option(
+        '--ignore-finished',
+        'Exit with code 0 if the train has finished or was aborted, and its target version is unchanged',
+      ),
   ).action(
-    cli.action(
-      async (
-        invocation,
-        options: TrainAsker & { readonly file: readonly string[]; readonly train?: string },
-      ) => {
-        const specs = checkTrain(await loadSpecs(options.file, invocation.plugins), options.train);
-        const handle = await invocation.client.getTrain(specs.train.name);
-        const { by, reason } = options;
+    cli.action(async (invocation, options: UpdateOptions) => {
+      const specs = checkTrain(await loadSpecs(options.file, invocation.plugins), options.train);
+      const handle = await invocation.client.getTrain(specs.train.name);
+      const { by, reason } = options;
+      try {
         return printAccepted(invocation, 'update', handle, await handle.update({ ...specs, by, reason }));
-      },
-    ),
+      } catch (error) {
+        if (!options.ignoreFinished || !hasCode(error, 'CONTROL_REFUSED')) throw error;
+        const train = await handle.status();
+        if (train.progress.endedAt === undefined && !train.wanted.aborted) throw error;
+        return ignoreUpdate(invocation, train, specs.train.to);
+      }
+    }),
   );
+
+/** Reports that a finished train was not updated. A new target is an error, because no train would apply it. */
+function ignoreUpdate(invocation: Invocation, { spec, wanted }: Train, to: string): number {
+  const ending = `${spec.name} ${wanted.aborted ? 'was aborted' : 'has finished'}`;
+  if (to !== spec.to)
+    throw new RollgateError(
+      'CONTROL_REFUSED',
+      `cannot change the target from ${spec.to} to ${to}: release train ${ending}`,
+      'Give the ReleaseTrain document a new name, and start it as a new train.',
+    );
+  invocation.data(
+    { action: 'update', train: spec.name, ignored: true },
+    `Release train ${ending}, so it was not updated.`,
+  );
+  return exitCodes.done;
+}
 
 interface ApproveOptions extends TrainAsker {
   readonly wave?: string;

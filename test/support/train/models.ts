@@ -17,15 +17,23 @@ export function documentOf(model: Model, name: string): ClusterSpec {
 export const clusterNameOf = ({ host }: NodeSpec): string => String(host['cluster']);
 
 /** Serializes the state that an upgrade changes, so that processes can share a model through a file. */
-export const serializeModel = ({ nodes, epochs, settings, effects, scratch }: Model): string =>
-  JSON.stringify({ nodes, epochs: [...epochs], settings: [...settings], effects, scratch });
+export const serializeModel = ({ nodes, epochs, settings, effects, scratch, dyingVersions }: Model): string =>
+  JSON.stringify({
+    nodes,
+    epochs: [...epochs],
+    settings: [...settings],
+    effects,
+    scratch,
+    dyingVersions: [...dyingVersions],
+  });
 
 export function parseModel(text: string): Model {
   type Stored = Pick<Model, 'nodes' | 'effects' | 'scratch'> &
-    Record<'epochs' | 'settings', [string, unknown][]>;
+    Record<'epochs' | 'settings', [string, unknown][]> & { dyingVersions: string[] };
   const stored = JSON.parse(text) as Stored;
   return Object.assign(smallModel(), stored, {
     epochs: new Map(stored.epochs),
     settings: new Map(stored.settings),
+    dyingVersions: new Set(stored.dyingVersions),
   });
 }
