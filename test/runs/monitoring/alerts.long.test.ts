@@ -125,7 +125,7 @@ it('a Prometheus that scrapes two workers fires and resolves alerts, and answers
   await train.handle.terminate();
   await runOf(client, blocked).terminate();
   await runOf(client, waiting).signal('abort', {});
-  await start(failed, {});
+  await start(failed, { to: '1.0' });
   for (const [outcome, { name }] of Object.entries({
     terminated: blocked,
     aborted: waiting,
