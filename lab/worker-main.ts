@@ -12,6 +12,7 @@ const {
   ROLLGATE_ARTIFACTS: artifacts,
   ROLLGATE_PLUGINS: plugin,
   ROLLGATE_CODEC: codec,
+  ROLLGATE_CLUSTERS: clusters,
   ROLLGATE_TRACE: trace,
 } = process.env;
 const cached = process.env.ROLLGATE_MAX_CACHED_WORKFLOWS;
@@ -23,6 +24,7 @@ await runWorker({
   artifacts,
   plugins: plugin === undefined ? [] : [plugin],
   codec,
+  clusters,
   signal: stop.signal,
   interceptors:
     trace !== undefined ? await recordTrace(trace) : faults === '' ? undefined : faultInterceptors(faults),
