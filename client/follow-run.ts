@@ -8,6 +8,7 @@ import { withLiveEvents } from './live-events.js';
 import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './run-handle.js';
 import type { SessionSource } from './session.js';
 import { storedStep } from '../spec/former-spellings.js';
+import { withSignature } from './signing.js';
 
 /*
  * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle
@@ -19,24 +20,30 @@ import { storedStep } from '../spec/former-spellings.js';
 /**
  * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
  */
-export function createRunHandle(sessions: SessionSource, run: RunKey): RunHandle {
+export function createRunHandle(sessions: SessionSource, run: RunKey, signingKey?: string): RunHandle {
   const commands = { status: `rollgate status ${run.cluster}`, list: 'rollgate list' };
   const remedy = `The run continues in the background. To watch it, use: rollgate watch ${run.cluster}`;
   const wait = async (options?: WaitOptions): Promise<PublicRunState> =>
     withFormerNames(await waitForEnd<RunState>(sessions, run, remedy, options));
+  const status = async (): Promise<PublicRunState> =>
+    withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents));
   const control =
     (action: ControlAction) =>
     async (input: ControlInput = {}): Promise<ControlReply> => {
       // Some steps have a different ID inside the workflow. For example, `finalize` is stored as `accept`.
       const stored = input.step === undefined ? input : { ...input, step: storedStep(input.step) };
-      return sendControl(await sessions.open(), { ...run, noun: 'run', ...commands }, action, stored);
+      // A payload that is already signed must arrive unchanged.
+      const payload =
+        input.signature === undefined
+          ? await withSignature({ ...run, status }, action, stored, signingKey)
+          : input;
+      return sendControl(await sessions.open(), { ...run, noun: 'run', ...commands }, action, payload);
     };
   const controls = Object.fromEntries(controlActions.map((action) => [action, control(action)]));
   return {
     ...run,
     ...(controls as Record<ControlAction, ReturnType<typeof control>>),
-    status: async () =>
-      withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents)),
+    status,
     result: () => wait(),
     wait,
   };

@@ -100,3 +100,5 @@ export {
   type TimelineEvent,
   type WriteLedger,
 } from '../core/index.js';
+export { signControl, signStart } from './signing.js';
+export type { Starter } from '../core/policy/state.js';

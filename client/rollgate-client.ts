@@ -56,6 +56,8 @@ import { planTrain, type TrainPlan } from './train/plan.js';
 import { validateAndPack, startTrain } from './train/start.js';
 import { requireNoRun, validationInput, type ValidationOptions } from './validation.js';
 import { nameInWorkflowId } from '../core/api/launch.js';
+import { currentUser } from './current-user.js';
+import { signStart } from './signing.js';
 
 /** Options for {@link createRollgateClient}. */
 export interface RollgateClientOptions {
@@ -73,6 +75,11 @@ export interface RollgateClientOptions {
   readonly taskQueue?: string;
   /** The path or `file:` URL of the payload codec module. This option is required if the workers use a codec. */
   readonly codec?: string;
+  /**
+   * The SSH key that signs starts and control requests for clusters with a policy. Pass the path of a private key, or
+   * of the public key of a key in ssh-agent.
+   */
+  readonly signingKey?: string;
 }
 
 /**
@@ -309,8 +316,11 @@ export interface RollgateClient {
 export function createRollgateClient(options: RollgateClientOptions = {}): RollgateClient {
   const sessions = createSessionSource({ ...options, taskQueue: options.taskQueue ?? defaultTaskQueue });
 
-  const start = async (run: RunStart): Promise<RunHandle> =>
-    createRunHandle(sessions, await submitRun(await sessions.open(), run));
+  const { signingKey } = options;
+  const start = async (run: RunStart): Promise<RunHandle> => {
+    const starter = signingKey === undefined ? { by: currentUser() } : await signStart(run.input, signingKey);
+    return createRunHandle(sessions, await submitRun(await sessions.open(), { ...run, starter }), signingKey);
+  };
 
   /** Runs a short, read-only workflow that plans or inspects, and returns its result. */
   const request = async <T>(
@@ -346,7 +356,11 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     const cluster = attributeOf(description, 'cluster') ?? nameInWorkflowId(workflowId);
     // A release train records its name in the memo of each run that it starts.
     const { train } = (description.memo?.['train'] ?? {}) as Partial<RunMark>;
-    const handle = createRunHandle(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });
+    const handle = createRunHandle(
+      sessions,
+      { cluster, workflowId, runId: firstRunIdOf(description) },
+      signingKey,
+    );
     return train === undefined ? handle : { ...handle, train };
   };
 

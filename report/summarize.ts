@@ -75,7 +75,8 @@ export function summarize(state: RunState): Summary {
     waiting: awaitedApproval(state),
     waitingForWindow: awaitedWindow(state),
     windowWaits: state.waits,
-    decisions: state.decisions,
+    starter: state.starter,
+    decisions: state.decisions.map((decision) => ({ ...decision, verified: decision.verified === true })),
     // `borrowed` lists the temporary overrides still in effect, and `leftUndone` the undo actions that
     // failed.
     borrowed: state.borrowed,

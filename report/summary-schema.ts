@@ -575,6 +575,12 @@ export const Summary = z.strictObject({
     .describe(
       'The periods in which a step waited for a maintenance window or for a change freeze to end. The `rested` field is true if the write probe was stopped during the wait.',
     ),
+  starter: z
+    .strictObject({ by: z.string(), verified: z.boolean() })
+    .optional()
+    .describe(
+      'Who started the run, and whether a signature verified the name. Omitted if the caller gave no name.',
+    ),
   decisions: z.array(
     z.strictObject({
       action: z.string(),
@@ -583,6 +589,10 @@ export const Summary = z.strictObject({
       at: Time,
       step: z.string().optional(),
       accepted: z.boolean(),
+      verified: z
+        .boolean()
+        .optional()
+        .describe("Whether the request was signed with the key that the cluster's policy lists for `by`."),
       note: z.string().optional(),
     }),
   ),

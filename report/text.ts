@@ -36,6 +36,7 @@ import { formatSwitchoverGap, formatSwitchover } from './shards.js';
 import type { Summary } from './summary-schema.js';
 import { textTable } from './table.js';
 import { windowLines } from './window-waits.js';
+import { formatSender, requestsOf } from './requests.js';
 
 const labelWidth = 11;
 const shardColumns = ['Shard', 'Acknowledged', 'Lost', 'Unknown', 'Longest write gap', 'Longest read gap'];
@@ -60,9 +61,9 @@ export function renderText(summary: Summary): string {
         `${g.name}${g.node === undefined ? '' : ` on ${g.node}`} ${verdictLabels[g.verdict]}: ${g.observed} (required: ${g.required})`,
     );
   const acknowledgedRisks = summary.windows.map((w) => `${w.name} (acknowledged): ${w.risk}`);
-  const requests = summary.decisions.map(
+  const requests = requestsOf(summary).map(
     (d) =>
-      `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${d.by}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
+      `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${formatSender(d)}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
   );
   const injectedFaults = summary.faults.map((f) => `${formatClock(f.at)} ${f.kind} during ${f.during}`);
   const overrides =

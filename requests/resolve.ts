@@ -66,13 +66,18 @@ export function resolveRequest(
     return workflowStartOf(describeRun(request as RunSpec | PipelineInput), missing);
 
   const parts = readRequest(operation, request);
-  if (operation === 'NodeDrain') return workflowStartOf(resolveDrain(parts, context), missing);
+  const { expectPlan, starter } = parts.options;
+  if (operation === 'NodeDrain')
+    return workflowStartOf({ ...resolveDrain(parts, context), starter }, missing);
   const { specs, name } = loadDocuments(operation, parts, context);
-  const { expectPlan } = parts.options;
   if (operation !== 'ReleaseTrain')
-    return workflowStartOf(describeRun({ ...selectors[operation](specs, name), expectPlan }), missing);
+    return workflowStartOf(
+      { ...describeRun({ ...selectors[operation](specs, name), expectPlan }), starter },
+      missing,
+    );
   if (expectPlan !== undefined)
     throw invalidRequest(operation, 'a release train does not accept "expectPlan"');
+  if (starter !== undefined) throw invalidRequest(operation, 'a release train does not accept "starter"');
   const { train, clusters } = checkTrain(specs, name);
   return trainStartOf(packTrain(train, clusters));
 }

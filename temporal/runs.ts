@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { type Client, WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { defineSearchAttributeKey, type TypedSearchAttributes } from '@temporalio/common';
 import type { ClusterSpec, CommonInput, PipelineInput, RunSpec, RunState } from '../core/index.js';
@@ -12,6 +13,8 @@ import {
 import { kindOfSpec, runKinds } from '../core/kinds/registry.js';
 import { type RunMark, trainAttribute } from '../core/train/state.js';
 import type { WorkflowStart } from '../core/api/launch.js';
+import { requestId } from '../core/policy/signed-text.js';
+import type { Starter, StarterClaim } from '../core/policy/state.js';
 
 /*
  * Starts runs for both the client and release trains. The workflow ID is derived from the cluster name, so
@@ -40,8 +43,18 @@ export interface RunStart {
   readonly target: string;
   readonly summary: string;
   readonly memo: Readonly<Record<string, unknown>>;
-  readonly input: CommonInput | PipelineInput;
+  readonly input: (RunSpec & CommonInput) | PipelineInput;
+  readonly starter?: Starter;
 }
+
+/** Identifies the documents that the signature of a start covers: one for a run, or one for each pipeline stage. */
+export const requestIdsOf = (input: RunSpec | PipelineInput): string[] =>
+  ('pipeline' in input ? input.stages : [input]).map((spec) =>
+    requestId(spec, (text) => createHash('sha256').update(text).digest('hex')),
+  );
+
+const starterClaimOf = ({ starter, input }: RunStart): StarterClaim | undefined =>
+  starter?.signature === undefined ? starter : { ...starter, requests: requestIdsOf(input) };
 
 export function runStartOf(input: RunSpec & CommonInput & { readonly rollback?: boolean }): RunStart {
   const { cluster } = input;
@@ -131,6 +144,7 @@ export function workflowStartOf(
   mark?: RunMark,
 ): WorkflowStart {
   const { type, input, cluster, target } = run;
+  const starter = mark ? { by: `train ${mark.train}` } : starterClaimOf(run);
   const isSearchable = missing.every((name) => name === trainAttribute);
   const attributes = {
     [searchAttributes.cluster]: cluster.name,
@@ -146,6 +160,7 @@ export function workflowStartOf(
     staticSummary: mark ? `${run.summary} (release train ${mark.train})` : run.summary,
     memo: {
       ...run.memo,
+      ...(starter && { starter }),
       ...(mark && { train: mark }),
       ...(!isSearchable && { [withoutSearchAttributes]: { system: cluster.system, target } }),
     },

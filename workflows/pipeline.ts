@@ -3,6 +3,8 @@ import { kindOfSpec, nameOfKind } from '../core/kinds/registry.js';
 import { asChapter } from '../core/pipeline/chapter.js';
 import { nextStage } from '../core/pipeline/next-stage.js';
 import type { PipelineState } from '../core/pipeline/state.js';
+import type { PipelinePlan } from '../core/plan/plan.js';
+import type { PlanTokens } from '../core/policy/state.js';
 import { documentOf } from '../core/run/documents.js';
 import type { PipelineInput } from '../core/run/input.js';
 import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../core/run/state.js';
@@ -17,7 +19,6 @@ import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
 import { migrationStage } from './major-upgrade/major-upgrade.js';
 import { switchStage } from './version-switch/version-switch.js';
-import { storeAuthorization } from './engine/authorization.js';
 
 /**
  * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a
@@ -41,8 +42,12 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
   let state = input.state ?? initialStageState(stages, initialPipelineState(input), 0);
   if (input.state === undefined && expectPlan !== undefined) {
     const planInput = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
-    const plan = await actToPlan('makePipelinePlan', `Plan the stages of pipeline ${spec.name}`, planInput);
-    const { hash } = storeAuthorization(state, plan);
+    const { hash, pin }: PipelinePlan & PlanTokens = await actToPlan(
+      'makePipelinePlan',
+      `Plan the stages of pipeline ${spec.name}`,
+      planInput,
+    );
+    state.pin = pin;
     if (hash !== expectPlan)
       return failChangedPlan(createRun(state, stageOf(state).procedure, nextInput), hash, expectPlan);
   }
@@ -65,6 +70,10 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
       ...(calendars && { calendars }),
       ...(tokens && { tokens }),
       ...(pin !== undefined && { pin }),
+      // A stage rollback uses the grant of that stage. A new stage exchanges the previous grant for its own.
+      authorization: next.direction === 'back' ? next.done.authorization : state.authorization,
+      starter: state.starter,
+      usedSignatures: state.usedSignatures,
       progressReports: state.progressReports,
       chapters: [...(state.chapters ?? []), asChapter(state)],
       // A pause that arrived too late for this stage applies to the next one.

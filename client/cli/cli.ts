@@ -1,4 +1,3 @@
-import { userInfo } from 'node:os';
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import { aligned } from '../../core/format.js';
@@ -52,7 +51,11 @@ export function createCli(context: CliContext, program: Command): Cli {
 
   function createInvocation(): Invocation {
     const globals = program.opts<GlobalOptions>();
-    client = context.createClient({ taskQueue: globals.taskQueue, codec: globals.codec });
+    client = context.createClient({
+      taskQueue: globals.taskQueue,
+      codec: globals.codec,
+      signingKey: globals.signingKey,
+    });
     const print = (line: string): void => void context.stdout.write(`${line}\n`);
     const jsonLine = (value: unknown): void => print(JSON.stringify(value));
     const data: Invocation['data'] = (value, text) => {
@@ -101,7 +104,7 @@ export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** This signal is aborted on SIGINT or SIGTERM, or when the reader closes standard output. */
   readonly signal: AbortSignal;
-  createClient(options: { readonly taskQueue: string; readonly codec?: string }): RollgateClient;
+  createClient(options: Pick<GlobalOptions, 'taskQueue' | 'codec' | 'signingKey'>): RollgateClient;
   /** Prompts for a line of input. It is undefined if standard input is not a terminal. */
   readonly ask?: (question: string) => Promise<string>;
 }
@@ -114,6 +117,7 @@ interface GlobalOptions {
   readonly taskQueue: string;
   readonly plugin?: readonly string[];
   readonly codec?: string;
+  readonly signingKey?: string;
 }
 
 type Format = Parameters<typeof styleText>[0];
@@ -129,16 +133,6 @@ export function paintFor(stream: OutputStream, env: CliContext['env']): Paint {
 }
 
 export const plain: Paint = (_, text) => text;
-
-/** Returns the user name, or the UID if the user has no passwd entry. */
-export function currentUser(): string {
-  try {
-    return userInfo().username;
-  } catch (error) {
-    if (error instanceof Error && 'code' in error) return `uid ${process.getuid?.() ?? 'unknown'}`;
-    throw error;
-  }
-}
 
 /** Waits for the promise, but rejects with {@link Interrupted} as soon as the signal is aborted. */
 async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {

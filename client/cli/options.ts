@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { currentUser } from './cli.js';
+import { currentUser } from '../current-user.js';
 import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
 import { formerMajorUpgradeFlag } from '../../spec/former-spellings.js';
 

@@ -61,6 +61,11 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
         'ROLLGATE_CODEC',
       ),
     )
+    .addOption(
+      new Option('--signing-key <file>', 'SSH key that signs starts and approvals').env(
+        'ROLLGATE_SIGNING_KEY',
+      ),
+    )
     .addHelpText('after', exitCodeHelp);
   const groups: Readonly<Record<string, readonly Command[]>> = {
     'Setup:': [discoverCommand(cli), hostAccessCommand(cli), workerCommand(cli), doctorCommand(cli)],

@@ -20,6 +20,7 @@ export type Signer = z.infer<typeof Signer>;
 
 /** A misspelled step would silently require nothing, because plans ignore the steps that they lack. */
 const approvalPoints = ['start', 'switchover', 'switch', 'cutover', 'finalize'] as const;
+export type ApprovalPoint = (typeof approvalPoints)[number];
 
 const Policy = z
   .strictObject({

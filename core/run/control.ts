@@ -2,6 +2,7 @@ import type { RunCalendars } from '../schedule/calendar.js';
 import type { NodeId } from '../view.js';
 import type { ControlAction } from './state.js';
 import { whyAmbiguous } from './unknown-keys.js';
+import type { Signed } from '../policy/state.js';
 
 /*
  * The Temporal protocol between clients and runs: control requests, workflow types and IDs, and search
@@ -28,14 +29,14 @@ export const controlActions = [
 ] as const satisfies readonly ControlAction[];
 
 /** The parameters of a control request. A Temporal signal without a payload is equivalent to an empty object. */
-export interface ControlInput {
+export interface ControlInput extends Signed {
   /** The name of the operator or application that makes the request. */
   readonly by?: string;
   /** The reason to record with the request. */
   readonly reason?: string;
   /**
    * The step to which `approve`, `reject`, `skip` or `proceed` applies. The default is the pending step.
-   * `finalize` and `accept` name the same step.
+   * `finalize` and `accept` name the same step, and `start` names the first step of the plan.
    */
   readonly step?: string;
   /**
@@ -77,6 +78,8 @@ const controlKeys: readonly string[] = [
   'owner',
   'token',
   'calendars',
+  'signature',
+  'signedAt',
 ] satisfies (keyof ControlInput)[];
 
 /** The keys that restrict what each control applies to. */

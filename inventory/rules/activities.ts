@@ -68,6 +68,7 @@ const runActivities = [
   'synchronousRequest',
   'tryWrites',
   'verifyArtifact',
+  'verifyRequest',
   'watchFence',
   'watchPrimaries',
   'watchProbe',

@@ -51,6 +51,8 @@ export const inputRules = {
   // Tokens that the guard and the policy verify
   pin: inert,
   authorization: inert,
+  action: word,
+  payload: inert,
 
   // Server settings. Each system rejects the settings that it does not list as overridable.
   request: fields<OverrideRequest>({

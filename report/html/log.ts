@@ -4,6 +4,7 @@ import { formatClock, whyNotMeasured } from '../format.js';
 import type { Summary } from '../summary-schema.js';
 import { bold, code } from '../table.js';
 import { type Content, details, html, list, type Markup, section, table } from './markup.js';
+import { formatSender, requestsOf } from '../requests.js';
 
 /*
  * The closing sections of a run's HTML report: operator requests, the event log, and notes on what the
@@ -26,13 +27,17 @@ export function logSection({ timeline }: Summary): Markup | undefined {
   return html`<section>${details(title, table(rows, ['Event']))}</section>`;
 }
 
-export function eventsSection({ decisions, faults }: Summary): Content {
-  const requests = decisions.map(({ at, action, step = '', by, reason, accepted, note }) => ({
-    at,
-    Action: html`<b>${action}</b> ${stepName(step)}`,
-    Origin: by,
-    Details: html`${reason}${!accepted && html` <b>request rejected</b>`}${note !== undefined && html` <span class="reason">${note}</span>`}`,
-  }));
+export function eventsSection(summary: Summary): Content {
+  const { faults } = summary;
+  const requests = requestsOf(summary).map((request) => {
+    const { at, action, step = '', reason, accepted, note } = request;
+    return {
+      at,
+      Action: html`<b>${action}</b> ${stepName(step)}`,
+      Origin: formatSender(request),
+      Details: html`${reason}${!accepted && html` <b>request rejected</b>`}${note !== undefined && html` <span class="reason">${note}</span>`}`,
+    };
+  });
   const injected = faults.map(({ at, kind, during }) => ({
     at,
     Action: bold(kind),

@@ -1,18 +1,48 @@
-import type { PolicyState } from '../../core/policy/state.js';
+import { workflowInfo } from '@temporalio/workflow';
+import type { Plan } from '../../core/plan/plan.js';
+import { refusedByPolicy } from '../../core/policy/refusal.js';
+import type { Policy } from '../../core/policy/spec.js';
+import type { Authorization, PlanTokens, StarterClaim } from '../../core/policy/state.js';
+import type { RunState } from '../../core/run/state.js';
 import { currentState } from './current-state.js';
+
+/* Passes the tokens that a worker with an inventory adds to a plan on to the later activities of the run. */
+
+export function starterClaim(): StarterClaim | undefined {
+  const claim = workflowInfo().memo?.['starter'] as StarterClaim | undefined;
+  return typeof claim?.by === 'string' ? claim : undefined;
+}
 
 /** Adds what a worker with an inventory needs to authorize an activity of the current run. */
 export function withAuthorization<T>(input: T): T {
   const state = currentState();
   if (!state || !('run' in state)) return input;
   // While a terminated run is recovered, the provisional plan still contains its tokens.
-  const { pin }: PolicyState = { ...state.plan, ...state };
-  return pin === undefined ? input : { ...input, pin };
+  const provisional = state.plan as PlanTokens | undefined;
+  const authorization: Authorization = {
+    grant: (state.authorization ?? provisional?.authorization)?.grant,
+    starter: !state.plan || state.plan.cutOff ? starterClaim() : undefined,
+  };
+  return { ...input, pin: state.pin ?? provisional?.pin, authorization };
 }
 
-/** Moves the tokens that a worker with an inventory adds to a plan into the run's state. */
-export function storeAuthorization<P extends object>(state: PolicyState, result: P & PolicyState): P {
-  const { pin, ...plan } = result;
-  if (pin !== undefined) state.pin = pin;
-  return plan as P;
+/** Returns the policies in the run's input, which the caller chose. Workers use those in their inventory. */
+export const declaredPolicies = ({ spec }: RunState): Policy[] =>
+  [spec.cluster, ...('destination' in spec ? [spec.destination] : [])].flatMap(({ policy }) => policy ?? []);
+
+/** Moves the tokens from a plan into the state. Refuses the plan if the worker does not enforce a declared policy. */
+export function storeAuthorization(
+  state: RunState,
+  { pin, authorization, ...plan }: Plan & PlanTokens,
+): Plan {
+  state.pin = pin ?? state.pin;
+  state.authorization = authorization;
+  if (authorization?.verifiedStarter !== undefined)
+    state.starter = { by: authorization.verifiedStarter, verified: true };
+  if (authorization || declaredPolicies(state).length === 0) return plan;
+  return refusedByPolicy(
+    plan,
+    "the cluster has a policy that cannot be enforced, because it is not in the worker's inventory",
+    'Put the cluster file in a directory on each worker host, and start the workers with --clusters DIR.',
+  );
 }

@@ -19,6 +19,8 @@ import { byOption, verboseOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
 import { confirmAndUpgrade } from './upgrade.js';
+import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
+import { signControl } from '../../signing.js';
 
 /*
  * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
@@ -69,6 +71,7 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   if (stepControls.includes(action))
     command.option('--step <id>', 'ID of the step that this request applies to');
   if (action === 'approve') command.option('--plan-hash <hash>', 'Hash of the plan that you reviewed');
+  if ([...stepControls, 'pause', 'abort'].includes(action)) command.addOption(printSignedOption());
   if (action === 'skip')
     command.option(
       '-y, --yes',
@@ -82,35 +85,41 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   // Ctrl-C to that watcher, whereas `action` exits immediately.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
-    toAction(async (invocation, cluster: string, options: ControlInput & ConfirmOptions) => {
-      const handle = await invocation.client.get(cluster).catch((error: unknown) => {
-        throw action === 'rollback' ? withDowngradeAdvice(error) : error;
-      });
-      const { by, reason, step, planHash } = options;
-      if (action === 'approve' && (step === undefined || planHash === undefined)) {
-        throw incompleteApprovalError(await handle.status());
-      }
-      const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
-      if (action === 'skip' && canPrompt) {
-        const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
-        const question =
-          'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
-        if (isMajorUpgrade && !(await confirm(invocation, question))) {
-          invocation.log('Canceled. Nothing was skipped.');
-          return exitCodes.failed;
+    toAction(
+      async (invocation, cluster: string, options: ControlInput & ConfirmOptions & PrintSignedOptions) => {
+        const handle = await invocation.client.get(cluster).catch((error: unknown) => {
+          throw action === 'rollback' ? withDowngradeAdvice(error) : error;
+        });
+        const { by, reason, step, planHash } = options;
+        if (action === 'approve' && (step === undefined || planHash === undefined)) {
+          throw incompleteApprovalError(await handle.status());
         }
-      }
-      const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
-        const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
-        if (!ended) throw error;
-        // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
-        return buildDowngrade(ended);
-      });
-      // If the run had already finished, `reply` is the input of a downgrade instead of a response.
-      if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
-      invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
-      return exitCodes.done;
-    }),
+        const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
+        if (action === 'skip' && canPrompt) {
+          const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
+          const question =
+            'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
+          if (isMajorUpgrade && !(await confirm(invocation, question))) {
+            invocation.log('Canceled. Nothing was skipped.');
+            return exitCodes.failed;
+          }
+        }
+        if (options.printSigned === true)
+          return printSigned(invocation, (key) =>
+            signControl(handle, action, { by, reason, step, planHash }, key),
+          );
+        const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
+          const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
+          if (!ended) throw error;
+          // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
+          return buildDowngrade(ended);
+        });
+        // If the run had already finished, `reply` is the input of a downgrade instead of a response.
+        if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
+        invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
+        return exitCodes.done;
+      },
+    ),
   );
 }
 

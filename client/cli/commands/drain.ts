@@ -47,6 +47,10 @@ export function drainCommand(cli: Cli): Command {
         );
         const { within: withinMs, poll: pollMs, accept } = options;
         const timeoutMs = commandTimeoutMs(options);
+        if (cluster.policy?.approvals)
+          invocation.log(
+            `The cluster's policy may require an approval. Check with: rollgate status ${cluster.name}`,
+          );
         const handle = await invocation.client.drain(
           { cluster, node, withinMs, pollMs, accept },
           { timeoutMs },

@@ -9,8 +9,10 @@ import type { Cli } from '../cli.js';
 import { type AuditOptions, byOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
+import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
+import { signControl } from '../../signing.js';
 
-type RescheduleOptions = AuditOptions & { readonly file: readonly string[] };
+type RescheduleOptions = AuditOptions & PrintSignedOptions & { readonly file: readonly string[] };
 
 /**
  * Creates `rollgate reschedule`. A run has two calendars of maintenance windows and change freezes: one from
@@ -29,8 +31,10 @@ export function rescheduleCommand(cli: Cli): Command {
     .addOption(fileOption('the Cluster document and the document that defines the run').makeOptionMandatory())
     .option('--reason <text>', 'Reason to record in the run history')
     .addOption(byOption())
+    .addOption(printSignedOption())
     .action(
-      cli.action(async (invocation, name: string, { file, by, reason }: RescheduleOptions) => {
+      cli.action(async (invocation, name: string, options: RescheduleOptions) => {
+        const { file, by, reason } = options;
         const specs = await loadSpecs(file, invocation.plugins);
         const handle = await invocation.client.get(name);
         const state = await handle.status();
@@ -57,6 +61,10 @@ export function rescheduleCommand(cli: Cli): Command {
           run: calendarOf(document ?? effectiveCalendars(state).run),
           cluster: calendarOf(cluster),
         };
+        if (options.printSigned === true)
+          return printSigned(invocation, (key) =>
+            signControl(handle, 'reschedule', { by, reason, calendars }, key),
+          );
         const reply = await handle.reschedule({ by, reason, calendars });
         invocation.data(
           { action: 'reschedule', cluster: handle.cluster, calendars, ...reply },

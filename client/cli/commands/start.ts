@@ -31,6 +31,8 @@ import { exitCodeOfPlan } from '../print-error.js';
 import { renderView } from '../run-frame.js';
 import { viewOfTrainPlan } from '../train/plan-view.js';
 import { reportTrainStarted } from '../train/watch.js';
+import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
+import { signStart } from '../../signing.js';
 
 /*
  * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
@@ -43,21 +45,36 @@ export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(
     'Start a run or release train without prompting.\n\nThe command returns as soon as the run has started. With --wait, it displays progress until the run finishes, and the exit code reflects the outcome.',
   );
-  return addFollowOptions(addDocumentOptions(command).addOption(planHashOption())).action(
-    cli.gracefulAction(async (invocation, options: DocumentSelection & LaunchOptions) => {
-      const input = await selectInput(invocation, options);
-      if (!('train' in input)) return launch(invocation, input, options);
-      if (options.planHash !== undefined) {
-        const remedy =
-          'Omit --plan-hash. To review the plans for a wave before it starts, set "approval: true" on the wave.';
-        throw new RollgateError(
-          'USAGE',
-          '--plan-hash cannot be used to start a release train, because its clusters are planned as the train progresses',
-          remedy,
-        );
-      }
-      return reportTrainStarted(invocation, await invocation.client.startTrain(input), options);
-    }),
+  addDocumentOptions(command).addOption(planHashOption()).addOption(printSignedOption().conflicts('wait'));
+  return addFollowOptions(command).action(
+    cli.gracefulAction(
+      async (invocation, options: DocumentSelection & LaunchOptions & PrintSignedOptions) => {
+        const input = await selectInput(invocation, options);
+        if (options.printSigned === true) {
+          if ('train' in input)
+            throw new RollgateError(
+              'USAGE',
+              'the start of a release train cannot be signed',
+              'Omit --print-signed.',
+            );
+          return printSigned(invocation, async (key) => ({
+            starter: await signStart(input, key),
+            expectPlan: options.planHash,
+          }));
+        }
+        if (!('train' in input)) return launch(invocation, input, options);
+        if (options.planHash !== undefined) {
+          const remedy =
+            'Omit --plan-hash. To review the plans for a wave before it starts, set "approval: true" on the wave.';
+          throw new RollgateError(
+            'USAGE',
+            '--plan-hash cannot be used to start a release train, because its clusters are planned as the train progresses',
+            remedy,
+          );
+        }
+        return reportTrainStarted(invocation, await invocation.client.startTrain(input), options);
+      },
+    ),
   );
 }
 

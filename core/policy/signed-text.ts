@@ -1,0 +1,31 @@
+import { canonical } from '../plan/hash.js';
+import type { ControlInput } from '../run/control.js';
+import { documentOf, type RunSpec } from '../run/documents.js';
+
+/* The texts that clients sign and workers verify. docs/policy.md documents them, so they cannot change. */
+
+/** Returns one line for each field that has a value. JSON encoding keeps a value from imitating another line. */
+const toText = (fields: Readonly<Record<string, unknown>>): string =>
+  Object.entries(fields)
+    .filter(([, value]) => value !== undefined && value !== null)
+    .map(([name, value]) => `${name}: ${JSON.stringify(canonical(value))}\n`)
+    .join('');
+
+export const controlText = (
+  action: string,
+  { cluster, run }: { readonly cluster: string; readonly run: string },
+  { step, planHash, reason, calendars, signedAt }: ControlInput,
+): string => toText({ action, cluster, run, step, planHash, reason, calendars, signedAt });
+
+export const startText = (requests: readonly string[], signedAt: string | undefined): string =>
+  toText({ action: 'start', requests, signedAt });
+
+/** Identifies what a run or pipeline stage is asked to do. The name of its document is irrelevant. */
+export function requestId(spec: RunSpec, digest: (text: string) => string): string {
+  const request = {
+    document: { ...documentOf(spec), name: undefined },
+    destination: 'destination' in spec ? spec.destination.name : undefined,
+    stages: 'formation' in spec ? spec.stages : undefined,
+  };
+  return `${spec.cluster.name}:${digest(JSON.stringify(canonical(request)))}`;
+}
