@@ -53,10 +53,10 @@ export function buildDowngrade(state: RunState): {
       `Choose the version to downgrade to, for example: rollgate upgrade FILE --to ${to} --downgrade`,
     );
   }
-  // A rollback ignores maintenance windows and change freezes.
+  // A rollback ignores maintenance windows and change freezes, unless a policy protects those of the cluster.
   const noSchedule = { windows: undefined, freezes: undefined };
   return {
-    cluster: { ...cluster, ...noSchedule },
+    cluster: cluster.policy ? cluster : { ...cluster, ...noSchedule },
     upgrade: { ...upgrade, ...noSchedule, name: `back-to-${to}`, to, downgrade: true },
   };
 }

@@ -4,6 +4,7 @@ import { clientImpactOf } from './client-impact.js';
 import { acceptedStopRisk, type PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
 import { withoutInconclusive } from './refusals.js';
+import { checkNotes } from '../hooks/configured-checks.js';
 
 /*
  * Completes a plan and computes its hash, so that an operator's approval becomes invalid if the plan changes.
@@ -15,7 +16,7 @@ import { withoutInconclusive } from './refusals.js';
  */
 
 /** Keys of a spec that do not affect the plan, or whose effect is hashed with the steps and risks. */
-const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes'];
+const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes', 'notify'];
 
 /**
  * Computes the hash that approvals are bound to. It covers the plan's decisions as structured data, never
@@ -37,6 +38,7 @@ export function planHash(
       system: cluster.system,
       settings: cluster.settings,
       routing: cluster.routing,
+      checks: cluster.checks,
       nodes: sortedById(cluster.nodes),
     },
     change: Object.fromEntries(Object.entries(change).filter(([key]) => !unhashedKeys.includes(key))),
@@ -80,6 +82,7 @@ export function completePlan(
   return {
     ...plan,
     ...summary,
+    notes: [...summary.notes, ...checkNotes(input.cluster, input.change, plan.nodes)],
     hash: planHash(input, plan, details),
     cluster: input.cluster.name,
     system: input.cluster.system,

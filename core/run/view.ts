@@ -231,7 +231,8 @@ export function approveCommand(state: RunState): string | undefined {
   const waiting = awaitedApproval(state);
   if (!waiting) return undefined;
   const hash = state.plan?.hash ?? '';
-  return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash} --reason "..."`;
+  const key = state.authorization?.requiresSignatures === true ? ' --signing-key KEY' : '';
+  return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash}${key} --reason "..."`;
 }
 
 function approvalLines(state: RunState): ViewLine[] {

@@ -40,6 +40,7 @@ export interface Grant {
   /** The calendars that signed `reschedule` requests have set for `cluster`. */
   readonly calendars: readonly Calendar[];
   readonly proceededAt?: number;
+  /** Set by a signed `skip`, which in a major upgrade abandons an unreachable cluster. */
   readonly hasSkipped?: true;
 }
 

@@ -7,6 +7,7 @@ import { requestIdsOf } from '../../temporal/runs.js';
 import { bareKey, findSigningKey } from '../../util/ssh-signature.js';
 import type { GuardedCall } from '../guarded-call.js';
 import { authorizationOf, type Grant, policiesOf, readGrant, sealGrant } from './grant.js';
+import { isCheckStep } from '../../core/hooks/check-steps.js';
 
 /* Verifies signed starts and control requests against the keys in the worker's inventory. */
 
@@ -114,7 +115,7 @@ function withRequest(grant: Grant, action: string, { step = '', calendars }: Con
     case 'reschedule':
       return { ...grant, calendars: [...grant.calendars, calendars?.cluster ?? {}] };
     case 'skip':
-      return { ...grant, hasSkipped: true };
+      return isCheckStep(step) ? grant : { ...grant, hasSkipped: true };
     default:
       return grant;
   }

@@ -15,6 +15,7 @@ import {
 import { areValidCalendars } from '../../core/schedule/validate-calendars.js';
 import type { Run } from './run.js';
 import { needsSignature } from './signed-requests.js';
+import { isCheckStep } from '../../core/hooks/check-steps.js';
 
 /* Decides whether a control request applies to the current state of a run. `controls.ts` lists the conditions. */
 
@@ -89,9 +90,10 @@ function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signa
   if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
     return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
   }
+  if (isCheckStep(failed)) return undefined;
   if (run.procedure.skip) return run.procedure.skip.whyRejected(run);
   const node = state.nodes.find((n) => failed === `replace/${n.id}`);
-  if (!node) return 'only a step that upgrades a node can be skipped';
+  if (!node) return 'only a check or a step that upgrades a node can be skipped';
   return node.status !== 'pending'
     ? `${node.id} cannot be skipped because the run has already stopped it; retry or roll back instead`
     : undefined;

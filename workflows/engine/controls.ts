@@ -23,6 +23,7 @@ import { starterClaim } from './authorization.js';
 import { invalidField, printable, whyRejected, whyTooLate } from './control-rejections.js';
 import { needsSignature, verifyInBackground, withVerdict } from './signed-requests.js';
 import { acceptRequest, recordRequest } from './apply-control.js';
+import { notifyOfWaits } from './notifications.js';
 
 /*
  * Handles requests that control a run, such as pause, approve, retry, rollback and abort. A handler validates
@@ -56,6 +57,7 @@ export function installControls(run: Run): void {
       void handleSignal(run, 'abort', { by: 'a Temporal cancellation request' });
   });
   setCurrentState(run.state);
+  void notifyOfWaits(run);
   const starter = starterClaim();
   if (starter) run.state.starter ??= { by: printable(starter.by), verified: false };
   setHandler(defineQuery<RunState>(statusQuery), () => run.state);

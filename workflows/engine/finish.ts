@@ -1,4 +1,4 @@
-import { CancellationScope } from '@temporalio/workflow';
+import { CancellationScope, condition } from '@temporalio/workflow';
 import { endGates } from '../../core/gates/step-gates.js';
 import { receiversOf } from '../../core/hooks/run-message.js';
 import { kindOf } from '../../core/kinds/registry.js';
@@ -27,6 +27,7 @@ import { type Run, writableCluster } from './run.js';
 import { compareAtEnd } from './safeguards.js';
 import { compensate, forgetChange } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
+import { isVerifying } from './signed-requests.js';
 
 /*
  * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
@@ -201,6 +202,8 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
     text: `The run ${outcomeTexts[outcome]}`,
     outcome,
   });
+  // The report states whether the signature of an abort was valid.
+  if (isVerifying(run)) await condition(() => !isVerifying(run), '10s');
   // Notify first, so that the report includes a failed delivery.
   if (receiversOf(state).length > 0) await notifyOfEnd(run);
   try {

@@ -4,7 +4,6 @@ import { withOnly } from '../../core/with-only.js';
 import { applyInterrupt } from './attempt.js';
 import { type Iteration, withChecks } from './checks.js';
 import { Interrupted } from './failure.js';
-import { notifyOfWaits } from './notifications.js';
 import { withProbeMonitor } from './probe-stalls.js';
 import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
@@ -23,7 +22,6 @@ export const loop: typeof runIterations = (run, work, iterate) =>
 
 async function runIterations<R extends Run>(run: R, work: Work, iterate: Iteration<R>): Promise<Ending> {
   const { state } = run;
-  void notifyOfWaits(run);
   for (;;) {
     try {
       // Waits during a pause, may continue as new, and throws `Interrupted` for a rollback or abort request.

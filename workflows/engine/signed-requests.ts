@@ -17,7 +17,7 @@ import type { RunCalendars } from '../../core/schedule/calendar.js';
  */
 
 /** A client waits 10 s for the response to a request. */
-const actBriefly = callerWith({ startToCloseTimeout: '4s', scheduleToCloseTimeout: '9s' });
+const actBriefly = callerWith({ scheduleToCloseTimeout: '9s' });
 
 export function needsSignature(state: RunState, action: ControlAction, input: ControlInput): boolean {
   const hasApprovers =

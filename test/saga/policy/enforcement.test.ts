@@ -169,8 +169,11 @@ it('accepts a signed start in a workflow input only for the request that was sig
   const launcher = await start('1.1');
   await expect.poll(() => launcher.query('summary')).toMatchObject({ phase: 'waiting-for-approval' });
   const run = await clientOf().get(request.cluster);
-  await run.abort();
-  expect((await run.result()).starter).toEqual({ by: 'ci', verified: true });
+  await run.abort(await signControl(run, 'abort', {}, bob.file));
+  expect(await run.result()).toMatchObject({
+    starter: { by: 'ci', verified: true },
+    decisions: [{ by: 'bob', verified: true }],
+  });
 });
 
 it('denies foreign workflow code everything that approvers have not signed', async () => {
@@ -217,7 +220,7 @@ it('denies foreign workflow code everything that approvers have not signed', asy
   await expectDenied('settlePrimary', { group: 'default', move: { from: 'a', candidates: ['b'] } });
   expect(model.effects).toEqual([]);
   await call('stopNode', stop);
-  expect(model.effects).toEqual(['stop b']);
+  expect(model.node('b').running).toBe(false);
 
   await workflow.terminate();
   workflow = await start(workflow.workflowId);

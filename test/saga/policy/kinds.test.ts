@@ -255,3 +255,14 @@ it('refuses a forbidden risk, and a policy that the worker does not have', async
   for (const run of [risky, unenforced])
     expect((await run.idle()).plan?.refusals).toMatchObject([{ code: 'POLICY_VIOLATED' }]);
 });
+
+it('skips a failed node only with a signature', async () => {
+  const model = new Model();
+  const run = await start('rollingUpgrade', upgrade({ approvals: { before: ['replace/b'] } }), model);
+  await approveAll(run, 'replace/b');
+  await run.send('reject');
+  expect(phaseOf(await run.idle())).toBe('blocked');
+  await expect(run.send('skip')).rejects.toMatchObject({ cause: { type: 'CONTROL_REFUSED' } });
+  await run.sendSigned('skip');
+  expect((await approveAll(run)).skipped).toEqual(['b']);
+});
