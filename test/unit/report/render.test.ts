@@ -86,7 +86,7 @@ describe('R-PROOF-1: summary.txt', () => {
   test("ends a request without a reason with the requester's name", () => {
     const run = finishedRun();
     const text = textOf({ ...run, decisions: run.decisions.map((d) => ({ ...d, reason: '' })) });
-    expect(text).toMatch(/resume by mira$/m);
+    expect(text).toMatch(/resume by \[unverified\] mira$/m);
   });
 
   test('reports no measurements without probe results', () => {
@@ -204,6 +204,7 @@ describe('R-PROOF-1: report.html', () => {
       'started at 03:52:39.710',
       'Write gap of 431 ms during switchover/default',
       'worker killed with SIGKILL during the drain of a replica',
+      '[unverified] mira',
       'pause by mira: a nightly export is still running',
     ]) {
       expect(page).toContain(part);
