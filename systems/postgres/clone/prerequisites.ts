@@ -198,7 +198,7 @@ export const packageBinDirs = (major: number): string[] => [
 ];
 
 /**
- * Returns the first directory with `postgres`, `psql`, `pg_basebackup` and the `extra` binaries of a major
+ * Returns the first directory with `postgres`, `psql`, the backup tools and the `extra` binaries of a major
  * version, or `undefined` if there is none. An empty directory name searches the PATH.
  */
 export async function findBinDir(
@@ -207,7 +207,9 @@ export async function findBinDir(
   directories: readonly string[],
   extra: readonly string[] = [],
 ): Promise<string | undefined> {
-  const hasBinaries = ['psql', 'pg_basebackup', ...extra].map((name) => `[ -x "$bin/${name}" ]`).join(' && ');
+  const hasBinaries = ['psql', 'pg_basebackup', 'pg_verifybackup', ...extra]
+    .map((name) => `[ -x "$bin/${name}" ]`)
+    .join(' && ');
   const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
     ${hasBinaries} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
   const args = [String(major), ...directories];
@@ -233,7 +235,7 @@ export async function findMatchingBinDir(
   return {
     code: 'PG_JOINER_SOFTWARE',
     node: hostCtx.id,
-    message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${hostCtx.id} (${directories.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(directories)].map((p) => p || 'PATH'))}`})`,
+    message: `could not find postgres, pg_basebackup, pg_verifybackup and psql for PostgreSQL ${major} on ${hostCtx.id} (${directories.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(directories)].map((p) => p || 'PATH'))}`})`,
     remedy: `Install the same PostgreSQL server and client packages on ${hostCtx.id} as on ${primary.node}.`,
   };
 }

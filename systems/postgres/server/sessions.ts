@@ -130,6 +130,8 @@ const startupOptions = Object.entries({
   datestyle: 'ISO',
   default_transaction_isolation: 'read committed',
   standard_conforming_strings: 'on',
+  // The server reports a canceled wait for synchronous standbys only as a warning.
+  client_min_messages: 'notice',
 })
   .map(([name, value]) => `-c ${name}=${value.replace(' ', '\\ ')}`)
   .join(' ');

@@ -8,7 +8,6 @@ data_dir=$1 conninfo=$2 slot=$3
 # After the cutover, `$inactive_copy` is the old storage and must be kept.
 if ! is_change_started || is_cut_over; then fail 'no new storage is being prepared'; fi
 if has_state "$backup_complete_file"; then exit 0; fi
-[ -x "$bin_dir/pg_verifybackup" ] || fail "$bin_dir/pg_verifybackup is not installed"
 # Remove a partial backup. Relative certificate paths in CONNINFO refer to the data directory.
 find "$inactive_copy/" -mindepth 1 -delete && cd "$data_dir" || exit
 export PGPASSFILE="$work_dir/password"

@@ -60,7 +60,8 @@ it('the probe closes a connection that opens after the probe was closed', async 
 it('only the notice of a canceled synchronous wait makes a test write uncertain', async () => {
   await real.sql(
     'pg-1',
-    `CREATE FUNCTION rollgate.warn() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE WARNING 'audited'; RETURN NULL; END$$;
+    `ALTER ROLE ALL SET client_min_messages = error;
+     CREATE FUNCTION rollgate.warn() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE WARNING 'audited'; RETURN NULL; END$$;
      CREATE TRIGGER warn AFTER INSERT ON rollgate.ledger EXECUTE FUNCTION rollgate.warn();
      CREATE TRIGGER warn AFTER INSERT ON rollgate.canary EXECUTE FUNCTION rollgate.warn()`,
   );
