@@ -59,7 +59,10 @@ function dispatched<Port extends object>(portOf: (model: Model) => Port): Port {
 
 export default {
   protocol: 1,
-  systems: { model: { settings: z.object({}), create: () => dispatched(modelSystem) } },
+  // Models have no clients, so they cannot perform the final test write.
+  systems: {
+    model: { settings: z.object({}), create: () => ({ ...dispatched(modelSystem), probe: undefined }) },
+  },
   hosts: {
     model: {
       settings: z.object({ kind: z.literal('model'), cluster: z.string() }),
