@@ -1,4 +1,5 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { DefaultLogger } from '@temporalio/worker';
 import { expect } from 'vitest';
 import type { Definitions } from '../../../inventory/definitions.js';
 import { guardActivities } from '../../../inventory/guard.js';
@@ -42,9 +43,10 @@ export function guardOver(read: () => Definitions) {
       },
     );
     const workflowExecution = { workflowId: 'w', runId: 'continued' };
-    return new MockActivityEnvironment({ workflowType, workflowExecution, heartbeatDetails }).run(() =>
-      (guarded[name] ?? expect.unreachable())(JSON.parse(JSON.stringify(input))),
-    );
+    return new MockActivityEnvironment(
+      { workflowType, workflowExecution, heartbeatDetails },
+      { logger: new DefaultLogger('ERROR') },
+    ).run(() => (guarded[name] ?? expect.unreachable())(JSON.parse(JSON.stringify(input))));
   }
   return { call, executed };
 }
