@@ -3,8 +3,9 @@ import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temp
 import { WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
-import { causeChain } from './errors.js';
+import { causeChain, grpcCode } from './errors.js';
 import { launchMemoOf, nestedWorkflowId, type WorkflowKey } from '../core/api/launch.js';
+import { sleep } from '../util/poll.js';
 
 // Runs and release trains follow the same protocol. While the workflow is open, it returns its state from a query and
 // accepts controls as updates. Its final state is the workflow result, or the first detail of its failure.
@@ -58,9 +59,31 @@ export const sendUpdate = (
   input: object,
   updateId: string = randomUUID(),
 ): Promise<ControlReply> =>
-  client.workflow
-    .getHandle(key.workflowId, undefined, { firstExecutionRunId: key.runId })
-    .executeUpdate<ControlReply, [object]>(action, { args: [input], updateId });
+  retryAbortedUpdate(() =>
+    client.workflow
+      .getHandle(key.workflowId, undefined, { firstExecutionRunId: key.runId })
+      .executeUpdate<ControlReply, [object]>(action, { args: [input], updateId }),
+  );
+
+const updateRetries = { count: 5, delayMs: 200 };
+
+/**
+ * Temporal discards a workflow task that continues as new while another event arrives, together with the updates in
+ * that task. Such an update has had no effect, so it is sent again.
+ */
+async function retryAbortedUpdate<T>(send: () => Promise<T>): Promise<T> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await send();
+    } catch (error) {
+      const isAborted = causeChain(error).some(
+        (cause) => cause instanceof Error && 'code' in cause && cause.code === grpcCode.failedPrecondition,
+      );
+      if (!isAborted || retries >= updateRetries.count) throw error;
+      await sleep(updateRetries.delayMs * 2 ** retries);
+    }
+  }
+}
 
 /**
  * Describes the run or release train that a workflow ID refers to. For a launcher, this is the run that it started.

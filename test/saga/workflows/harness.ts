@@ -1,9 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
+import {
+  Client,
+  Connection,
+  type WorkflowHandle,
+  type WorkflowHandleWithFirstExecutionRunId,
+} from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { stateAtEnd } from '../../../temporal/executions.js';
+import { sendUpdate, stateAtEnd } from '../../../temporal/executions.js';
 import type {
   Activities,
   ClusterSpec,
@@ -498,13 +503,20 @@ function testRun(handle: Handle): TestRun {
         await recordHistory(handle.workflowId.replace('rollgate/', ''), () => handle.fetchHistory());
       return state;
     },
-    update: (name, input) => handle.executeUpdate(name, { args: [input ?? {}] }),
+    update: (name, input = {}) =>
+      isRemote(handle) ? updateRemote(handle, name, input) : handle.executeUpdate(name, { args: [input] }),
     async continued() {
       if (!isRemote(handle)) return (handle as LocalHandle).executions() > 1;
       const [first] = (await handle.fetchHistory()).events ?? [];
       return (first?.workflowExecutionStartedEventAttributes?.continuedExecutionRunId ?? '') !== '';
     },
   };
+}
+
+/** Sends an update as the rollgate client does, which survives a concurrent continue-as-new. */
+function updateRemote(handle: WorkflowHandle, name: string, input: ControlInput): Promise<unknown> {
+  const { client, workflowId, firstExecutionRunId: runId } = handle as WorkflowHandleWithFirstExecutionRunId;
+  return sendUpdate({ workflow: client } as Client, { workflowId, runId }, name, input);
 }
 
 const isRemote = (handle: Handle): handle is WorkflowHandle => 'fetchHistory' in handle;

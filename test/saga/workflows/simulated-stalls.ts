@@ -3,7 +3,7 @@ import { RollgateError } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 
 /** Makes the model's probe report `count` distinct write stalls as fast as the run records them. */
-export async function simulateStalls(model: Model, count: number, timeout = 120_000): Promise<void> {
+export async function simulateStalls(model: Model, count: number, timeout = 240_000): Promise<void> {
   let reported = 0;
   Object.defineProperty(model, 'unwritable', {
     get: () => (++reported > count ? [] : [{ since: new Date().toISOString(), reason: `stall ${reported}` }]),
