@@ -77,7 +77,8 @@ function interfaceOf(type: string, operation: Operation): JsonSchema {
 
 /** Describes the forms that `requests/read-request.ts` reads. */
 function inputOf(operation: Operation, plugins: Plugins): JsonSchema {
-  const allowed = operation === 'ReleaseTrain' ? RequestOptions.omit({ expectPlan: true }) : RequestOptions;
+  const allowed =
+    operation === 'ReleaseTrain' ? RequestOptions.omit({ expectPlan: true, starter: true }) : RequestOptions;
   const options = { ...convert(allowed).properties, documents: ref('Documents') };
   const spec =
     operation === 'NodeDrain'

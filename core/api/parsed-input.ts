@@ -42,7 +42,8 @@ const all = (check: Check, ...keys: string[]): Fields => Object.fromEntries(keys
 const period = object(all(text, 'from', 'to'));
 const sharedFields = {
   ...all(optional(list(period)), 'windows', 'freezes'),
-  ...all(optional(list(isRecord)), 'checks', 'notify'),
+  checks: optional(list(object({ name: text, when: optional(list(text)) }))),
+  notify: optional(list(isRecord)),
 };
 const adapter = object({ kind: text });
 

@@ -77,3 +77,11 @@ it('publishes a schema that rejects misspelled controls and incomplete results',
   expect(schemaError('rollingUpgrade', { signals: { approve: { planhash: 'a' } } })).toBeDefined();
   expect(schemaError('rollingUpgrade', { result: { outcome: 'completed' } })).toBeDefined();
 });
+
+it('publishes the fields of signed starts and requests', () => {
+  const signed = { by: 'ann', signature: 'text', signedAt: '2026-01-01T00:00:00Z' };
+  const input = { cluster: 'orders', to: '17.10', starter: signed };
+  expect(schemaError('rollingUpgrade', { input, signals: { approve: signed } })).toBeUndefined();
+  const train = { to: '17.10', waves: [{ clusters: 'others' }], starter: signed };
+  expect(schemaError('releaseTrain', { input: train })).toBeDefined();
+});
