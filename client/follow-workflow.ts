@@ -130,6 +130,7 @@ async function queryState<S>(session: Session, execution: WorkflowHandle): Promi
     return await Promise.race([response, workerCheck.then(() => response)]);
   } catch (error) {
     const grpc = grpcErrorIn(error)?.code;
+    // Temporal returns FAILED_PRECONDITION for a query if no worker has polled the task queue recently.
     if (grpc === grpcCode.deadlineExceeded || grpc === grpcCode.failedPrecondition) {
       throw noWorker(session, `the ${statusQuery} query for ${execution.workflowId} received no response`);
     }

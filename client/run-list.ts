@@ -138,6 +138,7 @@ async function readPhase(run: RunHandle): Promise<string> {
   try {
     return phaseOf(await run.status());
   } catch (error) {
+    // Only the phase needs a worker, so the run can still be listed.
     if (hasCode(error, 'NO_WORKER')) return 'unknown';
     throw error;
   }

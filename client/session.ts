@@ -144,6 +144,7 @@ export async function detectStall(
       (raw.pendingWorkflowTask?.attempt ?? 0) >= failingAttempt ? await readTaskFailure(handle) : undefined;
     if (failure) return failure;
     const waiting = queuedTasksKey(raw);
+    // Restart the timer whenever the workers make progress.
     if (waiting === '' || waiting !== previous) {
       previous = waiting;
       since = performance.now();

@@ -17,6 +17,7 @@ export const errorCatalogue = {
   WAIT_TIMED_OUT: { exit: 124, retryable: true },
   PLAN_REFUSED: { exit: 1, retryable: false },
   NOT_IN_INVENTORY: { exit: 1, retryable: false },
+  // A retry can reach a worker that has the right key.
   INVENTORY_KEY_MISMATCH: { exit: 1, retryable: true },
   POLICY_VIOLATED: { exit: 1, retryable: false },
   PLAN_CHANGED: { exit: 1, retryable: false },
@@ -31,6 +32,7 @@ export const errorCatalogue = {
   HOST_PREPARING: { exit: 1, retryable: false },
   HOST_UNKNOWN: { exit: 1, retryable: true },
   DATA_HELD: { exit: 1, retryable: false },
+  // A retry has a newer fencing token.
   EFFECT_OVERTAKEN: { exit: 1, retryable: true },
   // Client routing
   ROUTER_UNREACHABLE: { exit: 1, retryable: true },

@@ -69,6 +69,7 @@ export async function sendRequest(
       ok,
       body,
       summary: `HTTP status ${status}${reason === '' ? '' : `: ${reason}`}`,
+      // Request Timeout, Too Early and Too Many Requests are the client errors that a retry can resolve.
       isPermanent: !ok && status < 500 && ![408, 425, 429].includes(status),
       retryAfterMs: ok ? undefined : parseRetryAfter(headers.get('retry-after') ?? ''),
     };

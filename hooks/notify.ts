@@ -14,6 +14,7 @@ export const createNotify =
       to.secret === undefined ? {} : signatureHeaders(await secrets.resolve(to.secret), message.id, json);
     const response = await sendRequest({ url: receiverKey(to), json, headers }, secrets, signal).catch(
       (error: unknown) => {
+        // An unresolved secret keeps its own code and remedy.
         if (error instanceof RollgateError) throw error;
         throw new Error(`could not reach ${describeReceiver(to)}: ${messageOf(error)}`);
       },

@@ -53,6 +53,7 @@ export function createAdapters(options: AdapterOptions): Adapters {
         create(): HostLookup {
           const installed = toReleasedHost(createInstalledHost({ scratch }));
           const released = part.create({ secrets, installed });
+          // A function without the methods of `Host` is the result of a `hostKinds` factory.
           if (typeof released === 'function' && !('status' in released))
             throw invalidHostKind(kind, 'must export it under "hostKinds" instead of "hosts"');
           releasedHosts.set(kind, released);

@@ -102,6 +102,7 @@ function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: str
   const namesInUse = [
     ['systems', { ...systemSettings, ...loaded.systems }],
     ['hosts', hosts],
+    // `hosts` and `hostKinds` both define values of `host.kind`, so they can clash within one plugin.
     ['hostKinds', { ...hosts, ...plugin.hosts }],
     ['routers', { ...routingSettings, ...loaded.routers }],
   ] as const;

@@ -47,6 +47,7 @@ export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
       if (owner === undefined) owners.set(`${label} ${normalized}`, id);
       // A shared directory implies a shared default data directory, so report each path once.
       else if (!mistakes.some((mistake) => mistake.path.join('/') === path.join('/'))) {
+        // For a duplicate ID, naming the owner would only repeat that ID.
         const message = `${label} "${text}" is already used by ${owner === text ? 'another node' : `node ${owner}`}`;
         mistakes.push({ path, message, remedy: `Use a unique ${label} for each node.` });
       }

@@ -41,6 +41,7 @@ export function asRollgateError(error: unknown, subject: string): RollgateError 
   if (error instanceof NamespaceNotFoundError) return noNamespace(error.namespace, error);
   if (error instanceof WorkflowNotFoundError) return notFound(subject, error);
   if (error instanceof WorkflowFailedError) return workflowFailure(error, subject);
+  // The SDK reports a payload that is still encoded by a codec with this message and no error code.
   if (rootMessage(error).startsWith('Unknown encoding')) return missingCodec(error, subject);
   const status = grpcErrorIn(error)?.code;
   if (status === grpcCode.notFound) return notFound(subject, error);
@@ -102,6 +103,7 @@ const notFound = (subject: string, cause: unknown): RollgateError =>
 export const lacksSearchAttribute = (error: unknown): boolean =>
   grpcErrorIn(error)?.code === grpcCode.invalidArgument && rootMessage(error).includes('search attribute');
 
+/** Workers register the search attributes at startup, so a missing attribute suggests that none has run. */
 const fallbackError = (error: unknown, subject: string): RollgateError =>
   lacksSearchAttribute(error)
     ? new RollgateError(

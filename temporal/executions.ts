@@ -100,6 +100,7 @@ export async function describeRun(
     return (
       launcher.run && describeIfExists(client.workflow.getHandle(launcher.run.workflowId, launcher.run.runId))
     );
+  // If a launcher had the usual workflow ID, the requested run is stored under the nested ID.
   if (description || runId === undefined) return description;
   return describeIfExists(client.workflow.getHandle(nestedWorkflowId(workflowId), runId));
 }

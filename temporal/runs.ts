@@ -117,6 +117,7 @@ export function drainRun({
     poll: `${pollMs}ms`,
     timeouts: { drain: `${withinMs}ms`, gate: `${withinMs}ms` },
     soak: '0ms',
+    // A failed drain must return the node to service instead of waiting for an operator.
     onFailure: 'rollback',
     probe: { enabled: false },
   });
@@ -145,6 +146,7 @@ export function workflowStartOf(
 ): WorkflowStart {
   const { type, input, cluster, target } = run;
   const starter = mark ? { by: `train ${mark.train}` } : starterClaimOf(run);
+  // The train attribute is optional, so its absence does not disable the others.
   const isSearchable = missing.every((name) => name === trainAttribute);
   const attributes = {
     [searchAttributes.cluster]: cluster.name,

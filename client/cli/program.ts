@@ -98,6 +98,7 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
     if (example !== undefined) command.addHelpText('after', `\nExample:\n  ${example}`);
     if (command.commands.length > 0) command.helpCommand('help [command]', 'Show help for a command');
     command
+      // Throw instead of exiting, so that `runCli` selects the exit code and closes the connection.
       .exitOverride()
       .helpOption('-h, --help', 'Show help')
       .configureHelp({

@@ -204,6 +204,7 @@ async function planCluster(
     if (!(error instanceof RollgateError) || hasCode(error, 'NO_WORKER', 'TEMPORAL_UNREACHABLE', 'USAGE'))
       throw error;
     const { code, message, remedy } = error;
+    // `busy` only supplies the empty lists.
     return { ...busy, verdict: 'refused', refusals: [{ code, message, remedy }] };
   }
 }

@@ -23,6 +23,7 @@ const Credentials = z
       .strictObject({
         username: z
           .string()
+          // Basic authentication separates the user name from the password with a colon.
           .regex(/^[^:]+$/, 'a user name without a colon')
           .describe('The user name.'),
         password: SecretRef.describe('A secret reference to the password.'),

@@ -161,6 +161,7 @@ export function versionRefusals(input: PlanInput, changes: readonly PlanNode[]):
     switch (path.kind) {
       case 'direct':
         return [];
+      // These versions are equal as numbers but differ as text, such as `3.6` and `3.6.0`.
       case 'same':
         return [
           {

@@ -125,6 +125,7 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
  */
 function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   const { verdict, evidence, window: stopRisk } = node.stop;
+  // `unknownFacts` has already reported the verdict `unknown`.
   if (verdict !== 'hold' || (stopRisk && change.accept.includes(stopRisk.name))) return [];
   return [
     {

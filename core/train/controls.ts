@@ -44,6 +44,7 @@ export function whyTrainRejects(
 ): string | undefined {
   const { wanted: requested, progress } = train;
   if (progress.endedAt !== undefined) return `the train has already ended with status ${progress.status}`;
+  // An aborted train waits for its runs in progress, which can still be paused and resumed.
   if (requested.aborted && !['pause', 'resume'].includes(action)) return 'the train is being aborted';
   switch (action) {
     case 'pause':

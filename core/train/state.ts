@@ -520,6 +520,7 @@ export function recordOutcome(train: Train, action: TrainAction, outcome: Action
   train.underway = train.underway.filter((other) => other !== action);
   // Shorten errors, because a Temporal outage can store the same one for a hundred actions.
   const reason = 'why' in outcome ? outcome.why : undefined;
+  // A failed plan keeps the default length, because its error becomes the reason that the cluster is refused.
   const maxBytes = outcome.kind === 'unknown' && action.kind !== 'plan' ? 120 : undefined;
   train.outcomes.push({
     action,

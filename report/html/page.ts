@@ -39,6 +39,7 @@ export const page = (
       </body>
     </html> `.text;
 
+/** The order matters: `media` overrides the rules of the other style sheets. */
 const styleElement = html`<style>
   ${['theme', 'status', 'layout', 'charts', 'media'].map(styleSheet)}
 </style>`;

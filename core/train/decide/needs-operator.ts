@@ -41,6 +41,7 @@ export function recoveryCommands(draft: IndexedDraft): string[] {
   if (cluster === undefined) return [];
   const { status, runId } = progressOf(draft, cluster);
   const inspect = runId === undefined && status === 'refused' ? [] : [`rollgate status ${cluster}`];
+  // The train rejects `retry` and `skip` while a blocked run is still open.
   if (status === 'running') return inspect;
   const target = `${draft.train.spec.name} ${cluster}`;
   return [...inspect, `rollgate train retry ${target}`, `rollgate train skip ${target} --reason …`];

@@ -226,6 +226,7 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
     ...(!succeeded && { why: clipText(reason), ...markUnreported(previous) }),
   };
   if (lost) draft.progress.lost = (draft.progress.lost ?? 0) + lost;
+  // Only a complete upgrade predicts the duration of the next one.
   if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);
   const elapsed = duration(Math.round(tookMs / 1000) * 1000);
   const texts = {

@@ -98,6 +98,7 @@ export function trainTimeline(
 }
 
 function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]): Lane[] {
+  // A worker of a later release can record kinds of span that this release cannot draw.
   const spans = (progress.spans ?? []).filter((span) => Object.hasOwn(barLabels, span.kind));
   const trainSpans = spans.filter((span) => span.cluster === undefined);
   const isCompact = clusters.length > maxLabeled;
