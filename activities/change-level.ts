@@ -18,6 +18,7 @@ export async function changeLevel(
   const levels = view.groups.map((g) => g.featureLevel && valueOf(g.featureLevel.active));
   if (levels.every((level) => level === to)) return;
   const [from] = levels.filter((level) => level !== to);
+  // The command depends on the current level. `SYSTEM_UNREACHABLE` makes Temporal observe the cluster again.
   if (from === undefined || levels.includes(undefined)) {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',

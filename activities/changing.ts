@@ -66,6 +66,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const spec = nodeSpec(cluster, node);
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
+      // The health check protects clients from a new route, so a node that already has traffic skips it.
       if (state !== 'routed') requireServing(await deps.system(cluster).observe(cluster, ctx), node);
       // The drain transferred the node's leaderships away. Allow it to lead again.
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
@@ -212,6 +213,7 @@ async function verifyRouting(
   ctx: EffectContext,
 ): Promise<string> {
   const state = await deps.router(cluster).state(cluster, nodeSpec(cluster, node), ctx);
+  // `HOST_UNKNOWN` is retryable, so after a mismatch Temporal repeats the routing change.
   if (expected.includes(state)) return state;
   throw new RollgateError(
     'HOST_UNKNOWN',

@@ -86,6 +86,7 @@ export async function fenceSide(
         clients.arePaused &&
         (await acceptsClients(facet, pair, direction, ctx))
       )
+        // If this fails, the pause expires without renewal, and the fencing error is the one to report.
         await clients.sendTo(paused.primary).catch(() => undefined);
       // Only router failures are retried here. At the deadline, `final` prevents further retries by Temporal.
       if (!(error instanceof RollgateError && isRoutingError(error))) throw error;

@@ -121,6 +121,8 @@ function createHostCalls(
       const calls = nodes.map((node) =>
         call(node).catch((error: unknown) => {
           ctx.signal.throwIfAborted();
+          // `DATA_HELD` comes from an accessible host on which another run has the lock, so it is never
+          // skipped.
           if (!accessibleOnly || !(error instanceof RollgateError) || error.code === 'DATA_HELD') throw error;
           skipped.push({ node: node.id, reason: secrets.redact(error.message) });
         }),

@@ -203,6 +203,7 @@ export async function inspectPair(
   from: StorageMigrationSpec['copy']['from'] = 'rows',
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
   const { source, destination } = pair;
+  // The call for the target only checks that its hosts have the required ports.
   const [sourceSystem] = [source, destination].map((cluster) => systemForPlan(deps, cluster));
   const system = source.system === destination.system ? sourceSystem : undefined;
   const facet = from === 'rows' ? system?.migration : system?.standbyStart;

@@ -38,6 +38,7 @@ export async function withLoginsAt(
   const subsetObstacles = await check(withOnly(cluster, nodes));
   return [
     ...obstacles.filter((o) => !isLoginFailure(o)),
+    // If the second check cannot reach the router, it has not verified the logins.
     ...subsetObstacles.filter((o) => isLoginFailure(o) || o.code === 'ROUTER_UNREACHABLE'),
   ];
 }

@@ -152,6 +152,7 @@ export async function act(
       const { cluster, attempt } = action;
       // Do not plan while a run is active, because it may have stopped a node.
       const run = await runs.look({ cluster, attempt }, markOf(trainId, spec, attempt));
+      // Only a wave that requires approval is planned, so its runs start with `isApproved` set.
       return run.kind === 'none' ? planOutcome(await ports.plan(inputOf(cluster, true))) : run;
     }
     case 'start': {
@@ -169,6 +170,7 @@ export async function act(
         return { kind: 'started', runId, startedAt: new Date(ports.now()).toISOString() };
       // A run started concurrently. Determine whether it belongs to this train.
       const existing = await runs.look(query, mark);
+      // `none` means that the unrelated run has already ended. The train checks a busy cluster again later.
       return existing.kind === 'none' ? { kind: 'busy' } : existing;
     }
     case 'hold':

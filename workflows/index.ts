@@ -19,6 +19,7 @@ import { launch } from './launch/launcher.js';
 
 export const clusterFormation = runEntry('ClusterFormation', form);
 export const clusterGrowth = runEntry('ClusterGrowth', grow);
+/** This type is always a launcher, because clients recognize the run by the type `storageMigration`. */
 export const majorUpgrade = (input: unknown): Promise<unknown> =>
   CancellationScope.nonCancellable(() => launch('StorageMigration', input));
 export const nodeDrain = runEntry('NodeDrain', drain);

@@ -48,7 +48,7 @@ export function callerWith({ retry, ...options }: ActivityOptions): Call {
 
 /** Calls an activity with the default timeouts and retry policy. */
 export const act = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '3s' });
-/** Calls a planning activity. No client waits for a plan, so a busy worker gets a longer heartbeat timeout. */
+/** Calls a planning activity. Planning blocks no writes, so a busy worker gets a longer heartbeat timeout. */
 export const actToPlan = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '20s' });
 /** Calls an activity while writes are blocked, with the shortest safe heartbeat timeout. */
 export const actUrgently = callerWith({

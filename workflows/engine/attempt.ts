@@ -70,6 +70,7 @@ export async function attempt(
   };
   if (isStep && !open) state.steps.push(progress);
   try {
+    // `attemptPrepare` does not request an approval itself, so the approval of `start` is awaited here.
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
     // A long wait may have stopped the run's test writes. Forward steps restart them in `awaitWindow`.
     if (isStep && state.direction === 'back') await tryReactivate(run);

@@ -21,6 +21,7 @@ export function withAuthorization<T>(input: T): T {
   const provisional = state.plan as PlanTokens | undefined;
   const authorization: Authorization = {
     grant: (state.authorization ?? provisional?.authorization)?.grant,
+    // Only planning verifies the starter, and a run plans again after it has recovered a terminated run.
     starter: !state.plan || state.plan.cutOff ? starterClaim() : undefined,
   };
   return { ...input, pin: state.pin ?? provisional?.pin, authorization };

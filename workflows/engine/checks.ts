@@ -84,6 +84,7 @@ async function requirePass(run: Run, step: CheckStep): Promise<void> {
 
 async function evaluate({ state }: Run, { check, when, node, title }: CheckStep): Promise<CheckResult> {
   const { delay, timeout } = checkSettings(check);
+  // The delay lets metrics reflect a change, and nothing has changed before the run.
   if (delay > 0 && when !== 'before-run') await sleep(delay);
   const { cluster, runId, target } = summarizeRun(state);
   const context: CheckContext = { check: check.name, when, cluster, runId, target, node };

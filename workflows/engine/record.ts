@@ -54,6 +54,7 @@ function trimRecords({ decisions, steps, switchovers }: Run['state']): void {
   // Ignored requests are dropped first, so that they cannot displace the record of an accepted one.
   trim(decisions, (d) => !d.accepted);
   trim(decisions, (d) => d.action !== 'approve');
+  // A skipped check must keep its record, or it would be due again.
   trim(steps, (s) => s.result === 'failed' || (s.result === 'skipped' && !isCheckStep(s.id)));
   trim(switchovers, (s) => s.result === 'restored');
 }

@@ -91,6 +91,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   const pending = awaitedApproval(state);
   const { expiresAt } = pending?.step === step ? pending : requestApproval(run, step, title);
   const isAnswered = (): boolean => run.verdict !== undefined || run.interrupt !== undefined;
+  // A parked request may already have expired, but the timer needs a positive duration.
   const inTime = await condition(orHistoryLimit(isAnswered), Math.max(1, Date.parse(expiresAt) - Date.now()));
   if (inTime && !isAnswered()) throw new Parked('approval');
   changeStatus(state, runningStatus(state));

@@ -157,6 +157,7 @@ export async function compareSnapshots(
   const unequal = tables.filter((t) => !t.equal);
   const differing: TableDifference[] = [];
   for (const { table, rows, only: onlyOnSide } of unequal.slice(0, maxSearchedTables)) {
+    // A table that exists on only one cluster has no rows to compare.
     const mismatches =
       onlyOnSide === undefined
         ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {

@@ -33,8 +33,8 @@ import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 /*
  * The workflow of `rollgate drain`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
  * `attempt` executes one step and handles its failure, in which case it returns a string that tells the loop
- * how to continue. The `prepare` step locks the nodes and starts the write probe, a process that detects
- * downtime and lost writes. `reconcileGroups` ensures that each replication group has a writable primary, and
+ * how to continue. The `prepare` step locks the nodes. Maintenance windows do not apply to a
+ * drain. `reconcileGroups` ensures that each replication group has a writable primary, and
  * `confirmSwitchover` resolves a switchover whose outcome is unknown.
  */
 

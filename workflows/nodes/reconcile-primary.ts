@@ -98,6 +98,7 @@ function scheduleReconcile(
     asides: plannedSpecialReplicas(run),
     stopMs: timeouts.stop,
     startMs: timeouts.start,
+    // Writes may be blocked, in which case the polling interval adds to the downtime.
     pollMs: Math.min(poll, 20),
   };
   // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.

@@ -124,6 +124,7 @@ async function nextDecision(state: TrainState, loop: LoopState): Promise<TrainDe
   const [revision, outcomes] = [state.wanted.revision, state.outcomes.length];
   const isCurrent = (): boolean => state.wanted.revision === revision && state.outcomes.length === outcomes;
   const input = { runId: state.id, train: { ...withoutPacks(state), requests: undefined } };
+  // Temporal Cloud bills each heartbeat, so a train that only waits accepts slower detection of a crash.
   const heartbeatTimeout = isOnlyWaiting(state) ? idleHeartbeatTimeoutMs : '5s';
   loop.watching = new CancellationScope();
   try {

@@ -151,6 +151,7 @@ async function selectInput(
   if (specs.growths.size > 0) return checkGrowth(specs);
   if (specs.storageChanges.size > 0) return checkStorageChange(specs);
   if (specs.pipelines.size > 0) return checkPipeline(specs);
+  // docs/reference/files.md guarantees that a MajorUpgrade takes precedence over a RollingUpgrade.
   if (specs.migrations.size > 0) return checkMigration(specs);
   if (specs.switches.size === 0) return checkTarget(specs);
   if (specs.upgrades.size === 0) return checkSwitch(specs);
