@@ -164,7 +164,7 @@ export default tseslint.config(
   {
     // Workflow code is replayed: it must not read a clock, perform I/O or load Zod (as `core/index.ts` does).
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/index.ts'],
+    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/api/requests.ts', 'core/index.ts'],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',

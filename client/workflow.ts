@@ -70,13 +70,10 @@ interface Failure {
 }
 
 const defineSignals = <Name extends string, Input>(names: readonly Name[]) =>
-  byName(names, (name) => ({ type: 'signal', name: name as string }) as SignalDefinition<[Input]>);
+  byName(names, (name: string) => ({ type: 'signal', name }) as SignalDefinition<[Input]>);
 
 const defineUpdates = <Name extends string, Input>(names: readonly Name[]) =>
-  byName(
-    names,
-    (name) => ({ type: 'update', name: name as string }) as UpdateDefinition<ControlReply, [Input]>,
-  );
+  byName(names, (name: string) => ({ type: 'update', name }) as UpdateDefinition<ControlReply, [Input]>);
 
 type RunControl = (typeof controlActions)[number];
 type TrainControl = (typeof publicTrainControls)[number];

@@ -301,6 +301,7 @@ const Plan = z.strictObject({
       message: z.string(),
       remedy: z.string(),
       acceptAs: z.string().optional(),
+      cause: z.string().optional(),
     }),
   ),
   notes: z.array(z.string()),
@@ -342,6 +343,7 @@ const Node = z.strictObject({
     .describe("The path to which the node's previous data was moved during cluster growth."),
   storage: z.string().optional().describe('Storage change only. The storage that the node currently uses.'),
   reason: z.string().optional(),
+  withCaller: Time.optional().describe('The time since which the node has been under external maintenance.'),
   swappedAt: Time.optional().describe(
     "The time at which the run first changed the node's software. Omitted if the software is unchanged.",
   ),
@@ -505,6 +507,7 @@ const Override = z.strictObject({
   kind: z.string(),
   node: z.string().optional(),
   name: z.string(),
+  opens: z.string().optional().describe('The risk that exists while the override is in effect.'),
   formerValue: z
     .string()
     .optional()

@@ -21,6 +21,7 @@ const isDocument = (value: unknown): value is Record<string, unknown> =>
 /** The label takes the place of a file name in error messages. */
 export const toSource = (document: unknown, label: string): Source => ({
   file: label,
+  isGenerated: typeof document !== 'string',
   text: typeof document === 'string' ? document : JSON.stringify(document),
 });
 

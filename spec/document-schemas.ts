@@ -180,7 +180,8 @@ export interface SourceDocument {
   readonly file: string;
   readonly value: unknown;
   readonly yaml: Document.Parsed;
-  readonly lines: LineCounter;
+  /** Undefined if the document was passed as a value instead of as text. */
+  readonly lines: LineCounter | undefined;
 }
 
 /** Formats a path as in `spec.nodes[1].address`. Keys with special characters are quoted. */
@@ -228,7 +229,7 @@ export function problemAtOffset(
   offset: number,
   { message, remedy }: Pick<SpecProblem, 'message' | 'remedy'>,
 ): SpecProblem {
-  const { line, col } = lines.linePos(offset);
+  const { line, col } = lines?.linePos(offset) ?? { line: 0, col: 0 };
   return { file, line, column: col, path: '', code: 'SPEC_INVALID', message, remedy };
 }
 

@@ -155,9 +155,11 @@ function unquoted(
     message: hidden
       ? `found a ${typeof value} (value hidden), but expected ${expected}`
       : `found the unquoted ${typeof value} ${value}${sourceNote}, but expected ${expected}`,
-    remedy: hidden
-      ? 'Put the value in quotes.'
-      : `Put the value in quotes, as in ${String(path.at(-1))}: "${source}".`,
+    // Without the source text, 17.1 may have been written as 17.10, so do not suggest a value.
+    remedy:
+      hidden || !document.lines
+        ? 'Put the value in quotes.'
+        : `Put the value in quotes, as in ${String(path.at(-1))}: "${source}".`,
   });
 }
 

@@ -7,6 +7,8 @@ export interface Source {
   /** The path as the user specified it. It is used only in messages. */
   readonly file: string;
   readonly text: string;
+  /** Set if the text was generated from a value, so that its positions and number spellings are not the user's. */
+  readonly isGenerated?: boolean;
 }
 
 /**
@@ -16,11 +18,11 @@ export interface Source {
  * Keys that were renamed between releases are accepted under both names, and are converted to the name that
  * rollgate uses internally (the stored spelling). A map that sets both names is reported as a conflict.
  */
-export function readDocuments({ file, text }: Source): {
+export function readDocuments({ file, text, isGenerated }: Source): {
   documents: readonly SourceDocument[];
   problems: readonly SpecProblem[];
 } {
-  const lines = new LineCounter();
+  const lines = isGenerated ? undefined : new LineCounter();
   const parsed = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, version: '1.2' });
   const nonEmpty = 'empty' in parsed ? [] : parsed.filter((d) => !isEmpty(d.contents) || d.errors.length > 0);
   // Replace the parser's messages, because they can quote source text that contains a secret.

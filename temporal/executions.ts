@@ -53,7 +53,7 @@ export const stateAtEnd = <S>(result: Promise<S>): Promise<S> =>
 
 /** Sends a control as an update. The ID of the first execution prevents it from reaching a later run. */
 export const sendUpdate = (
-  client: Client,
+  client: Pick<Client, 'workflow'>,
   key: WorkflowKey,
   action: string,
   input: object,

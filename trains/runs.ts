@@ -1,6 +1,5 @@
 import {
   type Client,
-  type Connection,
   type WorkflowExecutionDescription,
   type WorkflowExecutionInfo,
   WorkflowNotFoundError,
@@ -40,7 +39,9 @@ const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }
  * Runs are read by ID, which always gives their current status. The workflow list is needed only if the run
  * ID was never recorded and a later run has reused the workflow ID.
  */
-export function createTrainRuns(temporal: StartContext & { readonly connection: Connection }): TrainRuns {
+export function createTrainRuns(
+  temporal: StartContext & { readonly connection: Client['connection'] },
+): TrainRuns {
   const { client, connection } = temporal;
   const waits: WaitCache = new Map();
   const withTimeout = <T>(call: () => Promise<T>): Promise<T> =>

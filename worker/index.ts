@@ -177,7 +177,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
         ...createTrainActivities(deps, inventory ? withTrustedMetrics(train, inventory.read) : train),
         ...createLaunchActivities({ client, plugins, missing, readInventory }),
         ...createHookActivities(deps),
-        ...createPolicyActivities(deps),
+        ...createPolicyActivities(),
       }),
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxCachedWorkflows: options.maxCachedWorkflows,

@@ -89,7 +89,7 @@ interface RequestedState {
  * The summary of a cluster's plan that an approval applies to. Node roles are excluded because they can
  * change while the train waits.
  */
-export interface ApprovalTerms {
+interface ApprovalTerms {
   readonly hash: string;
   /** A digest of the inputs of the plan. */
   readonly of: string;

@@ -65,7 +65,7 @@ function whyNotApplicable(
     case 'skip':
       return whyNotBlocked(state) ?? whyCannotSkip(run, input, channel);
     case 'rejoin':
-      return whyCannotRejoin(state, input);
+      return whyCannotRejoin(state, input, channel);
     case 'rollback':
       return state.direction === 'back'
         ? 'the run is already rolling back'
@@ -133,7 +133,13 @@ function whyCannotProceed(state: RunState, { step, reason }: ControlInput): stri
 }
 
 /** A repeated request for a node that is already rejoining is accepted. */
-function whyCannotRejoin(state: RunState, { node }: ControlInput): string | undefined {
+function whyCannotRejoin(
+  state: RunState,
+  { node, withinMs }: ControlInput,
+  channel: 'update' | 'signal',
+): string | undefined {
+  if (typeof (withinMs ?? 0) !== 'number' && (channel === 'update' || patched('rejoin-limit-is-a-number')))
+    return '"withinMs" must be a number of milliseconds';
   // `withCaller` is set while a node is under external maintenance.
   const waitingNode = state.nodes.find((n) => n.withCaller !== undefined)?.id;
   if (waitingNode === undefined || (drainedNode(state) === undefined && !isRejoining(state))) {

@@ -252,7 +252,8 @@ export async function resolveCutover(run: MigrationRun): Promise<void> {
     // The observation period of an earlier cutover does not count for this one.
     if (state.observedSince !== undefined && patched('resolved-cutover-is-observed'))
       state.observedSince = state.observedUntil = undefined;
-    return enterPhase(run, 'observing');
+    enterPhase(run, 'observing');
+    return;
   }
   await unfenceSender(run, toTarget);
   forgetChange(run, fenceId(toTarget));

@@ -42,6 +42,7 @@ export async function reconcilePrimary(
     waitMs: maxWaitForPrimaryMs(run),
     move: switchover && { ...switchover, timeoutMs: settings.timeouts.switchover },
   };
+  const startedAt = Date.now();
   for (;;) {
     const scheduledAt = now();
     const { reported: whyNoPrimary } = request;
@@ -49,7 +50,7 @@ export async function reconcilePrimary(
     // only while writes are stalled.
     const isBlocked = whyNoPrimary !== undefined;
     const result = await (isBlocked ? unlessInterrupted : unlessStalled)(run, () =>
-      scheduleReconcile(run, summary, request, limit),
+      scheduleReconcile(run, summary, request, limit, Date.now() - startedAt),
     );
     // A rollback or abort request canceled the activity.
     if (!result) {
@@ -82,11 +83,18 @@ function maxWaitForPrimaryMs({ ending, settings }: Run): number | undefined {
 /** The activity arguments that {@link reconcilePrimary} carries from one call to the next. */
 type ReconcileRequest = Pick<ReconcileInput, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
 
+/**
+ * Most outages end without an operator, and a worker crash must not prolong them by a minute. Only calls that start
+ * after this time use the infrequent heartbeats of a long wait.
+ */
+const urgentForMs = 60_000;
+
 function scheduleReconcile(
   run: Run,
   summary: string,
   request: ReconcileRequest,
   limit: NotAfter,
+  elapsedMs: number,
 ): Promise<ReconcileResult> {
   const { timeouts, poll } = run.settings;
   // Once a switchover has left the group without a primary, the maintenance window no longer applies.
@@ -103,7 +111,7 @@ function scheduleReconcile(
   };
   // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.
   if (!managesPrimary(run)) return actUrgently('settlePrimary', summary, input);
-  if (request.reported !== undefined) {
+  if (request.reported !== undefined && elapsedMs >= urgentForMs) {
     // The run cannot continue as new before the group has a primary. `waitMs` stops reports of changing blockers.
     const quiet = isHistoryCritical() && { waitMs: Number.MAX_SAFE_INTEGER };
     return actWhileBlocked('settlePrimary', summary, { ...input, ...quiet });

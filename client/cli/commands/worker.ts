@@ -64,11 +64,11 @@ export function doctorCommand(cli: Cli): Command {
     .action(
       cli.action(async (invocation, options: Partial<FileOptions> & { readonly accept?: string[] }) => {
         const specs = options.file ? await loadSpecs(options.file, invocation.plugins) : parseSpecs([]);
-        const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs)];
         const clusters = [...specs.clusters.values()];
         const checks = [...(await invocation.client.diagnose())];
         const reachable = checks.every((c) => c.ok);
         for (const cluster of clusters) {
+          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs, cluster.name)];
           checks.push(
             ...(reachable ? await nodeChecks(invocation.client, cluster, accepted) : [skippedCheck(cluster)]),
           );
@@ -82,11 +82,16 @@ export function doctorCommand(cli: Cli): Command {
     );
 }
 
-function acknowledgedRisks(specs: Specs): string[] {
+function acknowledgedRisks(specs: Specs, cluster: string): string[] {
   const { upgrades, switches, formations, growths, storageChanges, migrations, trains } = specs;
-  const runs = [upgrades, switches, formations, growths, storageChanges, migrations];
+  const runs = [upgrades, switches, formations, growths, storageChanges];
   return [
-    ...runs.flatMap((documents) => [...documents.values()].flatMap(({ accept }) => accept)),
+    ...runs.flatMap((documents) =>
+      [...documents.values()].flatMap((run) => (run.cluster === cluster ? run.accept : [])),
+    ),
+    ...[...migrations.values()].flatMap((run) =>
+      [run.source, run.destination].includes(cluster) ? run.accept : [],
+    ),
     ...[...trains.values()].flatMap(({ upgrade }) => upgrade.accept),
   ];
 }

@@ -44,6 +44,10 @@ export async function benchActions(signal: AbortSignal): Promise<void> {
         print(`actions per minute: ${formatIncrease(before, await read(), minutes)}`);
         endTurn = await takeTurn();
       },
+      skip(ms) {
+        endTurn();
+        return delay(ms, undefined, { signal });
+      },
       async total(what) {
         await delay(settleMs, undefined, { signal });
         print(`actions ${what}: ${formatIncrease(new Map(), await read(), 1)}`);

@@ -12,6 +12,8 @@ export interface Meter {
   readonly env: Record<string, string>;
   /** Counts the actions of the next minutes. */
   rate(): Promise<void>;
+  /** Waits without counting, while other cases proceed. */
+  skip(ms: number): Promise<void>;
   /** Counts all actions so far. */
   total(what: string): Promise<void>;
   latency(what: string, act: () => Promise<unknown>): Promise<void>;
@@ -77,6 +79,8 @@ export const cases: Readonly<Record<string, Case>> = {
     await loseNode(run.sample, 'pg-1');
     await approve(run);
     await run.until('the primary is missed', (s) => currentFailure(s)?.code === 'NO_PRIMARY');
+    // The first five minutes of an outage do not count as a long wait.
+    await meter.skip(5 * 60_000);
     await measure(meter, run, 'blocked', 'abort');
   }),
   train_and_run: (meter) =>

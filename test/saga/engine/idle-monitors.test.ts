@@ -3,7 +3,6 @@ import { Context } from '@temporalio/activity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createTemporalHarness } from '../workflows/harness.js';
 import { failingOnce } from '../workflows/simulated-stalls.js';
-import type { Connection } from '@temporalio/client';
 import { createTrainRuns } from '../../../trains/runs.js';
 
 let harness: Awaited<ReturnType<typeof createTemporalHarness>>;
@@ -16,7 +15,7 @@ it('lets a train query a waiting run only when its history has grown', async () 
   const { client } = harness;
   const runs = createTrainRuns({
     client,
-    connection: client.connection as Connection,
+    connection: client.connection,
     taskQueue: '',
     missing: [],
   });

@@ -66,7 +66,7 @@ async function setUp(fields: Partial<ClusterSpec> = {}) {
   const activities = guardActivities(
     {
       ...createActivities(deps),
-      ...createPolicyActivities(deps),
+      ...createPolicyActivities(),
       ...createLaunchActivities({ client: temporal, plugins: noPlugins, missing: [], readInventory }),
     },
     {

@@ -516,7 +516,7 @@ function testRun(handle: Handle): TestRun {
 /** Sends an update as the rollgate client does, which survives a concurrent continue-as-new. */
 function updateRemote(handle: WorkflowHandle, name: string, input: ControlInput): Promise<unknown> {
   const { client, workflowId, firstExecutionRunId: runId } = handle as WorkflowHandleWithFirstExecutionRunId;
-  return sendUpdate({ workflow: client } as Client, { workflowId, runId }, name, input);
+  return sendUpdate({ workflow: client }, { workflowId, runId }, name, input);
 }
 
 const isRemote = (handle: Handle): handle is WorkflowHandle => 'fetchHistory' in handle;

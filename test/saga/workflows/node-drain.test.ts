@@ -34,6 +34,9 @@ describe.concurrent('draining a node', () => {
 
     model.node('b').running = false;
     reboot(model, 'b', '1.1');
+    await expect(run.update('rejoin', JSON.parse('{ "withinMs": "30s" }'))).rejects.toMatchObject({
+      cause: { type: 'CONTROL_REFUSED' },
+    });
     await run.update('rejoin', { node: 'b', by: 'ansible' });
     const ended = await run.result();
     expect(outcomeOf(ended)).toBe('completed');

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { toFailure } from '../../../activities/effect.js';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { type RunHandle, signControl } from '../../../client/index.js';
+import { signControl } from '../../../client/index.js';
 import {
   type ClusterSpec,
   type ControlAction,
@@ -46,7 +46,7 @@ export async function startGuarded(
         throw toFailure(error, deps.secrets);
       });
     };
-  const all = { ...createActivities(deps), ...createPolicyActivities(deps) } as unknown as Record<
+  const all = { ...createActivities(deps), ...createPolicyActivities() } as unknown as Record<
     string,
     Activity
   >;
@@ -54,7 +54,7 @@ export async function startGuarded(
   const handle = await createClient(activities as never)(type, key.workflowId, input);
   const status = () => handle.query<RunState>('status');
   const sign = (action: ControlAction, request: ControlInput) =>
-    signControl({ ...key, status } as RunHandle, action, request, keyFile);
+    signControl({ ...key, status }, action, request, keyFile);
   const send = (action: ControlAction, request: ControlInput = {}) =>
     handle.executeUpdate(action, { args: [request] });
   return {
