@@ -88,7 +88,10 @@ export async function makeSwitchPlan(
   ctx: EffectContext,
 ): Promise<Plan> {
   const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planVersionSwitch({ ...(await gatherFacts(deps, cluster, view, [], ctx)), versionSwitch });
+  return planVersionSwitch({
+    ...(await gatherFacts(deps, cluster, view, /* target versions */ [], ctx)),
+    versionSwitch,
+  });
 }
 
 /**

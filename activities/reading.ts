@@ -31,7 +31,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       // version is to be installed.
       if (hosts !== true) return view;
       const [{ switchoverBlockers, blockers }, dependents] = await Promise.all([
-        runPreflight(deps, cluster, view, [], ctx),
+        runPreflight(deps, cluster, view, /* target versions */ [], ctx),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
       const obstacles = withoutRedundant(view, [

@@ -83,7 +83,7 @@ function markTerminated(state: RunState, description: WorkflowExecutionDescripti
         code: 'INTERNAL',
         message: `the Temporal workflow closed before the run finished (workflow status: ${description.status.name.toLowerCase().replaceAll('_', ' ')})${earlierFailure ? `; earlier failure: ${earlierFailure.message}` : ''}`,
         remedy:
-          'The run did not undo its temporary changes. Check the cluster with "rollgate doctor -f FILE", then start the run again. The new run continues from the current cluster state.',
+          'The run did not undo its temporary changes, and may have left a node stopped. Check the cluster with "rollgate doctor -f FILE", then start the run again. The new run continues from the current cluster state.',
         step: state.step,
         at,
       },

@@ -3,9 +3,10 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
-import { ClusterSpec } from '../core/spec.js';
+import type { ClusterSpec } from '../core/spec.js';
 import { ifExists } from '../util/errors.js';
 import type { Assignment } from './groups.js';
+import { isRecord } from '../core/api/parsed-input.js';
 
 /*
  * The files through which workers communicate with the probe, a separate process that writes to the cluster
@@ -58,12 +59,15 @@ export function probeLayoutAt(directory: string): ProbeLayout {
   };
 }
 
+/** The cluster is already parsed. The schema for users' files would reject its durations, which are now numbers. */
+const ParsedCluster = z.custom<ClusterSpec>((value) => isRecord(value) && Array.isArray(value['nodes']));
+
 /** The configuration of the probe process. It contains references to secrets, never their values. */
 export const ProbeConfig = z.object({
   runId: z.string().min(1),
-  cluster: ClusterSpec,
+  cluster: ParsedCluster,
   /** The target cluster of a major upgrade, which receives the writes after the cutover. */
-  also: ClusterSpec.optional(),
+  also: ParsedCluster.optional(),
   writers: z.int().min(1),
   /**
    * The replication groups (shards). Writer `w` uses only `groups[w % groups.length]`. If absent, all clients

@@ -185,7 +185,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   NOT_PRIMARY: {
     means:
       'The node that rollgate expected to be the primary is no longer the primary, or a member that was about to be removed is the leader.',
-    help: 'Run `rollgate retry CLUSTER`. The run detects the current primary and continues.',
+    help: 'If the message names several primaries, follow its remedy first. Then run `rollgate retry CLUSTER`. The run detects the current primary and continues.',
   },
   PRIMARY_MOVED: {
     means:

@@ -191,7 +191,12 @@ function checkNoObstacles(
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
     .filter((o) => !(primaryStays && o.switchoverOnly));
   if (blockers.length > 0) return hold(blockers.map((o) => `${o.code}: ${o.message}`).join('; '));
-  return everyNode(group, [], whyUnreachable, (ids) => `no blockers were found on ${ids.join(', ')}`);
+  return everyNode(
+    group,
+    /* except */ [],
+    whyUnreachable,
+    (ids) => `no blockers were found on ${ids.join(', ')}`,
+  );
 }
 
 /**

@@ -35,9 +35,13 @@ export function configuredChecks(...[cluster, document, nodes]: CheckSources): C
 
 /** Returns one plan note for each check. */
 export const checkNotes = (...sources: CheckSources): string[] =>
-  configuredChecks(...sources).map((check) => {
+  configuredChecks(...sources).flatMap((check) => {
     const { when, timeout } = checkSettings(check);
-    const points = when.map((point) => pointTexts[point]).join(', ');
+    const [, document] = sources;
+    // A major upgrade replaces the whole cluster, so it has no step for a single node.
+    const applicable = when.filter((point) => point !== 'after-node' || !('destination' in document));
+    if (applicable.length === 0) return [];
+    const points = applicable.map((point) => pointTexts[point]).join(', ');
     const policy = check.onFailure === undefined ? '' : ` (onFailure: ${check.onFailure})`;
     return `Check ${check.name} (${describeMethod(check)}) must pass within ${duration(timeout)}: ${points}${policy}`;
   });

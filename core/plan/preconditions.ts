@@ -44,7 +44,9 @@ export function upToDateRefusals(input: PlanInput): readonly Refusal[] {
   return [
     ...membershipRefusals(input),
     ...input.view.groups.flatMap((g) => g.nodes.flatMap((n) => unreachableRefusal(n) ?? [])),
-    ...input.view.groups.flatMap((g) => groupRefusals(input, g, []).filter((r) => r.code === 'FOREIGN_NODE')),
+    ...input.view.groups.flatMap((g) =>
+      groupRefusals(input, g, /* changed nodes */ []).filter((r) => r.code === 'FOREIGN_NODE'),
+    ),
   ];
 }
 
@@ -53,7 +55,7 @@ export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): r
   // If nodes are in the wrong group, the other checks would advise creating a second primary or a duplicate
   // replica.
   const misplaced = input.view.obstacles.filter((o) => o.code === wrongGroup);
-  if (misplaced.length > 0) return obstacleRefusals(misplaced, []);
+  if (misplaced.length > 0) return obstacleRefusals(misplaced, /* accepted risks */ []);
   const isChanged = (id: NodeId): boolean => changes.some((c) => c.id === id);
   return [
     // List the blockers first, because they may be the cause of the other failed checks.

@@ -227,7 +227,7 @@ const growthProcedure: Procedure<GrowthRunState> = {
   },
   // The empty list exempts no stopped node from being restarted at the end of the run.
   restoreNodes: async (run) => {
-    if (canReconcile(run)) await reconcileGroups(run, []);
+    if (canReconcile(run)) await reconcileGroups(run, /* nodes to leave stopped */ []);
   },
   whyReconcileFirst: (run, view) => (canReconcile(run) ? whyReconcileFirst(run, view) : undefined),
   requiredVersions: (run) =>

@@ -76,7 +76,9 @@ async function requirePass(run: Run, step: CheckStep): Promise<void> {
     failStep(
       'CHECK_FAILED',
       `check ${check.name} ${problem} within ${duration(checkSettings(check).timeout)}: ${observed}`,
-      'Fix the cause, then retry. If the check itself is faulty, skip the step while the run is blocked.',
+      run.settings.onFailure === 'rollback'
+        ? 'Fix the cause, or correct the check.'
+        : 'Fix the cause, then retry. If the check itself is faulty, skip the step.',
     );
   }
   addEvent(run, 'step', `Check ${check.name} passed: ${observed}`, node);

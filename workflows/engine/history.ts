@@ -6,7 +6,7 @@ import { patched, workflowInfo } from '@temporalio/workflow';
  */
 
 /** Returns false when replaying an earlier release, whose waits neither slowed their monitors nor continued as new. */
-export const hasIdleWaits = (): boolean => patched('waits-are-idle');
+export const supportsIdleWaits = (): boolean => patched('waits-are-idle');
 
 /** Returns whether Temporal suggests continue-as-new, by default at 4,096 events or 4 MiB. */
 export const isHistoryLong = (): boolean => workflowInfo().continueAsNewSuggested;
@@ -19,4 +19,4 @@ export function isHistoryCritical(): boolean {
 
 /** Extends the condition of a wait, so that the wait also ends at a history limit. */
 export const orHistoryLimit = (isOver: () => boolean, isAtLimit = isHistoryLong): (() => boolean) =>
-  hasIdleWaits() ? () => isOver() || isAtLimit() : isOver;
+  supportsIdleWaits() ? () => isOver() || isAtLimit() : isOver;

@@ -3,7 +3,7 @@ import type { ParkedWait, RunState } from '../../core/run/state.js';
 import type { Work } from '../../core/run/status.js';
 import { attemptApproval, awaitDecision } from './attempt.js';
 import { now } from './failure.js';
-import { hasIdleWaits, isHistoryLong } from './history.js';
+import { supportsIdleWaits, isHistoryLong } from './history.js';
 import { mustPause } from './pause-rules.js';
 import { addEvent } from './record.js';
 import { checkInterrupt, type Run } from './run.js';
@@ -35,7 +35,7 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
     checkInterrupt(run);
     if (!mustPause(run)) addEvent(run, 'step', 'Resumed the run');
   }
-  const staysPaused = mustPause(run) && hasIdleWaits();
+  const staysPaused = mustPause(run) && supportsIdleWaits();
   if (!staysPaused) setWork(state, work);
   if (isHistoryLong()) {
     await condition(allHandlersFinished);

@@ -1,4 +1,4 @@
-import { condition } from '@temporalio/workflow';
+import { condition, patched } from '@temporalio/workflow';
 import { stepName } from '../../core/plan/step-name.js';
 import { isPausedBy } from '../../core/run/pauses.js';
 import {
@@ -54,7 +54,9 @@ export async function waitWhilePaused(run: Run, work: Work, isAtLimit = isHistor
     if (byOperator()) {
       // The operator may be working on the nodes, so do not reconcile them during this pause.
       showPaused();
-      await condition(() => !byOperator() || isOver());
+      const wait = (): Promise<void> => condition(() => !byOperator() || isOver());
+      const { duringWait } = run.procedure;
+      await (duringWait && patched('pauses-limit-commits') ? duringWait(run, wait) : wait());
       continue;
     }
     // Keep a writable primary during the pause. If it outlasts `longWaitMs`, stop the run's test writes and

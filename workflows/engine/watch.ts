@@ -1,6 +1,6 @@
 import { CancellationScope, condition, isCancellation } from '@temporalio/workflow';
 import { type Call, watch, watchIdly } from './activities.js';
-import { hasIdleWaits, isHistoryCritical } from './history.js';
+import { supportsIdleWaits, isHistoryCritical } from './history.js';
 import { ignoreCancellation, withMonitor } from './monitor.js';
 import type { Run } from './run.js';
 
@@ -13,7 +13,7 @@ export const isIdle = ({ state, isSleeping }: Run): boolean =>
  * so the activity is restarted whenever the run starts or stops waiting.
  */
 export const watcherOf = (run: Run): Call =>
-  hasIdleWaits() ? (((...args) => restartOnChange(run, async (call) => call(...args))) as Call) : watch;
+  supportsIdleWaits() ? (((...args) => restartOnChange(run, async (call) => call(...args))) as Call) : watch;
 
 async function restartOnChange(run: Run, start: (call: Call) => Promise<unknown>): Promise<unknown> {
   // A run that is blocked without a primary cannot continue as new, so its monitors must not fill the history.

@@ -13,7 +13,7 @@ import { isAtStart, longWaitMs, suspend, reactivate, tryReactivate } from './sus
 import { checkInterrupt, interruptible, type Run } from './run.js';
 import { waitWhilePaused } from './waits.js';
 import { changeStatus, runningStatus } from './status.js';
-import { hasIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } from './history.js';
+import { supportsIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } from './history.js';
 import { nextCheck } from '../../core/hooks/check-steps.js';
 
 /*
@@ -70,7 +70,7 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
  */
 export async function awaitWindowInStep(run: Run): Promise<void> {
   if (run.deferrable === undefined) return;
-  const mustLeave = hasIdleWaits() ? isHistoryCritical : () => false;
+  const mustLeave = supportsIdleWaits() ? isHistoryCritical : () => false;
   let schedule = await checkSchedule(run);
   while (schedule.kind === 'closed') {
     await waitUntilOpen(run, schedule, mustLeave);

@@ -12,7 +12,7 @@ import { watcherOf } from '../engine/watch.js';
 /*
  * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
  * audits that cluster alongside all steps, even while the run is paused or blocked, and stores its latest
- * result in `fenceAudit`. `unlessFenceBypassed` ends a wait on a violation, and `requireFenceIntact` audits
+ * result in `fenceAudit`. `withFenceAudit` ends a wait on a violation, and `requireFenceIntact` audits
  * again before a decision.
  *
  *   phase                                              accepts writes (`authority`)  audited
@@ -133,7 +133,7 @@ export async function requireFenceIntact(run: MigrationRun): Promise<void> {
  * Cancels `wait` as soon as the monitor finds that the fence was bypassed.
  * @throws StepFailure FENCE_BYPASSED
  */
-export async function unlessFenceBypassed<T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> {
+export async function withFenceAudit<T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> {
   // After a retry, the stored result may predate the repair.
   if (currentBypass(run)) await requireFenceIntact(run);
   const scope = new CancellationScope();

@@ -12,7 +12,7 @@ import { addEvent } from '../engine/record.js';
 import { checkInterrupt } from '../engine/run.js';
 import { awaitApproval, sleepInStep } from '../engine/waits.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
-import { requireFenceIntact, unlessFenceBypassed } from './audit-fence.js';
+import { requireFenceIntact, withFenceAudit } from './audit-fence.js';
 import { compareNewSnapshots } from './compare.js';
 import {
   enterPhase,
@@ -51,7 +51,7 @@ export async function cutOver(run: MigrationRun, approval: () => Promise<void>):
   const { state } = migrationParts(run);
   const count = countCutovers(state) + 1;
   const whileTargetIsFenced = (wait: () => Promise<void>): Promise<void> =>
-    unlessFenceBypassed(run, wait).catch((error: unknown) => {
+    withFenceAudit(run, wait).catch((error: unknown) => {
       // A retry must compare the repaired clusters first.
       if (toRunFailure(error).code === 'FENCE_BYPASSED') enterPhase(run, 'validating-cutover');
       throw error;

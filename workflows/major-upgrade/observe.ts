@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { listed } from '../../core/format.js';
 import { type Direction, passedFrom } from '../../core/kinds/major-upgrade/migration.js';
 import { postCutoverValidationName, validationOf } from '../../core/kinds/major-upgrade/phases.js';
@@ -6,7 +7,7 @@ import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, interruptible, shielded } from '../engine/run.js';
 import { restoreSettings, forgetChange } from '../engine/saga.js';
-import { requireFenceIntact, unlessFenceBypassed } from './audit-fence.js';
+import { requireFenceIntact, withFenceAudit } from './audit-fence.js';
 import { awaitStream, compareNewSnapshots, compareSnapshots } from './compare.js';
 import {
   enterPhase,
@@ -27,13 +28,17 @@ import { sleepInStep } from '../engine/waits.js';
  * finalizing. Meanwhile, the source is fenced against clients and receives the target's changes.
  */
 
+/** Enforces `observe.maxCommitWait` during a wait in which earlier releases did not. */
+const limitingCommitWaits = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
+  patched('all-waits-limit-commits') ? withCommitMonitor(run, wait) : wait();
+
 export async function monitorTarget(run: MigrationRun, approval: () => Promise<void>): Promise<void> {
   // Stop forward replication here, because a failure within the cutover step would undo reverse replication.
   await endStream(run, toTarget);
-  await unlessFenceBypassed(run, approval);
+  await limitingCommitWaits(run, () => withFenceAudit(run, approval));
   const validate = () => compareAtFence(run, postCutoverValidationName(run.state.migration), toSource);
   // A rollback request does not wait for this validation.
-  await withCommitMonitor(run, () => unlessFenceBypassed(run, () => interruptible(run, validate)));
+  await withCommitMonitor(run, () => withFenceAudit(run, () => interruptible(run, validate)));
   await awaitObservationPeriod(run);
 }
 
@@ -76,9 +81,9 @@ async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
   state.observedSince ??= now();
   const remainingMs = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
   if (remainingMs > 0)
-    await withClusterMonitors(run, () => unlessFenceBypassed(run, () => sleepInStep(run, remainingMs)));
+    await withClusterMonitors(run, () => withFenceAudit(run, () => sleepInStep(run, remainingMs)));
   checkInterrupt(run);
-  await awaitStream(run, toSource);
+  await limitingCommitWaits(run, () => awaitStream(run, toSource));
   state.observedUntil = now();
 }
 
@@ -86,13 +91,14 @@ async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
 export async function finalizeUpgrade(run: MigrationRun, approval: () => Promise<void>): Promise<void> {
   const { state } = migrationParts(run);
   await withClusterMonitors(run, async () => {
-    await unlessFenceBypassed(run, approval);
+    await withFenceAudit(run, approval);
     // `retireSource` checks again, but by then a rollback is no longer possible.
     await requireFenceIntact(run);
   });
   checkInterrupt(run);
   // The target needs healthy replicas, because the source will no longer receive its data.
-  await requireReplicas(run, toTarget);
+  await limitingCommitWaits(run, () => requireReplicas(run, toTarget));
+  if (run.interrupt !== undefined && patched('rollback-precedes-finalization')) checkInterrupt(run);
   // From here on, rollback requests are rejected.
   state.course = { kind: 'retiring' };
   await shielded(run, async () => {

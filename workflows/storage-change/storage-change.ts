@@ -254,7 +254,7 @@ const storageProcedure: Procedure<StorageRunState> = {
     if (compensation.kind === 'drop-storage') await dropStorage(run, compensation.node, 'new');
   },
   reconcile: (run) => reconcileGroups(run),
-  restoreNodes: (run) => reconcileGroups(run, []),
+  restoreNodes: (run) => reconcileGroups(run, /* nodes to leave stopped */ []),
   whyReconcileFirst,
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };

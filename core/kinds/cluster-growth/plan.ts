@@ -65,12 +65,15 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
     joining.length === 0 && Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
   const steps = prospect && !isDone ? buildSteps(input, observed, prospect, install) : [];
   const invalid = documentRefusals(observed);
+  // Members restart only after the new nodes have joined, so the current topology cannot show whether stopping
+  // them is safe. The gates of each restart check that.
+  const stoppedNodes: readonly PlanNode[] = [];
   const clusterRefusals = (): readonly Refusal[] =>
     isDone
       ? upToDateRefusals(input)
       : [
           ...joinerRefusals(observed, install),
-          ...stateRefusals(input, []),
+          ...stateRefusals(input, stoppedNodes),
           ...verificationRefusals(input, nodes, steps, restartsAll),
         ];
   const refusals = invalid.length > 0 ? invalid : clusterRefusals();
@@ -80,7 +83,7 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
     wanted.rebuild.length + wanted.begun.length === 0
       ? interruptedGroups(input, refusals, prospect?.obstacles)
       : undefined;
-  const windows = applicableRisks(input, []);
+  const windows = applicableRisks(input, stoppedNodes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [
     ...(facts.notes ?? []),

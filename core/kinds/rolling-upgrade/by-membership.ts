@@ -164,7 +164,11 @@ const add = (input: Input, node: NodeId): Draft => ({
   action: { kind: 'form', stage: 'expand', node },
   reversibility: 're-roll',
   gates: gateNames(addGates(input, node), {
-    fitting: levelSupportGates(groupOf(input), input.change.to, supportedLevels(input, [])),
+    fitting: levelSupportGates(
+      groupOf(input),
+      input.change.to,
+      supportedLevels(input, /* changed nodes */ []),
+    ),
   }),
   effects: [
     `installs ${input.change.to} on ${node}, adds it as a learner, and starts it with an empty data directory`,

@@ -133,7 +133,7 @@ const transactionNotes = ({ view, change }: PlanInput, changes: readonly PlanNod
 
 /** Reports health problems of a cluster that already runs the target version. */
 const upToDateNotes = (input: PlanInput): readonly string[] => [
-  ...stateRefusals(input, []).map(
+  ...stateRefusals(input, /* changed nodes */ []).map(
     (r) => `all nodes run ${input.change.to}, but a health check failed: ${r.message}`,
   ),
   ...levelNotes(input),

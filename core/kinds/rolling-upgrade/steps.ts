@@ -167,7 +167,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
       since: input.view.observedAt,
       level: lowersLevel ? level : undefined,
       // If a command sets the feature level, the level must be one that the target version supports.
-      supportedLevels: supportedLevels(input, []),
+      supportedLevels: supportedLevels(input, /* changed nodes */ []),
     },
     change,
   );

@@ -67,7 +67,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? unknownLabel) : 'not affected' };
   });
   // The empty list states that this run has not completed any node yet.
-  const pending = pendingStorageNodes(input.view, storages, 'forward', []);
+  const pending = pendingStorageNodes(input.view, storages, 'forward', /* changed nodes */ []);
   const isDone = pending.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
   const steps = buildSteps(input, observed, pending);
   const started = pending.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);

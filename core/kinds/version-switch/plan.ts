@@ -48,16 +48,16 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
     unsupported.length === 0 && view.groups.every((g) => checkLevelActive(g, to).verdict === 'pass');
   const failed = isDone
     ? upToDateRefusals(input)
-    : [...preconditionRefusals(input, [], steps), ...levelRefusals(input, from)];
+    : [...preconditionRefusals(input, stoppedNodes, steps), ...levelRefusals(input, from)];
   const refusals = unsupported.length > 0 ? unsupported : failed;
   const nodes = planNodes(input).map((n) => {
     const level = findNode(view, n.id)?.featureLevel;
     return { ...n, to: n.from, level: (level && valueOf(level)) ?? unknownLabel };
   });
-  const plan = decidePlan({ nodes, steps, refusals, windows: applicableRisks(input, []), isDone });
+  const plan = decidePlan({ nodes, steps, refusals, windows: applicableRisks(input, stoppedNodes), isDone });
   return completePlan(input, plan, {
     target: `feature level ${to}`,
-    notes: planNotes(input, [], plan.steps),
+    notes: planNotes(input, stoppedNodes, plan.steps),
     levels: plan.kind === 'possible' ? { from, to } : undefined,
   });
 }
@@ -191,3 +191,6 @@ function differingRefusals(group: GroupView, from: string): Refusal[] {
     },
   ];
 }
+
+/** A version switch is one replicated command, and stops no node. */
+const stoppedNodes = [] as const;

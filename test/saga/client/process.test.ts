@@ -85,7 +85,7 @@ describe('the built CLI', () => {
   it('doctor passes on a working setup and reports a missing worker, namespace or server', async () => {
     const fine = await program(['doctor']).ended;
     expect(fine).toMatchObject({ code: 0, stderr: '' });
-    expect(fine.stdout.match(/^ok /gm)).toHaveLength(4);
+    expect(fine.stdout.match(/^ok /gm)).toHaveLength(5);
 
     const queue = await program(['doctor', '--task-queue', 'nobody-polls-this']).ended;
     expect(queue.code).toBe(1);

@@ -125,6 +125,39 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     expectAccepted(model, await run.result());
   });
 
+  it('R-MIG-3: turns asynchronous while the run is paused', async () => {
+    const model = new MigrationModel();
+    const run = await harness.migrate(model, {
+      observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
+      approvals: { before: ['observe'] },
+    });
+    await run.until('observation waits', (s) => awaitedApproval(s)?.step === 'observe');
+    await run.update('pause');
+    await approve(run, 'observe');
+    await run.until('paused', (s) => s.status.kind === 'paused');
+    expect(model.synchronous).toBe(true);
+    model.copies.streams.back.stalled = true;
+    await expect.poll(() => model.synchronous).toBe(false);
+    model.copies.streams.back.stalled = false;
+    await run.update('resume');
+    await approve(run, 'accept');
+    expectAccepted(model, await run.result());
+  });
+
+  it('R-MIG-3: turns asynchronous while the run waits for the source to catch up', async () => {
+    const model = new MigrationModel();
+    model.afterEffect = (effect) => {
+      if (effect === 'open destination') model.copies.streams.back.stalled = true;
+    };
+    const run = await harness.migrate(model, {
+      observe: { for: '0ms', acceptance: false, maxCommitWait: '1s' },
+    });
+    const state = await run.until('asynchronous', (s) => migrationIn(s)?.asynchronousSince !== undefined);
+    expect(state.status.kind).toBe('running');
+    model.copies.streams.back.stalled = false;
+    expectAccepted(model, await run.result());
+  });
+
   it('R-MIG-3: turns asynchronous if the source is lost while the failback waits for a replica', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, {

@@ -21,8 +21,8 @@ const inputOf = ({ input }: Arguments) =>
     state?: RunState;
   };
 
-// The recorded trains use a test encoding for their clusters.
-const files = readdirSync(inCheckout('test/histories')).filter((file) => !file.startsWith('train-'));
+// The recorded trains use a test encoding for their clusters, and a launcher's input has only a name.
+const files = readdirSync(inCheckout('test/histories')).filter((file) => !/^(train|launcher)-/.test(file));
 
 it.each(files)('the guard accepts every activity input in %s', async (file) => {
   const { events } = JSON.parse(readFileSync(inCheckout(`test/histories/${file}`), 'utf8')) as {

@@ -85,3 +85,13 @@ it('publishes the fields of signed starts and requests', () => {
   const train = { to: '17.10', waves: [{ clusters: 'others' }], starter: signed };
   expect(schemaError('releaseTrain', { input: train })).toBeDefined();
 });
+
+it('suggests no value for an unquoted version, because JSON drops its trailing zero', () => {
+  expect(() =>
+    resolveRequest('RollingUpgrade', { cluster: 'orders', to: 17.1 }, { plugins: noPlugins }),
+  ).toThrow(
+    expect.objectContaining({
+      problems: [expect.objectContaining({ line: 0, remedy: expect.not.stringContaining('17.1') })],
+    }),
+  );
+});
