@@ -92,7 +92,9 @@ function markTerminated(state: RunState, description: WorkflowExecutionDescripti
       ...state.leftUndone,
       ...state.compensations.map((c) => ({
         what: c.id,
-        command: `rollgate doctor -f FILE, then start the run on ${state.run.cluster} again`,
+        command:
+          state.borrowed.find(({ id }) => id === c.id)?.giveBack ??
+          `rollgate doctor -f FILE, then start the run on ${state.run.cluster} again`,
         error: 'the Temporal workflow closed before this change was undone',
       })),
     ],

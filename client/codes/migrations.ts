@@ -35,6 +35,11 @@ export const majorUpgradeCodes: Codes = {
     help: 'Upgrade the source cluster to the latest minor release with `rollgate upgrade`, or in an earlier pipeline stage. Alternatively, acknowledge the risk and rely on validation to detect missing rows.',
     accept: 'old-minor',
   },
+  PG_DUMP_UNUSABLE: {
+    means:
+      'On the worker that made the plan, `pg_dump` is missing, cannot run or has an unsuitable version. Its major version must be at least 15, no older than the source, and no newer than the target.',
+    help: "Install the client tools of the target's PostgreSQL version on every worker host, or set `settings.pgDump` in the target cluster file.",
+  },
   PG_TLS_AUTHORITY: {
     means:
       "The target cluster's TLS certificate is verified against the system trust store. Reverse replication from the target may fail, because libpq on a source older than PostgreSQL 16 may not support `sslrootcert=system`.",

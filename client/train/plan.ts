@@ -163,6 +163,20 @@ const iso = (time = Infinity): string | undefined =>
 
 const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], approvals: [] };
 
+const unsignedStart: Verdict = {
+  ...busy,
+  verdict: 'refused',
+  refusals: [
+    {
+      code: 'POLICY_VIOLATED',
+      message:
+        'policy.preventSelfApproval requires a signed start, but a release train cannot sign its runs, even with --signing-key',
+      remedy:
+        'Remove the cluster from the train, and upgrade it separately with "rollgate upgrade" and --signing-key.',
+    },
+  ],
+};
+
 /** Rewrites a remedy for a train, which acknowledges risks in `upgrade.accept` instead of with `--accept`. */
 function trainRemedy(remedy: string): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
@@ -189,6 +203,8 @@ async function planCluster(
   cluster: ClusterSpec,
   upgrade: RollingUpgradeSpec,
 ): Promise<Verdict> {
+  // A worker rejects a cluster whose policy differs from its inventory, so the given policy is reliable.
+  if (cluster.policy?.preventSelfApproval === true) return unsignedStart;
   if (await planner.isBusy(cluster.name)) return busy;
   try {
     const plan = await planner.plan(cluster, upgrade);

@@ -37,6 +37,7 @@ export function buildRunView(state: RunState, now: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
     headerLines(state),
     stallLines(state),
+    rejectedRequestLines(state),
     pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     // The probe results come early, because the Temporal UI truncates long output.
@@ -86,6 +87,30 @@ function headerLines(state: RunState): ViewLine[] {
   ];
 }
 
+/** Returns the time at which the current wait started, or `undefined` if the run is not waiting. */
+function waitingSince(state: RunState): string | undefined {
+  const { status } = state;
+  if (status.kind === 'blocked') return status.failure.at;
+  if (status.kind === 'paused') return pausesOf(state)[0]?.at;
+  if (status.kind === 'waiting-for-caller') return status.since;
+  return (awaitedApproval(state) ?? awaitedWindow(state))?.since;
+}
+
+/** Shows the latest rejected request of the current wait, because the sender of a signal gets no response. */
+function rejectedRequestLines(state: RunState): ViewLine[] {
+  const since = waitingSince(state);
+  const rejected = state.decisions.findLast(({ accepted }) => !accepted);
+  if (since === undefined || !rejected || Date.parse(rejected.at) < Date.parse(since)) return [];
+  const { action, by, at, note } = rejected;
+  return [
+    line(`Ignored "${action}" from ${by} at ${at}${note === undefined ? '' : `: ${note}`}`, 'attention'),
+  ];
+}
+
+const requiresSignatures = (state: RunState): boolean => state.authorization?.requiresSignatures === true;
+
+const signingFlag = (state: RunState): string => (requiresSignatures(state) ? ' --signing-key KEY' : '');
+
 /** Describes who paused the run and why, and how to resume it. */
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
@@ -109,7 +134,7 @@ export function windowTexts(state: RunState): string[] {
   return [
     awaited.text,
     '  To override the schedule and start this step now:',
-    `  rollgate proceed ${clusterOfRun(state)} --reason "..."`,
+    `  rollgate proceed ${clusterOfRun(state)}${signingFlag(state)} --reason "..."`,
   ];
 }
 
@@ -231,8 +256,7 @@ export function approveCommand(state: RunState): string | undefined {
   const waiting = awaitedApproval(state);
   if (!waiting) return undefined;
   const hash = state.plan?.hash ?? '';
-  const key = state.authorization?.requiresSignatures === true ? ' --signing-key KEY' : '';
-  return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash}${key} --reason "..."`;
+  return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash}${signingFlag(state)} --reason "..."`;
 }
 
 function approvalLines(state: RunState): ViewLine[] {
@@ -249,6 +273,13 @@ function approvalLines(state: RunState): ViewLine[] {
     line(`  ${command}`),
     line(`  rollgate reject ${clusterOfRun(state)} --step ${stepName(waiting.step)} --reason "..."`),
     line('  In the Temporal UI, send the "approve" or "reject" signal.'),
+    ...(requiresSignatures(state)
+      ? [
+          line(
+            '  The "approve" signal requires a signature. To print its payload, add --print-signed to the approve command.',
+          ),
+        ]
+      : []),
   ];
 }
 
@@ -289,7 +320,8 @@ export function decisionText(state: RunState): string | undefined {
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
   const others = canRollBack(state) ? 'skip|rollback|abort' : 'skip|abort';
   const cluster = clusterOfRun(state);
-  return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}`;
+  const signature = requiresSignatures(state) ? ' (skip requires --signing-key)' : '';
+  return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}${signature}`;
 }
 
 function failureLines(state: RunState): ViewLine[] {
@@ -398,6 +430,8 @@ function cleanupLines(state: RunState): ViewLine[] {
   if (isIdle) lines.push(line(`Idle since ${idleSince}. ${idleNotice}`));
   if (!hasEnded && temporaryChanges.length > 0) lines.push(line(temporaryChangesNotice));
   for (const { id, kind, name, giveBack: undoCommand } of temporaryChanges) {
+    // The next loop lists this change with its error and its fix.
+    if (hasEnded && state.leftUndone.some(({ what }) => what === id)) continue;
     const change = describeChange(id) ?? name;
     if (hasEnded) lines.push(line(`NOT CLEANED UP: ${change}. Manual cleanup: ${undoCommand}`, 'bad'));
     else if (!isIdle || kind !== 'probe') lines.push(line(`- ${change} (${undoCommand})`));

@@ -34,12 +34,17 @@ const matchesWave = (cluster: ClusterSpec, { clusters }: WaveSpec): boolean =>
   clusters === 'others' ||
   (Array.isArray(clusters) ? clusters.includes(cluster.name) : hasLabels(cluster, clusters));
 
+/** Whether a cluster passes the `only` filter of a train. */
+export const isSelected = ({ only }: ReleaseTrainSpec, cluster: ClusterSpec): boolean =>
+  (only.system ?? cluster.system) === cluster.system && hasLabels(cluster, only.labels);
+
 /**
  * Applies `spec.only` and assigns each cluster to the first matching wave. A wave that lists names keeps
  * their order.
  */
-function assignWaves({ only, waves }: ReleaseTrainSpec, documents: readonly ClusterSpec[]) {
-  const chosen = documents.filter((c) => (only.system ?? c.system) === c.system && hasLabels(c, only.labels));
+function assignWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[]) {
+  const { waves } = spec;
+  const chosen = documents.filter((c) => isSelected(spec, c));
   const taken = waves.map((wave) => {
     const names = listedNames(wave) ?? [];
     const clusters = chosen.filter((c) => waves.find((first) => matchesWave(c, first)) === wave);

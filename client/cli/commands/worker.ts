@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
+import { isSelected } from '../../../core/train/fleet.js';
 import { type Check, clusterChecks } from '../../diagnose.js';
 import type { RollgateClient } from '../../rollgate-client.js';
 import { loadSpecs, parseSpecs, type Specs } from '../../../spec/index.js';
@@ -68,7 +69,7 @@ export function doctorCommand(cli: Cli): Command {
         const checks = [...(await invocation.client.diagnose())];
         const reachable = checks.every((c) => c.ok);
         for (const cluster of clusters) {
-          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs, cluster.name)];
+          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs, cluster)];
           checks.push(
             ...(reachable ? await nodeChecks(invocation.client, cluster, accepted) : [skippedCheck(cluster)]),
           );
@@ -82,17 +83,17 @@ export function doctorCommand(cli: Cli): Command {
     );
 }
 
-function acknowledgedRisks(specs: Specs, cluster: string): string[] {
+function acknowledgedRisks(specs: Specs, cluster: ClusterSpec): string[] {
   const { upgrades, switches, formations, growths, storageChanges, migrations, trains } = specs;
   const runs = [upgrades, switches, formations, growths, storageChanges];
   return [
     ...runs.flatMap((documents) =>
-      [...documents.values()].flatMap((run) => (run.cluster === cluster ? run.accept : [])),
+      [...documents.values()].flatMap((run) => (run.cluster === cluster.name ? run.accept : [])),
     ),
     ...[...migrations.values()].flatMap((run) =>
-      [run.source, run.destination].includes(cluster) ? run.accept : [],
+      [run.source, run.destination].includes(cluster.name) ? run.accept : [],
     ),
-    ...[...trains.values()].flatMap(({ upgrade }) => upgrade.accept),
+    ...[...trains.values()].flatMap((train) => (isSelected(train, cluster) ? train.upgrade.accept : [])),
   ];
 }
 

@@ -25,6 +25,7 @@ import { createCompareDefinitions } from './definitions/definitions.js';
 import { createDiscard } from './discard.js';
 import { createExport } from './export.js';
 import { createInspect } from './inspect.js';
+import { checkPgDump } from './pg-dump.js';
 import { createRecheck } from './obstacles/recheck.js';
 import { requireEmpty } from './obstacles/destination.js';
 import { durabilityFollowUps } from './obstacles/durability.js';
@@ -70,6 +71,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   return {
     async inspect(pair, ctx) {
       const view = await inspect(pair, ctx);
+      const pgDump = await checkPgDump(pair, view.versions, ctx);
       const disks = host ? await checkTargetDisks(host, pair, view.tables, ctx) : [];
       // An unknown version means that the inspection stopped before it could query the source.
       const wal =
@@ -78,7 +80,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
           : undefined;
       return {
         ...view,
-        obstacles: [...view.obstacles, ...disks, ...(wal?.obstacles ?? [])],
+        obstacles: [...view.obstacles, ...pgDump, ...disks, ...(wal?.obstacles ?? [])],
         notes: [...(view.notes ?? []), ...(wal?.notes ?? [])],
         routineNotes: [...(view.routineNotes ?? []), ...(wal?.routineNotes ?? [])],
       };

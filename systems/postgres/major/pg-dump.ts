@@ -1,6 +1,13 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { type EffectContext, messageOf, RollgateError } from '../../../core/index.js';
+import {
+  type EffectContext,
+  messageOf,
+  type MigrationView,
+  type Obstacle,
+  type Pair,
+  RollgateError,
+} from '../../../core/index.js';
 import { errorCode } from '../../../util/errors.js';
 import { poll } from '../../../util/poll.js';
 import { parseConninfo } from '../server/conninfo.js';
@@ -38,6 +45,35 @@ const retryTimeoutMs = 120_000;
 
 export type DumpSection = 'pre-data' | 'post-data';
 
+const binaryOf = ({ source, destination }: Pair): string =>
+  settingsOf(destination).pgDump ?? settingsOf(source).pgDump ?? 'pg_dump';
+
+const inheritedEnv = (): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(process.env).filter(([name]) => inheritedVariables.includes(name)));
+
+/**
+ * Returns a blocker if this worker's `pg_dump` is missing or has an unsuitable version. `dumpSchema` checks
+ * again, because it may run on another worker.
+ */
+export async function checkPgDump(
+  pair: Pair,
+  versions: MigrationView['versions'],
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const range = versionRange(parseInt(versions.source, 10), parseInt(versions.destination, 10));
+  // If the server versions are unknown or incompatible, another blocker reports the cause.
+  const isSatisfiable = range.min <= range.max;
+  if (!isSatisfiable) return [];
+  try {
+    await requireVersion(binaryOf(pair), range, ctx);
+    return [];
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    if (!(error instanceof RollgateError)) throw error;
+    return [{ code: 'PG_DUMP_UNUSABLE', message: error.message, remedy: error.remedy }];
+  }
+}
+
 /**
  * Dumps a section of the source's schema at an exported snapshot, without publications, subscriptions and
  * rollgate's bookkeeping schema. The binary is the target's `settings.pgDump`, then the source's, then
@@ -52,13 +88,15 @@ export async function dumpSchema(
   ctx: EffectContext,
 ): Promise<string> {
   const { source, destination } = servers;
-  const binary = settingsOf(destination.cluster).pgDump ?? settingsOf(source.cluster).pgDump ?? 'pg_dump';
-  const inherited = inheritedVariables.filter((name) => process.env[name] !== undefined);
-  const baseEnv = Object.fromEntries(inherited.map((name) => [name, process.env[name]]));
-  await requireVersion(servers, binary, baseEnv, ctx);
+  const binary = binaryOf({ source: source.cluster, destination: destination.cluster });
+  const range = versionRange(
+    await source.withClient(majorVersion),
+    await destination.withClient(majorVersion),
+  );
+  await requireVersion(binary, range, ctx);
   const conninfo = parseConninfo(await subscriptionConninfo(sessions, source.cluster, source.node));
   const env = {
-    ...baseEnv,
+    ...inheritedEnv(),
     ...Object.fromEntries([...conninfo].map(([key, value]) => [variables[key] ?? '', value])),
     PGAPPNAME: `${applicationName} dump`,
     // The retry below matches the English text of the server's error.
@@ -106,7 +144,7 @@ async function execute(
     if (errorCode(error) === 'ENOENT') {
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `could not dump the schema: ${binary} was not found on the worker host`,
+        `cannot dump the schema: ${binary} was not found on the worker host`,
         'Install the PostgreSQL client tools on the worker host, or set settings.pgDump in the target cluster file to the path of pg_dump.',
         { cause: error },
       );
@@ -129,16 +167,18 @@ async function execute(
  * later, because older ones omit the owner and privileges of the `public` schema, whose defaults changed in
  * 15.
  */
+const versionRange = (sourceMajor: number, targetMajor: number) => ({
+  min: Math.max(15, sourceMajor),
+  max: targetMajor,
+});
+
 async function requireVersion(
-  { source, destination }: Servers,
   binary: string,
-  env: NodeJS.ProcessEnv,
+  { min, max }: ReturnType<typeof versionRange>,
   ctx: EffectContext,
 ): Promise<void> {
-  const output = (await execute(binary, ['--version'], env, ctx)).trim();
+  const output = (await execute(binary, ['--version'], inheritedEnv(), ctx)).trim();
   const major = /\(PostgreSQL\) (\d+)/.exec(output)?.[1];
-  const min = Math.max(15, await source.withClient(majorVersion));
-  const max = await destination.withClient(majorVersion);
   if (major !== undefined && Number(major) >= min && Number(major) <= max) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

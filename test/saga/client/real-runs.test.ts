@@ -10,6 +10,7 @@ import {
   type RunHandle,
   type RunState,
 } from '../../../client/index.js';
+import { buildRunView } from '../../../core/run/view.js';
 import { createEventTracker } from '../../../client/cli/run-lines.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
@@ -228,6 +229,9 @@ describe('R-SAGA-6: run status', () => {
     expect(currentFailure(state)?.message).toContain('terminated');
     expect(state.leftUndone.map((l) => l.what)).toEqual(state.compensations.map((c) => c.id));
     expect(state.leftUndone.length).toBeGreaterThan(0);
+    const view = JSON.stringify(buildRunView(state, state.run.startedAt));
+    expect(view.match(/NOT CLEANED UP|ACTION REQUIRED/g)).toHaveLength(state.compensations.length);
+    for (const { giveBack } of state.borrowed) expect(view).toContain(JSON.stringify(giveBack).slice(1, -1));
     await expect(run.result()).rejects.toMatchObject({
       code: 'INTERNAL',
       message: expect.stringContaining('by mistake') as string,

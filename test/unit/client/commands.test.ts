@@ -370,6 +370,41 @@ describe('doctor', () => {
     expect(await doctor('-f', accepting)).toMatchObject({ code: 0, stderr: '' });
   });
 
+  it.each([
+    ['RollingUpgrade', { cluster: 'billing', to: '17.11', accept }],
+    [
+      'ReleaseTrain',
+      {
+        to: '17.11',
+        only: { labels: { env: 'test' } },
+        waves: [{ clusters: 'others' }],
+        upgrade: { accept },
+      },
+    ],
+  ])('does not apply the risks of a %s document to another cluster', async (kind, spec) => {
+    const obstacles = [{ code: 'PG_ASYNCHRONOUS', message: 'asynchronous', remedy: '', acceptAs: accept[0] }];
+    const client = {
+      diagnose: () => Promise.resolve(fine),
+      inspect: ({ name }: { name: string }) => Promise.resolve({ ...view(true), cluster: name, obstacles }),
+    };
+    const [orders = ''] = readFileSync(file, 'utf8').split('---');
+    const billing = orders
+      .replace('orders', 'billing, labels: { env: test }')
+      .replaceAll(':543', ':643')
+      .replaceAll('/srv', '/opt');
+    const accepting = JSON.stringify({
+      apiVersion: 'rollgate/v1',
+      kind,
+      metadata: { name: 'accepting' },
+      spec,
+    });
+    const other = join(directory, 'billing.yaml');
+    writeFileSync(other, `${billing}---\n${accepting}`);
+    const { code, stdout } = await rollgate(['doctor', '-f', file, '-f', other], { client });
+    expect(code).toBe(1);
+    expect(stdout.match(/(?<=^FAIL +)\w+/gm)).toEqual(['orders']);
+  });
+
   it('does not inspect nodes if no worker is running', async () => {
     const broken: Check[] = [{ name: 'workers', ok: false, observed: 'none', remedy: 'Start one.' }];
     const { code, stdout } = await rollgate(['doctor', '-f', file, '-o', 'json'], {

@@ -9,6 +9,7 @@ import { orAccept } from '../../../core/plan/input.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { specFile } from '../../support/client/spec-file.js';
 import { clusterText, fiveClusters, trainExample } from '../../support/client/train-files.js';
+import { createKey } from '../../support/policy/keys.js';
 import { trains } from '../../support/client/train-states.js';
 
 const name = 'postgres-17.10';
@@ -119,6 +120,27 @@ describe('R-PLAN-1: planning a release train', () => {
       'orders, users: NO_QUORUM: one of two\n  Fix: Start it. To proceed anyway, acknowledge the risk with `upgrade: { accept: [alone] }` in the ReleaseTrain spec.\nsearch: SECRET_UNRESOLVED',
     );
   });
+
+  it.each([true, false])(
+    'refuses only a cluster that requires a signed start (%s)',
+    async (preventSelfApproval) => {
+      const policy = { approvers: [createKey('ann').signer], preventSelfApproval };
+      const planner = {
+        isBusy: () => Promise.resolve(false),
+        plan: () => Promise.resolve(planOf('possible')),
+      };
+      const client: Partial<RollgateClient> = {
+        planTrain: ({ train, clusters }) =>
+          planTrain(
+            { train, clusters: clusters.map((c) => (c.name === 'orders' ? { ...c, policy } : c)) },
+            planner,
+          ),
+      };
+      const { code, stdout } = await rollgate(['plan', ...files()], { client });
+      expect(code).toBe(preventSelfApproval ? 1 : 0);
+      expect(/^orders: POLICY_VIOLATED/m.test(stdout)).toBe(preventSelfApproval);
+    },
+  );
 
   it('adapts the remedy from a released worker to a train', async () => {
     const remedy = 'Start it. Or accept it by --accept alone, or in spec.accept of your file.';

@@ -8,6 +8,7 @@ import { sampleContext, sampleLaunch, until } from '../../../../../lab/postgres/
 import { createLocalHost } from '../../../../../hosts/local/host.js';
 import { dropBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
 import { findHeldSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
+import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
 import {
@@ -150,6 +151,11 @@ describe('R-MIG-1: copying a live source from its exported snapshot', () => {
       code: 'SYSTEM_REFUSED',
       message: expect.stringMatching(/15\.3.* 17 to 18/) as string,
     });
+    const blockers = async (pair: Pair): Promise<string[]> =>
+      (await createMigration(real.sessions).inspect(pair, real.ctx)).obstacles.map(({ code }) => code);
+    expect(await blockers(withDump(absent))).toContain('PG_DUMP_UNUSABLE');
+    expect(await blockers(withDump(old))).toContain('PG_DUMP_UNUSABLE');
+    expect(await blockers(real.pair)).not.toContain('PG_DUMP_UNUSABLE');
     expect(await real.sql('destination', "SELECT FROM pg_roles WHERE rolname = 'app'")).toEqual([]);
   });
 
