@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createRollgateClient, type RollgateClient, type RunHandle } from '../../client/index.js';
 import {
+  apiVersion,
   currentFailure,
   isOver,
   phaseOf,
@@ -62,6 +63,8 @@ export interface ScenarioSteps<S extends Sample = SampleCluster> {
   readonly workers?: number;
   /** Environment of the worker. */
   readonly env?: Record<string, string>;
+  /** Gives the workers an inventory that contains the cluster. */
+  readonly inventory?: true;
   /** The build directory of the first worker. Restarted workers use this checkout. */
   readonly firstBuild?: string;
   /** Modifies the nodes or the cluster spec before the run. */
@@ -134,6 +137,9 @@ export async function runOn<S extends Sample>(
     const cluster = (await steps.before?.(sample)) ?? sample.cluster;
     const taskQueue = `scenario-${name}`;
     let failure: string | undefined;
+    const inventory = steps.inventory && {
+      ROLLGATE_CLUSTERS: writeInventory(join(work, 'clusters'), cluster),
+    };
     const supervise = (log: string): WorkerProcess =>
       superviseWorker({
         log: join(work, log),
@@ -146,6 +152,7 @@ export async function runOn<S extends Sample>(
           ROLLGATE_FAULTS: faults,
           ROLLGATE_TASK_QUEUE: taskQueue,
           ROLLGATE_ARTIFACTS: artifacts,
+          ...inventory,
           ...setup.env,
           ...steps.env,
         },
@@ -206,6 +213,20 @@ export async function runOn<S extends Sample>(
     for (const step of cleanUp.reverse()) await step();
     rmSync(work, { recursive: true, force: true });
   }
+}
+
+export const clusterDocument = ({ name, ...spec }: ClusterSpec) => ({
+  apiVersion,
+  kind: 'Cluster',
+  metadata: { name },
+  spec,
+});
+
+/** Writes a cluster file to a directory for `rollgate worker --clusters`, and returns the directory. */
+export function writeInventory(directory: string, cluster: ClusterSpec): string {
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, 'cluster.json'), JSON.stringify(clusterDocument(cluster)));
+  return directory;
 }
 
 /** Describes how a run ended. After a rollback, the failure appears only in the timeline. */

@@ -13,6 +13,7 @@ import { runLog } from './upgrade.js';
 describe('PostgreSQL under Patroni', () => {
   it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded despite a manual failover and a worker crash between fence and promotion', async () => {
     const { state, fired } = await runPatroniScenario({
+      inventory: true,
       faults: [{ activity: 'settlePrimary', node: 'n3', nth: 1, at: 'during', step: 'promote' }],
       before: async ({ cluster }) => {
         const found = await discoverCluster({

@@ -5,7 +5,12 @@ const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1,
 
 describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
   it('a backup worker promotes the candidate, and the run records the evidence', async () => {
-    const { state, fired } = await runScenario({ faults: [kill], workers: 2, upgrade: { soak: '0ms' } });
+    const { state, fired } = await runScenario({
+      faults: [kill],
+      workers: 2,
+      inventory: true,
+      upgrade: { soak: '0ms' },
+    });
     expect(fired).toHaveLength(1);
     expect(state.timeline.map((e) => e.text)).toEqual(
       expect.arrayContaining([

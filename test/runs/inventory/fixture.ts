@@ -1,20 +1,13 @@
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
 import { expect, onTestFinished } from 'vitest';
 import { createRollgateClient } from '../../../client/index.js';
-import { apiVersion, type ClusterSpec } from '../../../core/index.js';
+import { type ClusterSpec } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { spawnCli } from '../../support/client/cli-process.js';
 import { temporalAddress } from '../../support/client/temporal.js';
-
-export const clusterDocument = ({ name, ...spec }: ClusterSpec) => ({
-  apiVersion,
-  kind: 'Cluster',
-  metadata: { name },
-  spec,
-});
+import { writeInventory } from '../../../lab/scenario/run.js';
 
 /** Starts a PostgreSQL cluster, and a worker process that has the cluster in its inventory. */
 export async function startWithInventory() {
@@ -23,9 +16,7 @@ export async function startWithInventory() {
   onTestFinished(() => sample.destroy());
   const { cluster, directory } = sample;
   const clusters = join(directory, 'clusters');
-  mkdirSync(clusters);
-  const publish = (definition: ClusterSpec): void =>
-    writeFileSync(join(clusters, 'cluster.json'), JSON.stringify(clusterDocument(definition)));
+  const publish = (definition: ClusterSpec) => writeInventory(clusters, definition);
   publish(cluster);
 
   const cli = (...argv: string[]) => spawnCli([...argv, '--task-queue', taskQueue], {});

@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
-import { clusterDocument, startWithInventory } from './fixture.js';
+import { startWithInventory } from './fixture.js';
+import { clusterDocument } from '../../../lab/scenario/run.js';
 
 it('rejects foreign definitions, and finishes a run whose cluster has left the inventory', async () => {
   const { cluster, directory, client, start, publish, startWorker, stopWorker } = await startWithInventory();

@@ -50,6 +50,7 @@ it(
   { timeout: 900_000 },
   async () => {
     const { fired } = await runShelfScenario({
+      inventory: true,
       sample: { nodes: 1, spares: 4 },
       growth: { add: all.slice(1) },
       storageChange: { onFailure: 'wait' },
