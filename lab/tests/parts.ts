@@ -19,6 +19,8 @@ export interface Part {
 
 export const parts: readonly Part[] = [
   { name: 'default', tier: 'default', files: /^(unit|saga|releases|smoke)\/(?!.*\.long\.)/ },
+  // A backup worker must act before Temporal retries the switchover, which it may not do while other tests run.
+  { name: 'takeover', tier: 'ci', files: /^runs\/killed\./ },
   { name: 'servers', tier: 'ci', files: /^(adapters|runs|random)\/(?!.*\.long\.)/ },
   { name: 'machines-main', tier: 'ci', files: /^machines\/[\w-]+\.test/, needsMachines: true },
   { name: 'adapters', tier: 'full', files: /^(unit|adapters)\// },

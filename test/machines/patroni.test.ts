@@ -9,6 +9,7 @@ import { until as waitUntil } from '../../lab/postgres/sample-cluster.js';
 import { runPatroniScenario } from '../../lab/scenario/patroni.js';
 import { discoverCluster } from '../../worker/index.js';
 import { runLog } from './upgrade.js';
+import { writeInventory } from '../../lab/scenario/run.js';
 
 describe('PostgreSQL under Patroni', () => {
   it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded despite a manual failover and a worker crash between fence and promotion', async () => {
@@ -37,7 +38,7 @@ describe('PostgreSQL under Patroni', () => {
         await until('the primary moves', (s) => s.switchovers.length > 0);
         await onMachine(1, `timeout 60 sh -c 'until ip route | grep -q quickack; do sleep 0.2; done'`);
       },
-      after: async ({ sample, client }, { state: ended }) => {
+      after: async ({ sample, client, artifacts }, { state: ended }) => {
         expect(outcomeOf(ended), runLog(ended)).toBe('completed');
         await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
@@ -51,6 +52,7 @@ describe('PostgreSQL under Patroni', () => {
         console.log(describeClientReport(account));
         expect(account.lost).toBe(0);
         const { store } = sample;
+        writeInventory(`${artifacts}/../clusters`, store);
         const below = RollingUpgradeSpec.parse({ name: 'below', cluster: store.name, to: '3.6.16' });
         expect((await client.plan(store, below)).notes).toContainEqual(
           expect.stringMatching(` /service/${sample.cluster.name} \\(leader n[123], Patroni 4.1.5\\)$`),
