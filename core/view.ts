@@ -61,7 +61,7 @@ export interface StopSafety {
   readonly evidence: string;
   /**
    * Set if the primary reports that commits currently depend on the node, even if the worker cannot reach the
-   * node.
+   * node. Without this flag, the last check before a stop ignores `verdict` if the role is unknown.
    */
   readonly acknowledgesWrites?: true;
   readonly window?: {
@@ -80,7 +80,10 @@ export interface SpecialReplica {
   readonly reason: string;
   /** The upstream node of a cascading replica, which a switchover does not change. */
   readonly follows?: NodeId;
-  /** Set if the replica receives or applies changes with a delay. */
+  /**
+   * Set if the replica receives or applies changes with a delay. Plans then do not require a known lag, and
+   * its upgrade does not wait for a test write to reach it.
+   */
   readonly late?: true;
 }
 
@@ -101,6 +104,10 @@ export interface NodeView {
    * that the node has applied everything that the primary had when the observation started.
    */
   readonly lag: Observed<number>;
+  /**
+   * Whether the system considers the node a current replica: streaming from the primary in PostgreSQL, or a
+   * voter within the lag limit in etcd. It does not imply synchronous replication or zero lag.
+   */
   readonly inSync: Observed<boolean>;
   /** The node from which this node replicates, or `undefined` for a primary. */
   readonly upstream: Observed<NodeId | undefined>;
@@ -178,7 +185,10 @@ export interface Obstacle {
   readonly switchoverOnly?: true;
   /** Unless acknowledged, this risk also blocks a switchover if it appears after the plan. */
   readonly blocksSwitchover?: true;
-  /** The remedy changes a server setting directly, which a cluster manager may require to be done in another way. */
+  /**
+   * Set if the remedy uses `ALTER SYSTEM`, so that a major upgrade can adapt it for a node that Patroni
+   * manages.
+   */
   readonly usesAlterSystem?: true;
 }
 

@@ -2,7 +2,7 @@ import type { Summary } from './summary-schema.js';
 
 type Request = Summary['decisions'][number];
 
-/** Lists the start of a run and the requests that it received. */
+/** Lists the start of a run and the requests that it received, for the text and HTML reports. */
 export const requestsOf = ({ run, starter, decisions }: Summary): readonly Request[] =>
   starter
     ? [{ ...starter, action: 'start', at: run.startedAt, reason: '', accepted: true }, ...decisions]

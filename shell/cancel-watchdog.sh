@@ -1,5 +1,6 @@
 # Cancels the watchdog named `$1` by removing its deadline file. Exits with 45 if its action is running. A
 # watchdog is a detached timer that undoes a temporary change, such as a client pause, if the worker fails.
+# Called by `cancelWatchdog` in watchdog.ts.
 . ./lock-watchdog.sh
 set_watchdog_dir; deadline_file=$watchdog_dir/$1; lock_watchdog "$deadline_file"
 rm -f "$deadline_file"

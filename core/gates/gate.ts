@@ -24,6 +24,7 @@ export type Gate =
       readonly gate: 'no-obstacles';
       readonly group: GroupId;
       readonly accepted: readonly string[];
+      /** Set if the run has no switchover, so that blockers marked `switchoverOnly` are ignored. */
       readonly primaryStays?: true | undefined;
     }
   /** Stopping the node preserves quorum and redundancy, or `acceptedWindows` acknowledges the risk. */

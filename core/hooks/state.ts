@@ -44,7 +44,10 @@ export interface PendingDelivery {
 }
 
 export interface HookState {
-  /** Set if custom checks were still due after the last step of the run. */
+  /**
+   * Set if custom checks were still due after the last step of the run. Unless the run rolls back, its loop
+   * then executes only those checks.
+   */
   onlyChecksRemain?: true;
   /** The latest notification, and its deliveries that have neither succeeded nor been abandoned. */
   notification?: { readonly id: string; pending: readonly PendingDelivery[] };

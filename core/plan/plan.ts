@@ -166,7 +166,10 @@ export interface Plan {
     /** Only the new nodes are restarted, so there is no switchover. */
     readonly primaryStays?: true;
   };
-  /** Details of a storage change. `halfway` lists the nodes whose cutover was interrupted. */
+  /**
+   * Details of a storage change. With `stopsNode`, the run stops each node for its cutover. `halfway` lists
+   * the nodes whose cutover was interrupted.
+   */
   readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };
   /**
    * The first irreversible step, if any. In a cluster formation, this includes a step that can be undone only

@@ -31,6 +31,7 @@ export interface PlanTokens {
   authorization?: {
     /** States what the run may do. Only workers can create or change it. */
     readonly grant: string;
+    /** Whether the policy lists approvers, who must then sign the requests in `restrictedActions`. */
     readonly requiresSignatures: boolean;
     readonly verifiedStarter?: string;
   };

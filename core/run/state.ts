@@ -336,7 +336,10 @@ export interface RunRecord extends HookState, PolicyState {
   waits?: readonly WindowWait[];
   /** The start of a long wait, during which the probe is stopped and the hosts' package update timers run. */
   restingSince?: string;
-  /** The step that completed its burn-in period before it started to wait for a maintenance window. */
+  /**
+   * The step that completed its burn-in period before it started to wait for a maintenance window. The step
+   * restarts after the wait, and does not repeat the burn-in.
+   */
   burntIn?: StepId;
   /** The wait to resume after continue-as-new. */
   parked?: ParkedWait;
@@ -393,7 +396,10 @@ export interface RunRecord extends HookState, PolicyState {
   faults: Fault[];
   /** The command that follows or resumes the run, or an empty string if there is nothing to resume. */
   resumeHint: string;
-  /** The number of progress reports sent to the launcher, if there is one. */
+  /**
+   * The number of progress reports sent to the launcher, which is the parent workflow that starts a run for
+   * an outside caller. Reports stop when this count reaches a limit.
+   */
   progressReports?: number;
 }
 
@@ -433,7 +439,10 @@ export interface GrowthRunState extends RunRecord {
   members: NodeId[];
   /** The nodes that still have to join, in order. In a rollback, these nodes still have to be removed. */
   open: NodeId[];
-  /** The nodes that an earlier run left partially joined and that this run has not removed. */
+  /**
+   * The nodes that an earlier run left partially joined and that this run has not removed. Unless this run
+   * starts to join them, it reports them in `leftUndone`.
+   */
   inherited?: readonly NodeId[];
 }
 
@@ -441,7 +450,10 @@ export interface GrowthRunState extends RunRecord {
 export interface StorageRunState extends RunRecord {
   readonly kind: 'StorageChange';
   readonly spec: StorageRunSpec;
-  /** The identity and protocol settings that each node presented to its peers before its change. */
+  /**
+   * The identity and protocol settings that each node presented to its peers before its change. If they
+   * differ afterward, the step fails with `WIRE_CHANGED`.
+   */
   readonly wires: Record<NodeId, string>;
   /** The nodes that are known to use the new storage and keep the old storage up to date. */
   readonly changed: NodeId[];

@@ -20,6 +20,7 @@ export interface Attempt extends Omit<ReconcileInput, 'cluster' | 'group'> {
   readonly earlierAttemptsMs: number;
   /** Whether this worker took over from an unresponsive one. It may only complete a switchover. */
   readonly isBackupWorker: boolean;
+  /** Whether the router can pause clients. If it cannot, the attempt never starts a failback. */
   readonly canPauseClients: boolean;
 }
 
@@ -79,6 +80,10 @@ export interface SwitchoverState {
   readonly ownFence?: { readonly fence: Fence; readonly at: number; readonly promotionRequested: boolean };
   /** The first fence that was observed, regardless of which attempt established it. */
   readonly observedFence?: ReconcileResult['fenced'];
+  /**
+   * Whether a promotion or handover has succeeded since the latest fence, which ends the short observation
+   * timeouts that apply while writes are blocked.
+   */
   readonly hasPromoted: boolean;
   /** When a node was last observed to accept writes, or 0 if none was. */
   readonly primarySeenAt: number;
@@ -96,9 +101,17 @@ export interface SwitchoverState {
   readonly candidateSilence: { readonly checks: number; readonly since: number };
   /** The number of consecutive observations that were too slow for the remaining time. */
   readonly slowChecks: number;
+  /**
+   * The number of failed `resume` commands. At the limit, the reducer sets
+   * `GroupSituation.primaryCannotStart`.
+   */
   readonly failedPrimaryStarts: number;
+  /** The number of failed attempts to pause clients. Each one doubles the delay before the next. */
   readonly failedClientPauses: number;
-  /** When the router first rejected the primary in a `release` step. */
+  /**
+   * When the router first rejected the primary in a `release` step. The delay before a failback counts from
+   * this time.
+   */
   readonly routerRejectedAt?: number;
 }
 

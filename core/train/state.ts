@@ -233,6 +233,9 @@ export interface MetricProgress {
   readonly observed: string;
   /** The time at which the metric went out of range. A period of unavailability does not reset it. */
   readonly badSince?: string;
+  /**
+   * Set once the metric has halted the train. It cannot cause another halt until it has been back in range.
+   */
   readonly hasHalted?: true;
 }
 
@@ -265,6 +268,7 @@ export interface TrainProgress {
     readonly number: number;
     readonly at: string;
     readonly causes: readonly string[];
+    /** Set if a run lost a write. The halt then pauses active runs even with `onHalt: finish`. */
     readonly hasLost?: true;
   };
   approval?: {
@@ -341,6 +345,9 @@ export type ClusterAction = { readonly title: string; readonly cluster: string }
       /** The latest time at which the run may start, in case the activity is delayed in its task queue. */
       readonly notAfter: string;
       readonly calendars: string;
+      /**
+       * Whether an operator approved the wave, so that the run needs no approval to change the feature level.
+       */
       readonly isApproved: boolean;
     }
   | { readonly kind: 'hold'; readonly runId: string; readonly reason: string }

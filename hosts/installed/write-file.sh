@@ -1,5 +1,6 @@
-# Atomically replaces a file, which is group-readable if the directory has mode 750. The content is encoded for
-# `printf %b`. Runs inside change.sh, which provides `flush` (fsync) and `record_change` (a journal entry).
+# Atomically replaces a file, which is group-readable if the directory has mode 750. The content is encoded
+# for `printf %b`. Runs inside change.sh, which provides `flush` (fsync) and `record_change` (a journal
+# entry). data-files.ts uses it so that a crash cannot leave a partial file.
 directory=$1 file=$1/$2 content=$3
 temporary=${file%/*}/.${file##*/}.rollgate-tmp
 # PostgreSQL uses the same rule for its own files (`initdb --allow-group-access`).

@@ -10,5 +10,8 @@ export function setCurrentState(state: RunState | Train): void {
   states.set(workflowInfo().runId, state);
 }
 
-/** Returns the state of the run or release train that this workflow executes, if it has one yet. */
+/**
+ * Returns the state of the run or release train that this workflow executes, if it has one yet. The summary
+ * query, progress reports and authorization of activities use it, because they are not passed the state.
+ */
 export const currentState = (): RunState | Train | undefined => states.get(workflowInfo().runId);

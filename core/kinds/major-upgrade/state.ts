@@ -78,7 +78,10 @@ export interface StandbyProgress {
    * been validated (`compared`).
    */
   reached: 'following' | 'upgraded' | 'flowing' | 'checked' | 'compared';
-  /** Set if upgrading the data files has already failed once. */
+  /**
+   * Set if upgrading the data files has already failed once. A second failure raises `MIGRATION_RESTART`, so
+   * that a retry starts over.
+   */
   wasRefused?: true;
   readonly indexes: { checked: number; rebuilt: number };
 }
@@ -119,7 +122,10 @@ export interface MigrationState {
   fenceCut?: Cut;
   /** The latest check for client writes on the fenced cluster, which would be missing on the active one. */
   fenceAudit?: FenceAudit;
-  /** Every table that an audit has reported, including those that an operator has repaired since. */
+  /**
+   * Every table that an audit has reported, including those that an operator has repaired since. If the
+   * source has an entry, an audit is no longer sufficient for `sourceVerifiedBy`.
+   */
   foreignWrites?: Partial<Record<Side, readonly string[]>>;
   /** How finalization verified that no write exists only on the source, if it did. */
   sourceVerifiedBy?: 'audit' | 'comparison';

@@ -42,6 +42,10 @@ export interface DataDirectoryFacts {
   readonly path: string;
   readonly bytes: number;
   readonly freeBytes: number;
+  /**
+   * Whether the directory contains no data. A cluster formation or member replacement requires this of a new
+   * node.
+   */
   readonly empty: boolean;
 }
 

@@ -42,6 +42,10 @@ export interface NodeFacts {
   readonly altersSystem: boolean;
   /** Whether the database is the source or target of an unfinished major upgrade. */
   readonly migrating: boolean;
+  /**
+   * Whether rollgate's role is a superuser. If it is not, privileged facts are omitted and a blocker is
+   * reported.
+   */
   readonly superuser: boolean;
   readonly replication: readonly Replication[];
   /**
