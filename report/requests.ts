@@ -8,6 +8,9 @@ export const requestsOf = ({ run, starter, decisions }: Summary): readonly Reque
     ? [{ ...starter, action: 'start', at: run.startedAt, reason: '', accepted: true }, ...decisions]
     : decisions;
 
-/** The label precedes the name, which an unverified sender chooses freely. */
+/**
+ * Labels a name as verified if its request had a valid signature. The label comes first, because an unverified sender
+ * chooses the name freely. An expired approval has no sender to verify: the run records it as "rollgate".
+ */
 export const formatSender = ({ action, by, verified }: Request): string =>
   action === 'approval-expired' ? by : `[${verified === true ? 'verified' : 'unverified'}] ${by}`;

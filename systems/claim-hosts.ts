@@ -10,7 +10,7 @@ import { isSuperseded } from './failures.js';
 export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: EffectContext): Promise<void> {
   const claims = cluster.nodes.map((node) => host(node).lock.claim(ctx));
   const failures = (await Promise.allSettled(claims)).flatMap((c) =>
-    c.status === 'rejected' && c.reason instanceof Error ? [c.reason] : [],
+    c.status === 'rejected' ? [c.reason as Error] : [],
   );
   ctx.signal.throwIfAborted();
   // If at least one host accepts the token, every error except EFFECT_OVERTAKEN is ignored, whether the host
