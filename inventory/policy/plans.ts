@@ -62,13 +62,11 @@ const isAt: Readonly<Record<ApprovalPoint, (step: PlanStep, index: number) => bo
 
 const gatedSteps = ({ steps }: Plan, policies: readonly Policy[]): GatedStep[] =>
   [...new Set(policies.flatMap(({ approvals = [] }) => approvals))].flatMap((point) =>
-    steps
-      .filter(isAt[point])
-      .map(({ id, action }) => ({
-        id,
-        point,
-        group: action.kind === 'switchover' ? action.group : undefined,
-      })),
+    steps.filter(isAt[point]).map(({ id, action }) => ({
+      id,
+      point,
+      group: action.kind === 'switchover' ? action.group : undefined,
+    })),
   );
 
 function withPolicy(plan: Plan, spec: RunSpec, policies: readonly Policy[]): Plan {

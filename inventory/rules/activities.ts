@@ -13,7 +13,10 @@ import { allOf, fields, inert, requireRecord, type Rule } from './rule.js';
 import { ownRunId, ownState, resumedProbe } from './run-values.js';
 import { trainAction } from './trains.js';
 
-/* Lists the activities that a worker with an inventory executes. A missing activity or input key is a type error. */
+/*
+ * Lists the activities that a worker with an inventory executes, with the rules that validate their untrusted input.
+ * A missing activity or input key is a type error.
+ */
 
 type RunActivities = Activities & BackupWorkerActivities & HookActivities & PolicyActivities;
 type AllActivities = RunActivities & TrainActivities & LaunchActivities;

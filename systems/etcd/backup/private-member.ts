@@ -53,7 +53,7 @@ const keptArguments = /^--(quota-backend-bytes|max-request-bytes|max-txn-ops)=/;
  * no other member.
  */
 const deadProxy = 'http://127.0.0.1:9';
-const isolationEnv = { HTTP_PROXY: deadProxy, HTTPS_PROXY: deadProxy, NO_PROXY: '' };
+const isolationEnv = { HTTP_PROXY: deadProxy, HTTPS_PROXY: deadProxy, NO_PROXY: '', no_proxy: '' };
 
 /**
  * Starts a single-member cluster on the data of `scratch`, calls `use`, and stops the member. The member
