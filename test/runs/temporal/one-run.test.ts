@@ -19,14 +19,19 @@ it('R-SAGA-2: a lock is taken over only from a run that has ended, whatever the 
       const files = cluster.nodes.map((node) => layoutOf(node).holder);
       const input = { cluster, upgrade: sampleUpgrade(cluster, upgrade) };
       const workflowId = `deploy-${cluster.name}`;
-      const startOther = () =>
+      // The default memo bypasses the launcher, so that the run keeps its workflow ID, as in earlier releases.
+      const startOther = (memo: Record<string, string> = { reportsToLauncher: 'state' }) =>
         workflow.start(workflowTypes.rollingUpgrade, {
           workflowId,
           taskQueue: `scenario-${cluster.name}`,
           args: [input],
+          memo,
         });
       await context.until('the first run waits', (s) => awaitedApproval(s) !== undefined);
       expect((await client.plan(cluster, input.upgrade)).refusals).toEqual([]);
+
+      const launcher = await startOther({});
+      await expect(launcher.result()).rejects.toMatchObject({ cause: { type: 'RUN_ALREADY_RUNNING' } });
 
       const rejected = await startOther();
       await expect(rejected.result()).rejects.toThrow();
