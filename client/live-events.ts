@@ -1,6 +1,6 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
-import { optionalTsToMs } from '@temporalio/common/lib/time.js';
+import { optionalTsToMs } from '@temporalio/common/time';
 import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
 

@@ -10,7 +10,7 @@ import {
   noopMetricMeter,
   RetryState,
 } from '@temporalio/common';
-import { msOptionalToNumber } from '@temporalio/common/lib/time.js';
+import { msOptionalToNumber } from '@temporalio/common/time';
 import type { ActivityOptions } from '@temporalio/workflow';
 
 /** Shortens the delay between activity attempts, because waiting does not help a model recover. */

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { CancelledFailure } from '@temporalio/common';
-import { type Duration, msToNumber } from '@temporalio/common/lib/time.js';
+import { type Duration, msToNumber } from '@temporalio/common/time';
 import type { ActivityOptions } from '@temporalio/workflow';
 import type { Execution } from './execution.js';
 

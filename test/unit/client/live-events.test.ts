@@ -1,5 +1,5 @@
 import { defaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
-import { msToTs } from '@temporalio/common/lib/time.js';
+import { msToTs } from '@temporalio/common/time';
 import { expect, it } from 'vitest';
 import { withLiveEvents } from '../../../client/live-events.js';
 import { rolling } from '../../support/client/run-states.js';
