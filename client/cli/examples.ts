@@ -1,5 +1,7 @@
 /** The examples shown in the help, by command or subcommand. */
 export const examples: Readonly<Record<string, string>> = {
+  init: 'rollgate init postgres://postgres@db-1 --admin-user admin',
+  completion: 'rollgate completion bash > ~/.local/share/bash-completion/completions/rollgate',
   discover:
     'rollgate discover postgres://postgres@db-1 --to 17.10 > cluster.yaml\n  rollgate discover postgres://postgres@db-1 --major 18 --target-hosts db-4,db-5 > major.yaml',
   'host-access': 'rollgate host-access -f cluster.yaml',

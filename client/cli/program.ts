@@ -3,6 +3,7 @@ import { defaultTaskQueue } from '../../core/index.js';
 import { version } from '../../temporal/worker-identity.js';
 import { type Cli, type CliContext, createCli, type OutputFormat, outputFormats } from './cli.js';
 import { adapterCommand } from './commands/adapter.js';
+import { completionCommand } from './commands/completion.js';
 import { controlCommand, plainControls } from './commands/control.js';
 import { discoverCommand } from './commands/discover.js';
 import { drainCommand, rejoinCommand } from './commands/drain.js';
@@ -11,6 +12,7 @@ import { explainCommand } from './commands/explain.js';
 import { formCommand } from './commands/form.js';
 import { changeStorageCommand, growCommand } from './commands/grow.js';
 import { hostAccessCommand } from './commands/host-access.js';
+import { initCommand } from './commands/init.js';
 import { formerMajorCommands, majorCommand } from './commands/major.js';
 import { rescheduleCommand } from './commands/reschedule.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
@@ -68,7 +70,13 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
     )
     .addHelpText('after', exitCodeHelp);
   const groups: Readonly<Record<string, readonly Command[]>> = {
-    'Setup:': [discoverCommand(cli), hostAccessCommand(cli), workerCommand(cli), doctorCommand(cli)],
+    'Setup:': [
+      initCommand(cli),
+      discoverCommand(cli),
+      hostAccessCommand(cli),
+      workerCommand(cli),
+      doctorCommand(cli),
+    ],
     'Upgrades:': [
       upgradeCommand(cli),
       majorCommand(cli),
@@ -85,7 +93,13 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       rejoinCommand(cli),
       formCommand(cli),
     ],
-    'Tools:': [explainCommand(cli), schemaCommand(cli), digestCommand(cli), adapterCommand(cli)],
+    'Tools:': [
+      explainCommand(cli),
+      schemaCommand(cli),
+      digestCommand(cli),
+      adapterCommand(cli),
+      completionCommand(cli),
+    ],
   };
   for (const [heading, commands] of Object.entries(groups)) {
     program.commandsGroup(heading);
