@@ -61,7 +61,7 @@ export const attemptStatusReader =
     );
     // A terminated workflow still lists its pending activities.
     if (workflowExecutionInfo?.closeTime) return 'over';
-    return attemptStatusOf(Number(activityId), pendingActivities, workerIdentity());
+    return attemptStatusOf(sequenceOf(activityId), pendingActivities, workerIdentity());
   };
 
 /**
@@ -73,7 +73,7 @@ export const attemptStatusReader =
  * @param ownId - The ID of the calling activity. A workflow numbers its activities in scheduling order.
  */
 export function attemptStatusOf(ownId: number, pending: readonly Pending[], worker: string): AttemptStatus {
-  const earlier = pending.filter((a) => Number(a.activityId) < ownId);
+  const earlier = pending.filter((a) => sequenceOf(a.activityId) < ownId);
   const switchover = earlier.find((a) => a.activityType?.name === 'settlePrimary');
   if (switchover?.state === scheduled) return 'queued';
   if (switchover?.state !== started || switchover.attempt !== 1) return 'over';
@@ -90,9 +90,12 @@ export function attemptStatusOf(ownId: number, pending: readonly Pending[], work
     ),
     // Tokens are timestamps in milliseconds. Adding the difference of the activity IDs gives each backup
     // worker a distinct token, in scheduling order, just after the start of the first attempt.
-    token: toMs(switchover.lastStartedTime) + ownId - Number(switchover.activityId),
+    token: toMs(switchover.lastStartedTime) + ownId - sequenceOf(switchover.activityId),
   };
 }
 
 const toMs = (time: Pending['lastStartedTime']): number =>
   Number(time?.seconds ?? 0) * 1000 + Math.floor((time?.nanos ?? 0) / 1e6);
+
+/** An activity ID starts with its sequence number. Embedded workers append the run ID. */
+const sequenceOf = (activityId: string | null | undefined): number => Number.parseInt(activityId ?? '', 10);

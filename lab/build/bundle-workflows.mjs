@@ -6,7 +6,11 @@ import { bundleWorkflowCode } from '@temporalio/worker';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const inDist = (path) => fileURLToPath(new URL(`../../dist/${path}`, import.meta.url));
 const quiet = { trace() {}, debug() {}, info() {}, log() {}, warn: console.warn, error: console.error };
-const options = { workflowsPath: inDist('workflows/index.js'), logger: quiet };
+const options = {
+  workflowsPath: inDist('workflows/index.js'),
+  workflowInterceptorModules: [inDist('embedded/auth/workflow-interceptors.js')],
+  logger: quiet,
+};
 const { code } = await bundleWorkflowCode(options);
 await writeFile(inDist('workflow-bundle.js'), withoutRoot(code));
 const failureConverterPath = inDist('temporal/encoded-failures.cjs');

@@ -1,0 +1,34 @@
+import { createHash, randomBytes } from 'node:crypto';
+import { mkdir, readlink, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+
+/** The private state that the commands and workers of one user share. */
+export interface AuthStore {
+  readonly key: Uint8Array;
+  /** Assigns a ticket to its first holder, and returns whether that is `holder`. */
+  claim(ticketId: string, holder: string): Promise<boolean>;
+}
+
+/** Opens the store, and creates it on first use. Several processes can do so concurrently. */
+export async function openAuthStore(directory: string): Promise<AuthStore> {
+  const tickets = join(directory, 'tickets');
+  await mkdir(tickets, { recursive: true, mode: 0o700 });
+  return {
+    key: Buffer.from(await writeOnce(join(directory, 'key'), randomBytes(32).toString('base64url'))),
+    async claim(ticketId, holder) {
+      const name = createHash('sha256').update(ticketId).digest('hex');
+      return (await writeOnce(join(tickets, name), holder)) === holder;
+    },
+  };
+}
+
+/** Returns the first value written to `path`. Unlike a file, a symbolic link is created atomically with its content. */
+async function writeOnce(path: string, value: string): Promise<string> {
+  try {
+    await symlink(value, path);
+    return value;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    return readlink(path);
+  }
+}
