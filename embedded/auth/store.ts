@@ -1,6 +1,8 @@
-import { createHash, randomBytes } from 'node:crypto';
-import { mkdir, readlink, symlink } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { mkdir, readFile, readlink, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { errorCode } from '../../util/errors.js';
+import { ensureKeyFile } from '../../util/key-file.js';
 
 /** The private state that the commands and workers of one user share. */
 export interface AuthStore {
@@ -14,7 +16,7 @@ export async function openAuthStore(directory: string): Promise<AuthStore> {
   const tickets = join(directory, 'tickets');
   await mkdir(tickets, { recursive: true, mode: 0o700 });
   return {
-    key: Buffer.from(await writeOnce(join(directory, 'key'), randomBytes(32).toString('base64url'))),
+    key: await readFile(await ensureKeyFile(join(directory, 'key'))),
     async claim(ticketId, holder) {
       const name = createHash('sha256').update(ticketId).digest('hex');
       return (await writeOnce(join(tickets, name), holder)) === holder;
@@ -28,7 +30,7 @@ async function writeOnce(path: string, value: string): Promise<string> {
     await symlink(value, path);
     return value;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    if (errorCode(error) !== 'EEXIST') throw error;
     return readlink(path);
   }
 }
