@@ -1,14 +1,17 @@
+import { Context } from '@temporalio/activity';
 import type { EffectContext, MembersView, PipelinePlan, Plan, ReadingActivities } from '../core/index.js';
-import { nodesOf } from '../core/index.js';
+import { nodesOf, workflowTypes } from '../core/index.js';
 import { planNodeDrain } from '../core/kinds/node-drain/plan.js';
 import { planByMembership } from '../core/kinds/rolling-upgrade/by-membership.js';
 import { planRollingUpgrade } from '../core/kinds/rolling-upgrade/plan.js';
 import { planVersionSwitch } from '../core/kinds/version-switch/plan.js';
 import { planPipeline, type ObservedStage } from '../core/pipeline/plan.js';
 import { usesExternalUpdater, type PlanFacts } from '../core/plan/input.js';
+import { latestTarget } from '../core/plan/latest-release.js';
 import type { ActivityDependencies } from './effect.js';
 import { gatherFacts, observeMembers, inspectPair, inspectServices, sha256 } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
+import { resolveLatest } from './resolve-latest.js';
 
 /*
  * These functions gather facts about a cluster and pass them to the pure planners in `core`. They change
@@ -23,9 +26,16 @@ import { systemForPlan } from './required-ports.js';
 /** Plans a rolling upgrade, either in place or by replacing members with new nodes (`by-membership`). */
 export async function makePlan(
   deps: ActivityDependencies,
-  { cluster, upgrade }: Parameters<ReadingActivities['makePlan']>[0],
+  input: Parameters<ReadingActivities['makePlan']>[0],
   ctx: EffectContext,
 ): Promise<Plan> {
+  const { cluster, upgrade } = input;
+  // A run installs the version in its own input, so its plan must reject `latest` as an invalid version.
+  if (upgrade.to === latestTarget && Context.current().info.workflowType === workflowTypes.plan) {
+    const { version, notes } = await resolveLatest(deps, cluster, ctx);
+    const plan = await makePlan(deps, { ...input, upgrade: { ...upgrade, to: version } }, ctx);
+    return { ...plan, notes: [...notes, ...plan.notes] };
+  }
   const system = systemForPlan(deps, cluster, upgrade.strategy === 'by-membership' ? ['data'] : []);
   if (upgrade.strategy !== 'by-membership') {
     const view = await system.observe(cluster, ctx);

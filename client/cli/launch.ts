@@ -10,6 +10,7 @@ import {
 import { clusterFormation } from '../../core/kinds/cluster-formation/kind.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { describePipelinePlan, describePlan } from '../../core/plan/describe.js';
+import { latestTarget } from '../../core/plan/latest-release.js';
 import { approveCommand, decisionText } from '../../core/run/view.js';
 import { versionMismatch } from '../../temporal/worker-identity.js';
 import { activeRun } from '../follow-run.js';
@@ -21,6 +22,7 @@ import { checkCluster, loadSpecs } from '../../spec/index.js';
 import type { Invocation } from './cli.js';
 import { fileArguments, type FollowOptions, type FileOptions, verboseOption } from './options.js';
 import { exitCodeOfPlan, exitCodes } from './print-error.js';
+import { describeRisk, openRisks, withAcknowledged } from './risks.js';
 import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
 
@@ -36,7 +38,8 @@ export interface ConfirmOptions {
   readonly yes?: boolean;
 }
 
-export const addConfirmOptions = (command: Command): Command =>
+/** Adds the options that affect a plan or its display. */
+export const addPlanOptions = (command: Command): Command =>
   command
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')
     .option(
@@ -44,8 +47,10 @@ export const addConfirmOptions = (command: Command): Command =>
       'Require approval before these steps; use step IDs from the plan, or "start" for the start of the run',
       (step: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), storedStep(step)],
     )
-    .addOption(verboseOption())
-    .option('-y, --yes', 'Start without a confirmation prompt');
+    .addOption(verboseOption());
+
+export const addConfirmOptions = (command: Command): Command =>
+  addPlanOptions(command).option('-y, --yes', 'Start without a confirmation prompt');
 
 /**
  * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.
@@ -117,17 +122,45 @@ export async function confirmAndLaunch(
   const active = await activeRun(invocation.client.get, input.cluster.name);
   if (active) throw runInProgressError(active.state);
   invocation.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
-  const plan = await requestPlan(invocation.client, input);
+  const { plan, planned } = await planAndAcknowledge(invocation, input);
   invocation.log(describePlan(plan, undefined, { verbose }));
   if (plan.kind !== 'possible') return exitCodeOfPlan(plan);
   if (yes !== true && !(await confirm(invocation, question))) {
     invocation.log('Canceled. No run was started.');
     return exitCodes.failed;
   }
-  const exitCode = await launch(invocation, input, { planHash: plan.hash, wait: true });
+  const exitCode = await launch(invocation, withResolvedTarget(planned, plan), {
+    planHash: plan.hash,
+    wait: true,
+  });
   if (exitCode === exitCodes.done) for (const line of nextSteps(plan)) invocation.log(line);
   return exitCode;
 }
+
+/**
+ * Plans an operation. If the plan fails only on risks, an operator at a terminal is asked to acknowledge each one,
+ * even with `--yes`, and the operation is planned again. Returns the last plan and its input.
+ */
+async function planAndAcknowledge(
+  invocation: Invocation,
+  input: Operation,
+): Promise<{ readonly plan: Plan; readonly planned: Operation }> {
+  const plan = await requestPlan(invocation.client, input);
+  const risks = openRisks(plan, input);
+  if (risks.length === 0 || !invocation.context.ask) return { plan, planned: input };
+  for (const name of risks) {
+    invocation.log(describeRisk(plan, name));
+    if (!(await confirm(invocation, `Acknowledge the risk ${name}?`))) return { plan, planned: input };
+  }
+  invocation.log(`Planning again with --accept ${risks.join(' ')}`);
+  return planAndAcknowledge(invocation, withAcknowledged(input, risks));
+}
+
+/** Replaces `latest` with the planned version, so that a release published afterward does not affect the run. */
+const withResolvedTarget = (input: Operation, { target }: Plan): Operation =>
+  'upgrade' in input && input.upgrade.to === latestTarget
+    ? { ...input, upgrade: { ...input.upgrade, name: `to-${target}`, to: target } }
+    : input;
 
 export interface LaunchOptions extends FollowOptions {
   readonly planHash?: string;

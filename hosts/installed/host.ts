@@ -127,6 +127,7 @@ export function createInstalledHost({
       },
       software: {
         installedVersion: (ctx) => retryOnce(() => installerOf(bind(ctx)).installed()),
+        listVersions: (ctx) => retryOnce(async () => installerOf(bind(ctx)).listVersions?.()),
         async verify(version, artifact, ctx, launch) {
           const host = bind(ctx);
           try {

@@ -19,20 +19,15 @@ import {
 } from '../../../spec/index.js';
 import type { TrainSpecs } from '../../../spec/train-problems.js';
 import type { Cli, Invocation } from '../cli.js';
-import { launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
-import {
-  addFollowOptions,
-  addMajorUpgradeOption,
-  fileOption,
-  planHashOption,
-  verboseOption,
-} from '../options.js';
+import { addPlanOptions, launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
+import { addFollowOptions, addMajorUpgradeOption, fileOption, planHashOption } from '../options.js';
 import { exitCodeOfPlan } from '../print-error.js';
 import { renderView } from '../run-frame.js';
 import { viewOfTrainPlan } from '../train/plan-view.js';
 import { reportTrainStarted } from '../train/watch.js';
 import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
 import { signStart } from '../../signing.js';
+import { addUpgradeOptions, planUpgrade, targetOption, type UpgradeOptions } from './upgrade.js';
 
 /*
  * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
@@ -48,8 +43,12 @@ export function startCommand(cli: Cli): Command {
   addDocumentOptions(command).addOption(planHashOption()).addOption(printSignedOption().conflicts('wait'));
   return addFollowOptions(command).action(
     cli.gracefulAction(
-      async (invocation, options: DocumentSelection & LaunchOptions & PrintSignedOptions) => {
-        const input = await selectInput(invocation, options);
+      async (
+        invocation,
+        files: readonly string[],
+        options: DocumentSelection & LaunchOptions & PrintSignedOptions,
+      ) => {
+        const input = await selectInput(invocation, allFiles(files, options), options);
         if (options.printSigned === true) {
           if ('train' in input)
             throw new RollgateError(
@@ -80,26 +79,65 @@ export function startCommand(cli: Cli): Command {
 
 export function planCommand(cli: Cli): Command {
   const command = new Command('plan').description(
-    'Show the plan for a run or release train (dry run).\n\nFor a release train, --verbose lists every cluster.\n\nExit codes: 0 if the plan can run, 10 if there is nothing to do, 1 if the plan is refused.',
+    'Show the plan for a run or release train (dry run).\n\nWith a cluster file and --to, the plan is the one that "rollgate upgrade" would run. Otherwise, the files must define the operation. For a release train, --verbose lists every cluster.\n\nExit codes: 0 if the plan can run, 10 if there is nothing to do, 1 if the plan is refused.',
   );
-  return addDocumentOptions(command)
-    .addOption(verboseOption())
-    .action(
-      cli.action(
-        async (invocation, { verbose, ...flags }: DocumentSelection & { readonly verbose?: boolean }) => {
-          const input = await selectInput(invocation, flags);
-          if (!('train' in input)) return printPlan(invocation, input, verbose);
-          const plan = await invocation.client.planTrain(input);
-          invocation.data(plan, renderView(viewOfTrainPlan(plan, { verbose }), invocation.paint));
-          return exitCodeOfPlan(plan);
-        },
-      ),
-    );
+  const selectors = [
+    'upgrade',
+    'majorUpgrade',
+    'migration',
+    'switch',
+    'growth',
+    'storageChange',
+    'pipeline',
+    'train',
+  ];
+  command.addOption(targetOption().conflicts(selectors));
+  return addDocumentOptions(addPlanOptions(addUpgradeOptions(command))).action(
+    cli.action(
+      async (invocation, paths: readonly string[], options: DocumentSelection & Partial<UpgradeOptions>) => {
+        const { to, verbose } = options;
+        const files = allFiles(paths, options);
+        if (to !== undefined)
+          return exitCodeOfPlan(await planUpgrade(invocation, onlyFile(files), { ...options, to }));
+        if (options.accept ?? options.approveBefore ?? options.downgrade ?? options.restart) {
+          throw new RollgateError(
+            'USAGE',
+            '--accept, --approve-before, --downgrade and --restart require --to',
+            'Add --to with the target version, or put these settings in the document that defines the operation.',
+          );
+        }
+        const input = await selectInput(invocation, files, options);
+        if (!('train' in input)) return printPlan(invocation, input, verbose);
+        const plan = await invocation.client.planTrain(input);
+        invocation.data(plan, renderView(viewOfTrainPlan(plan, { verbose }), invocation.paint));
+        return exitCodeOfPlan(plan);
+      },
+    ),
+  );
+}
+
+/** Combines the positional files with those of `--file`. @throws `USAGE` if there are none. */
+function allFiles(positional: readonly string[], { file = [] }: DocumentSelection): readonly string[] {
+  if (positional.length + file.length > 0) return [...positional, ...file];
+  throw new RollgateError(
+    'USAGE',
+    'no input file was specified',
+    'Pass the files before the options, or with -f.',
+  );
+}
+
+function onlyFile([file, ...others]: readonly string[]): string {
+  if (file !== undefined && others.length === 0) return file;
+  throw new RollgateError(
+    'USAGE',
+    `--to takes one cluster file, but ${others.length + 1} files were specified`,
+    'Pass only the cluster file, or omit --to to plan the operation that the files define.',
+  );
 }
 
 /** The input files, and the flags that select a document if the files define several operations. */
 interface DocumentSelection extends MajorUpgradeSelection {
-  readonly file: readonly string[];
+  readonly file?: readonly string[];
   readonly upgrade?: string;
   readonly pipeline?: string;
   readonly switch?: string;
@@ -111,10 +149,11 @@ interface DocumentSelection extends MajorUpgradeSelection {
 const addDocumentOptions = (command: Command): Command =>
   addMajorUpgradeOption(
     command
+      .argument('[file...]', 'Files or directories, as for --file')
       .addOption(
         fileOption(
           'the Cluster documents and a RollingUpgrade, MajorUpgrade, VersionSwitch, ClusterGrowth, StorageChange, Pipeline or ReleaseTrain document',
-        ).makeOptionMandatory(),
+        ),
       )
       .option('--upgrade <name>', 'Select a RollingUpgrade document by name'),
   )
@@ -134,9 +173,10 @@ const addDocumentOptions = (command: Command): Command =>
  */
 async function selectInput(
   invocation: Invocation,
+  files: readonly string[],
   flags: DocumentSelection,
 ): Promise<Launchable | TrainSpecs> {
-  const specs = await loadSpecs(flags.file, invocation.plugins);
+  const specs = await loadSpecs(files, invocation.plugins);
   const majorUpgrade = selectedMajorUpgrade(flags);
   if (flags.pipeline !== undefined) return checkPipeline(specs, flags.pipeline);
   if (majorUpgrade !== undefined) return checkMigration(specs, majorUpgrade);

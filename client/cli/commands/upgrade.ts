@@ -1,12 +1,17 @@
-import { Command } from 'commander';
-import { type ClusterSpec, RollgateError } from '../../../core/index.js';
+import { Command, Option } from 'commander';
+import { type ClusterSpec, type Plan, RollgateError } from '../../../core/index.js';
+import { describePlan } from '../../../core/plan/describe.js';
+import { latestTarget } from '../../../core/plan/latest-release.js';
+import { stepName } from '../../../core/plan/step-name.js';
 import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../registry/settings.js';
 import type { StartInput } from '../../run-start.js';
 import type { Cli, Invocation } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
+import { openRisks } from '../risks.js';
+import { shellQuote } from '../shell-quote.js';
 
-interface UpgradeOptions extends ConfirmOptions {
+export interface UpgradeOptions extends ConfirmOptions {
   readonly to: string;
   readonly downgrade?: boolean;
   readonly restart?: boolean;
@@ -19,7 +24,22 @@ export function upgradeCommand(cli: Cli): Command {
       'Upgrade a cluster one node at a time (rolling upgrade).\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. For a PostgreSQL major upgrade, use "rollgate major upgrade".',
     )
     .argument('<file>', 'Cluster file')
-    .requiredOption('--to <version>', 'Target version, such as 17.10')
+    .addOption(targetOption().makeOptionMandatory());
+  return addConfirmOptions(addUpgradeOptions(command)).action(
+    cli.gracefulAction(async (invocation, file: string, options: UpgradeOptions) =>
+      confirmAndUpgrade(invocation, await loadUpgrade(invocation, file, options), options),
+    ),
+  );
+}
+
+export const targetOption = (): Option =>
+  new Option(
+    '--to <version>',
+    'Target version, such as 17.10, or "latest" for the newest minor release that every node can install',
+  );
+
+export const addUpgradeOptions = (command: Command): Command =>
+  command
     .option(
       '--downgrade',
       'Allow a target version older than the running version, if the system supports the downgrade',
@@ -28,23 +48,67 @@ export function upgradeCommand(cli: Cli): Command {
       '--restart',
       'Restart every node again at the end, to verify that it starts from its on-disk state',
     );
-  return addConfirmOptions(command).action(
-    cli.gracefulAction(async (invocation, file: string, options: UpgradeOptions) => {
-      const cluster = await loadCluster(invocation, file, 'RollingUpgrade');
-      if (!VersionText.safeParse(options.to).success) {
-        throw new RollgateError(
-          'USAGE',
-          `invalid version "${options.to}"`,
-          'Specify a version number, such as --to 17.10.',
-        );
-      }
-      const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
-      const name = `to-${to}`;
-      const fields = { name, cluster: cluster.name, to, accept, approvals: { before }, downgrade, restart };
-      return confirmAndUpgrade(invocation, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
-    }),
-  );
+
+/** Loads the cluster file and builds a RollingUpgrade document from the flags. */
+async function loadUpgrade(
+  invocation: Invocation,
+  file: string,
+  { to, accept = [], approveBefore: before = [], downgrade, restart }: UpgradeOptions,
+): Promise<StartInput> {
+  const cluster = await loadCluster(invocation, file, 'RollingUpgrade');
+  const isLatest = to === latestTarget;
+  if (isLatest && downgrade === true) {
+    throw new RollgateError(
+      'USAGE',
+      '--to latest cannot be used with --downgrade',
+      'Specify a version number, such as --to 17.5.',
+    );
+  }
+  if (!isLatest && !VersionText.safeParse(to).success) {
+    throw new RollgateError(
+      'USAGE',
+      `invalid version "${to}"`,
+      'Specify a version number, such as --to 17.10, or use --to latest.',
+    );
+  }
+  const fields = {
+    name: `to-${to}`,
+    cluster: cluster.name,
+    accept,
+    approvals: { before },
+    downgrade,
+    restart,
+  };
+  // The schema accepts only version numbers, so a placeholder stands in for `latest` while it fills in the defaults.
+  return { cluster, upgrade: { ...RollingUpgradeSpec.parse({ ...fields, to: isLatest ? '0.0' : to }), to } };
 }
+
+/** Prints the plan of `rollgate upgrade` for the same arguments, and the command that runs it. */
+export async function planUpgrade(
+  invocation: Invocation,
+  file: string,
+  options: UpgradeOptions,
+): Promise<Plan> {
+  const input = await loadUpgrade(invocation, file, options);
+  const plan = await invocation.client.plan(input.cluster, input.upgrade);
+  invocation.data(plan, describePlan(plan, undefined, options));
+  const risks = openRisks(plan, input);
+  const accept = [...input.upgrade.accept, ...risks];
+  const command = upgradeCommandLine(file, { ...options, to: plan.target, accept });
+  if (plan.kind === 'possible') invocation.log(`To start this upgrade, run: ${command}`);
+  else if (risks.length > 0)
+    invocation.log(`To acknowledge the risks and start this upgrade, run: ${command}`);
+  return plan;
+}
+
+const upgradeCommandLine = (file: string, options: UpgradeOptions): string =>
+  [
+    `rollgate upgrade ${shellQuote(file)} --to ${options.to}`,
+    ...(options.downgrade === true ? ['--downgrade'] : []),
+    ...(options.restart === true ? ['--restart'] : []),
+    ...(options.accept ?? []).map((name) => `--accept ${shellQuote(name)}`),
+    ...(options.approveBefore ?? []).map((step) => `--approve-before ${shellQuote(stepName(step))}`),
+  ].join(' ');
 
 /** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
 export function confirmAndUpgrade(

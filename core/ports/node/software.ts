@@ -12,6 +12,14 @@ export interface NodeSoftware {
    */
   installedVersion(ctx: EffectContext): Promise<string | undefined>;
   /**
+   * Lists the versions in the host's package repositories, for `--to latest`. This method is read-only.
+   * `refreshError` is set if a repository could not be queried, in which case the list may be outdated. If the
+   * method is omitted or returns undefined, only the versions in the cluster file are considered.
+   */
+  listVersions?(
+    ctx: EffectContext,
+  ): Promise<{ readonly versions: readonly string[]; readonly refreshError?: string } | undefined>;
+  /**
    * Checks that the version can be installed from the files on the host and can run as `launch` specifies.
    * This method is read-only.
    */

@@ -55,6 +55,19 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
     return upstreamVersion(await host.query('query the installed version', script, [name]));
   },
 
+  async listVersions() {
+    const parse = (output: string): string[] =>
+      taggedValues(output, 'available').flatMap((exact) => upstreamVersion(exact) ?? []);
+    const { code, stdout, stderr } = await host.asLogin(versionsScript, [name, 'fresh'], 120_000);
+    const versions = parse(stdout.toString('utf8'));
+    // If a repository is unreachable, `apt-get update` prints a warning but exits with 0.
+    const warning = /Failed to fetch .*/.exec(stderr)?.[0];
+    if (code === 0 && warning === undefined) return { versions };
+    const action = `list the available versions of ${name}`;
+    const existing = parse(await host.query(action, versionsScript, [name, 'existing'], 120_000));
+    return { versions: [...versions, ...existing], refreshError: warning ?? stderr.trim() };
+  },
+
   inspect: (version, artifact) => inspect(host, name, version, artifact),
 
   async fetch(version, artifact) {

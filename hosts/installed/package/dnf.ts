@@ -3,6 +3,7 @@ import { loadScript } from '../../../shell/load-script.js';
 import { outputLines } from '../../../shell/output.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
+import { requireSuccess } from '../errors.js';
 import type { InstalledNode } from '../node.js';
 import { choosePermitted, checkPermissions } from '../permissions.js';
 import type { RootCommand } from '../root-command.js';
@@ -48,6 +49,14 @@ export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
     return exact === undefined || others.length > 0
       ? undefined
       : upstreamVersion(exact.slice(name.length + 1));
+  },
+
+  async listVersions() {
+    const result = await host.asLogin(listOffered, [name], dnfTimeoutMs);
+    const { stdout, stderr } = requireSuccess(host, `list the available versions of ${name}`, result);
+    const versions = outputLines(stdout).map((rpm) => upstreamVersion(rpm.slice(name.length + 1)));
+    if (!stderr.includes('outdated-metadata')) return { versions };
+    return { versions, refreshError: `"dnf repoquery --refresh ${name}" failed` };
   },
 
   async inspect(version, artifact) {

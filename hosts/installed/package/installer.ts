@@ -1,4 +1,4 @@
-import { type ArtifactSpec, RollgateError } from '../../../core/index.js';
+import { type ArtifactSpec, type NodeSoftware, RollgateError } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 import type { ArtifactState } from '../../verify-artifact.js';
 import { loginClaimArgs, requireLatest } from '../data-files.js';
@@ -10,6 +10,8 @@ import type { RootCommand } from '../root-command.js';
 export interface Installer {
   /** Returns the installed version, or undefined if there is none. */
   installed(): Promise<string | undefined>;
+  /** Lists the versions in the host's repositories. Installers that use no repository omit this method. */
+  listVersions?(): ReturnType<NonNullable<NodeSoftware['listVersions']>>;
   /** Checks whether a version can be installed, without changing the installed software. */
   inspect(version: string, artifact: ArtifactSpec | undefined): Promise<ArtifactState>;
   /**

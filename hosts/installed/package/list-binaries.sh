@@ -4,5 +4,6 @@
 # Prints `file SHA256  PATH` for each file, and then `executable  PATH` for those with any execute bit. The
 # caller uses the listing to compare the installed binaries, such as etcd and etcdctl, with a release.
 cd "$1" 2>/dev/null || exit 44; shift
-"$@" -exec sha256sum {} + | sed 's/^/file /'
+sums=$("$@" -exec sha256sum {} +) || exit
+printf '%s\n' "$sums" | sed '/./s/^/file /'
 "$@" '(' -perm -100 -o -perm -010 -o -perm -001 ')' | sed 's/^/executable  /'

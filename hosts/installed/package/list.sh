@@ -5,7 +5,9 @@
 # are not supported.
 cd "$1" 2>/dev/null || exit 44
 find . -type d | sed 's/^/directory  /'
-find . -type f -exec sha256sum {} + | sed 's/^/file /' || exit
+# A pipeline would discard the exit code, and the digest would omit an unreadable file.
+sums=$(find . -type f -exec sha256sum {} +) || exit
+printf '%s\n' "$sums" | sed '/./s/^/file /'
 find . -type f '(' -perm -100 -o -perm -010 -o -perm -001 ')' | sed 's/^/executable  /'
 find . ! -type d ! -type f ! -type l | sed 's/^/other  /'
 find . -type l -exec sh -c '
@@ -14,7 +16,7 @@ find . -type l -exec sh -c '
     real=$(readlink -f "$link")
     case $real in
       "$root"|"$root"/*) sum= ;;
-      *) if [ -f "$real" ]; then sum=$(sha256sum <"$real"); elif [ -e "$real" ]; then sum=other; else sum=; fi ;;
+      *) if [ -f "$real" ]; then sum=$(sha256sum <"$real") || exit; elif [ -e "$real" ]; then sum=other; else sum=; fi ;;
     esac
     printf "link  %s\ntarget  %s\noutside  %s\n" "$link" "$(readlink "$link")" "${sum%% *}"
   done

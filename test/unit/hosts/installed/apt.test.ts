@@ -299,3 +299,17 @@ test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless ne
   await host(node).software.fetch?.('17.5', former, ctx);
   expect(stub.calls()).toContain(legacy);
 });
+
+test("lists the repository's versions without updating the host's outdated lists", async () => {
+  setupApt('1:17.10-1.pgdg12+1', '17.6-1.pgdg12+1');
+  expect(await host(node).software.listVersions?.(ctx)).toEqual({ versions: ['17.5', '17.10'] });
+  expect(stub.read('lists')).toBe('17.6-1.pgdg12+1');
+});
+
+test.each([0, 100])('reports an unreachable repository if apt-get update exits with %i', async (code) => {
+  setupApt('', '17.6-1.pgdg12+1');
+  stub.stand('apt-get', `echo 'W: Failed to fetch http://x/InRelease' >&2; exit ${code}`);
+  const listing = await host(node).software.listVersions?.(ctx);
+  expect(listing?.versions).toContain('17.6');
+  expect(listing?.refreshError).toContain('http://x/InRelease');
+});

@@ -277,3 +277,15 @@ test('R-HOST-4: the sudo rules of 0.1.0 still permit an installation', async () 
   await host(node).software.install('17.10', artifact, launch, ctx);
   expect(stub.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
 });
+
+test("lists the repository's versions, and reports a fallback to cached metadata", async () => {
+  const dnf = (refresh: string) =>
+    `case "$*" in *repoid*) echo pgdg ;; *--refresh*) ${refresh} ;; *) echo postgresql17-server-17.6-1 ;; esac`;
+  stub.stand('dnf', dnf('echo postgresql17-server-1:17.10-1PGDG.rhel9'));
+  expect(await host(node).software.listVersions?.(ctx)).toEqual({ versions: ['17.10'] });
+  stub.stand('dnf', dnf('exit 1'));
+  expect(await host(node).software.listVersions?.(ctx)).toEqual({
+    versions: ['17.6'],
+    refreshError: expect.any(String) as unknown,
+  });
+});

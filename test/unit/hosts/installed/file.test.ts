@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -224,4 +224,18 @@ test("names the companion binary that is missing from the worker's PATH", async 
   const linking = linkFromPath(source, ['thing', 'thingutl']);
   await expect(linking).rejects.toMatchObject({ code: 'ARTIFACT_ABSENT' });
   await expect(linking).rejects.toThrow(/\(.*thingutl\)/);
+});
+
+test.each([
+  ['a file of a release', '1.2.4', '-gt'],
+  ['the target of a link', '1.2.4', '-eq'],
+  ['an installed binary', '1.2.3', '-gt'],
+])('R-HOST-3: computes no digest if sha256sum cannot read %s', async (_, version, comparison) => {
+  symlinkSync('../local/other', join(stub.directory, 'thing-1.2.4/link'));
+  // The target of a link is read from standard input, so that call has no arguments.
+  stub.stand('sha256sum', `if [ $# ${comparison} 0 ]; then echo 'Input/output error' >&2; exit 1; fi`);
+  expect(await stateOf(version, at(version))).toMatchObject({
+    kind: 'unknown',
+    reason: expect.stringContaining('Input/output error') as unknown,
+  });
 });
