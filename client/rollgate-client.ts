@@ -48,7 +48,7 @@ import {
   type StartSwitchInput,
   submitRun,
 } from './run-start.js';
-import { createSessionSource, type WorkerSeen, listWorkers } from './session.js';
+import { type ConnectEmbedded, createSessionSource, type WorkerSeen, listWorkers } from './session.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
 import { createTrainHandle, getTrain, type TrainHandle } from './train/handle.js';
 import { listTrains, type TrainListing } from './train/list.js';
@@ -314,7 +314,19 @@ export interface RollgateClient {
  * ```
  */
 export function createRollgateClient(options: RollgateClientOptions = {}): RollgateClient {
-  const sessions = createSessionSource({ ...options, taskQueue: options.taskQueue ?? defaultTaskQueue });
+  return createClientWith(options);
+}
+
+/** Only the command line passes `connectEmbedded`. The library never starts the embedded service. */
+export function createClientWith(
+  options: RollgateClientOptions,
+  connectEmbedded?: ConnectEmbedded,
+): RollgateClient {
+  const sessions = createSessionSource({
+    ...options,
+    connectEmbedded,
+    taskQueue: options.taskQueue ?? defaultTaskQueue,
+  });
 
   const { signingKey } = options;
   const start = async (run: RunStart): Promise<RunHandle> => {

@@ -29,6 +29,9 @@ export interface SessionSource {
   close(): Promise<void>;
 }
 
+/** Connects to the embedded Temporal service, or returns undefined to use the configured service. */
+export type ConnectEmbedded = () => Promise<Omit<Session, 'taskQueue'> | undefined>;
+
 /**
  * Creates a source that connects on first use and reuses the session. After a failure, the next use
  * reconnects.
@@ -37,12 +40,15 @@ export function createSessionSource(options: {
   readonly connection?: Connection;
   readonly namespace?: string;
   readonly codec?: string;
+  readonly connectEmbedded?: ConnectEmbedded;
   readonly taskQueue: string;
 }): SessionSource {
   const { taskQueue } = options;
   let opening: Promise<Session> | undefined;
 
   async function connect(): Promise<Session> {
+    const embedded = await options.connectEmbedded?.();
+    if (embedded) return { ...embedded, taskQueue };
     const payloadCodecs = options.codec === undefined ? undefined : await loadCodec(options.codec);
     const { connection, namespace: defaultNamespace } = options.connection
       ? { connection: options.connection, namespace: 'default' }
@@ -63,7 +69,8 @@ export function createSessionSource(options: {
     close: async () => {
       const session = opening;
       opening = undefined;
-      if (session && !options.connection) await (await session).connection.close();
+      // If connecting fails, the caller of `open` receives the error and nothing needs to be closed.
+      if (!options.connection) await (await session?.catch(() => undefined))?.connection.close();
     },
   };
 }

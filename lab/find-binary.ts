@@ -1,6 +1,5 @@
 import { execFile } from 'node:child_process';
 import { access, constants } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -8,11 +7,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** Returns the cache directory for downloads: https://specifications.freedesktop.org/basedir-spec/latest/. */
-export function cacheDirectory(): string {
-  const base = process.env['XDG_CACHE_HOME'];
-  return join(base !== undefined && base.startsWith('/') ? base : join(homedir(), '.cache'), 'rollgate');
-}
+export { cacheDirectory } from '../embedded/state.js';
 
 /** Returns the first working binary with this name on the PATH, or `undefined` if there is none. */
 export async function onPath(name: string): Promise<string | undefined> {

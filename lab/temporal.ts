@@ -8,7 +8,7 @@ import { messageOf } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { cacheDirectory } from './find-binary.js';
 import { freePort } from './free-port.js';
-import { findTemporal } from './temporal-binary.js';
+import { findTemporal } from '../embedded/temporal-binary.js';
 
 /**
  * A development server has one history shard, which polls its task queue at most 20 times per second. After a

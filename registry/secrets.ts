@@ -48,7 +48,7 @@ function fromEnvironment(ref: SecretRef, env: Environment): string {
   throw new RollgateError(
     'SECRET_UNRESOLVED',
     `could not resolve secret ${ref}: environment variable ${name} is ${value === undefined ? 'not set' : 'empty'}`,
-    `Set ${name} in the worker's environment and restart the worker.`,
+    `Set ${name} in the worker's environment and restart the worker. With the embedded Temporal service, set it in your shell and repeat the command.`,
   );
 }
 

@@ -61,9 +61,23 @@ export function nativeConnectOptions(): NativeConnectionOptions {
 /** Returns the address that {@link connectTemporal} uses, for messages. */
 export const temporalAddress = (): string => environmentConfig().connectionOptions.address ?? defaultAddress;
 
-function environmentConfig(): ClientConnectConfig {
+/** Connects lazily to the embedded server. `HTTPS_PROXY` must not redirect this connection. */
+export const connectLoopback = (address: string): TemporalConnection => ({
+  connection: Connection.lazy({ address, channelArgs: { 'grpc.enable_http_proxy': 0 } }),
+  namespace: 'default',
+});
+
+/** Returns true if the environment or the selected profile has any connection setting. */
+export function isTemporalConfigured(env: Readonly<Record<string, string | undefined>>): boolean {
+  const variables = Object.entries(env).filter((entry): entry is [string, string] => Boolean(entry[1]));
+  const { connectionOptions, namespace } = environmentConfig(Object.fromEntries(variables));
+  const { address, apiKey, tls } = connectionOptions;
+  return [address, apiKey, tls, namespace !== 'default' && namespace].some(Boolean);
+}
+
+function environmentConfig(overrideEnvVars?: Record<string, string>): ClientConnectConfig {
   try {
-    return loadClientConnectConfig();
+    return loadClientConnectConfig({ overrideEnvVars });
   } catch (error) {
     throw badConfiguration(error);
   }

@@ -1,7 +1,9 @@
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import { aligned } from '../../core/format.js';
+import { connectEmbedded } from '../../embedded/connect.js';
 import type { RollgateClient } from '../rollgate-client.js';
+import type { ConnectEmbedded } from '../session.js';
 
 /*
  * The infrastructure that all commands share: output helpers, interrupt handling, and wrappers that turn the
@@ -51,11 +53,15 @@ export function createCli(context: CliContext, program: Command): Cli {
 
   function createInvocation(): Invocation {
     const globals = program.opts<GlobalOptions>();
-    client = context.createClient({
-      taskQueue: globals.taskQueue,
-      codec: globals.codec,
-      signingKey: globals.signingKey,
-    });
+    const log = (line: string): void => void context.stderr.write(`${line}\n`);
+    client = context.createClient(
+      {
+        taskQueue: globals.taskQueue,
+        codec: globals.codec,
+        signingKey: globals.signingKey,
+      },
+      () => connectEmbedded(globals, { ...context, log }),
+    );
     const print = (line: string): void => void context.stdout.write(`${line}\n`);
     const jsonLine = (value: unknown): void => print(JSON.stringify(value));
     const data: Invocation['data'] = (value, text) => {
@@ -75,7 +81,7 @@ export function createCli(context: CliContext, program: Command): Cli {
         else data(items, aligned([head, ...items.map(row)]).join('\n'));
       },
       jsonLine,
-      log: (line) => void context.stderr.write(`${line}\n`),
+      log,
     };
   }
 
@@ -104,7 +110,10 @@ export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** This signal is aborted on SIGINT or SIGTERM, or when the reader closes standard output. */
   readonly signal: AbortSignal;
-  createClient(options: Pick<GlobalOptions, 'taskQueue' | 'codec' | 'signingKey'>): RollgateClient;
+  createClient(
+    options: Pick<GlobalOptions, 'taskQueue' | 'codec' | 'signingKey'>,
+    connectEmbedded: ConnectEmbedded,
+  ): RollgateClient;
   /** Prompts for a line of input. It is undefined if standard input is not a terminal. */
   readonly ask?: (question: string) => Promise<string>;
 }
@@ -117,6 +126,7 @@ interface GlobalOptions {
   readonly taskQueue: string;
   readonly plugin?: readonly string[];
   readonly codec?: string;
+  readonly embedded?: boolean;
   readonly signingKey?: string;
 }
 
@@ -136,10 +146,9 @@ export const plain: Paint = (_, text) => text;
 
 /** Waits for the promise, but rejects with {@link Interrupted} as soon as the signal is aborted. */
 async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  const remedy = 'Interrupting this command does not stop a run that is in progress.';
   let stop = (): void => undefined;
   const interrupted = new Promise<never>((_, reject) => {
-    stop = () => reject(new Interrupted(remedy));
+    stop = () => reject(new Interrupted());
     if (signal.aborted) stop();
     else signal.addEventListener('abort', stop, { once: true });
   });
@@ -155,7 +164,7 @@ export class Interrupted extends Error {
   override readonly name = 'Interrupted';
   constructor(
     /** Tells the user what continues in the background and how to monitor it. */
-    readonly remedy: string,
+    readonly remedy = 'Interrupting this command does not stop a run that is in progress.',
   ) {
     super('interrupted');
   }

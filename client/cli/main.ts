@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { createInterface } from 'node:readline/promises';
-import { createRollgateClient } from '../rollgate-client.js';
+import { createClientWith } from '../rollgate-client.js';
 import { exitCodes } from './print-error.js';
 import { runCli } from './program.js';
 
@@ -29,14 +29,17 @@ const code = await runCli(process.argv.slice(2), {
   stderr: process.stderr,
   env: process.env,
   signal: interrupt.signal,
-  createClient: createRollgateClient,
+  createClient: createClientWith,
   ...(process.stdin.isTTY && {
     async ask(question: string) {
       const terminal = createInterface({ input: process.stdin, output: process.stderr });
+      // Readline intercepts Ctrl-C and Ctrl-D, which would otherwise leave the question unanswered.
+      const cancel = (): void => interrupt.abort();
+      terminal.on('SIGINT', cancel).on('close', cancel);
       try {
         return await terminal.question(question, { signal: interrupt.signal });
       } finally {
-        terminal.close();
+        terminal.off('close', cancel).close();
       }
     },
   }),

@@ -1,13 +1,21 @@
 import { Command, Help, Option } from 'commander';
 import { defaultTaskQueue } from '../../core/index.js';
 import { version } from '../../temporal/worker-identity.js';
-import { type Cli, type CliContext, createCli, type OutputFormat, outputFormats } from './cli.js';
+import {
+  type Cli,
+  type CliContext,
+  createCli,
+  Interrupted,
+  type OutputFormat,
+  outputFormats,
+} from './cli.js';
 import { adapterCommand } from './commands/adapter.js';
 import { completionCommand } from './commands/completion.js';
 import { controlCommand, plainControls } from './commands/control.js';
 import { discoverCommand } from './commands/discover.js';
 import { drainCommand, rejoinCommand } from './commands/drain.js';
 import { digestCommand, schemaCommand } from './commands/files.js';
+import { embeddedCommand } from './commands/embedded.js';
 import { explainCommand } from './commands/explain.js';
 import { formCommand } from './commands/form.js';
 import { changeStorageCommand, growCommand } from './commands/grow.js';
@@ -37,7 +45,9 @@ export async function runCli(argv: readonly string[], context: CliContext): Prom
     await program.parseAsync([...argv], { from: 'user' });
     return cli.exitCode();
   } catch (error) {
-    return printError(context, error, findOutputFormat(argv));
+    // An interrupt rejects a pending prompt or download with an AbortError.
+    const isInterrupted = context.signal.aborted && error instanceof Error && error.name === 'AbortError';
+    return printError(context, isInterrupted ? new Interrupted() : error, findOutputFormat(argv));
   } finally {
     await cli.close();
   }
@@ -57,6 +67,10 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
         .env('ROLLGATE_TASK_QUEUE')
         .default(defaultTaskQueue),
     )
+    .option(
+      '--embedded',
+      'Run Temporal and two workers on this host if no Temporal service is configured (env: ROLLGATE_EMBEDDED)',
+    )
     .addOption(pluginOption())
     .addOption(
       new Option('--codec <file>', 'Payload codec module that encodes the data stored in Temporal').env(
@@ -75,6 +89,7 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       discoverCommand(cli),
       hostAccessCommand(cli),
       workerCommand(cli),
+      embeddedCommand(cli),
       doctorCommand(cli),
     ],
     'Upgrades:': [
@@ -150,12 +165,13 @@ function findOutputFormat(argv: readonly string[]): OutputFormat {
 
 const exitCodeHelp = `
 Example:
-  rollgate discover postgres://postgres@db-1 --to 17.10 > cluster.yaml
-  rollgate upgrade cluster.yaml --to 17.10
+  rollgate init postgres://postgres@db-1 --admin-user admin
+  rollgate upgrade cluster.yaml --to latest
 
 Environment:
   Configure the Temporal connection with TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE,
-  TEMPORAL_API_KEY and TEMPORAL_TLS_*.
+  TEMPORAL_API_KEY and TEMPORAL_TLS_*. Without them, rollgate uses localhost:7233
+  or offers to start an embedded Temporal service.
 
 Exit codes:
   0  Success                         5  Waiting for approval

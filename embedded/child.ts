@@ -1,0 +1,31 @@
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { RollgateError } from '../core/index.js';
+import { logFile } from './state.js';
+
+/* Helpers for the supervisor's child processes. */
+
+export const isAlive = (child: ChildProcess): boolean =>
+  child.pid !== undefined && child.exitCode === null && child.signalCode === null;
+
+/** Sends SIGTERM, then SIGKILL after `graceMs`, and waits for the process to exit. */
+export async function stopChild(child: ChildProcess, graceMs: number): Promise<void> {
+  if (!isAlive(child)) return;
+  const timer = setTimeout(() => child.kill('SIGKILL'), graceMs);
+  child.kill('SIGTERM');
+  await once(child, 'exit');
+  clearTimeout(timer);
+}
+
+export const startTimeoutMs = 120_000;
+
+export const startError = (component: string, directory: string): RollgateError =>
+  new RollgateError(
+    'TEMPORAL_UNREACHABLE',
+    `could not start the embedded ${component}`,
+    `Check ${logFile(directory)} for the cause, then repeat this command.`,
+  );
+
+/** The supervisor's standard error is the log file. */
+export const log = (message: string): void =>
+  void process.stderr.write(`${new Date().toISOString()} ${message}\n`);

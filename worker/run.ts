@@ -1,0 +1,291 @@
+import { fileURLToPath } from 'node:url';
+import { Client, type Connection } from '@temporalio/client';
+import type { WorkerInterceptors } from '@temporalio/worker';
+import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
+import { type Logger, pino } from 'pino';
+import { createActivities } from '../activities/index.js';
+import { createBackupWorkerActivities } from '../activities/switchover/backup-worker.js';
+import { createTrainActivities } from '../activities/train.js';
+import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
+import { trainAttribute } from '../core/train/state.js';
+import {
+  registrationCommands,
+  connectLoopback,
+  connectTemporal,
+  missingSearchAttributes,
+  readNamespaceId,
+  nativeConnectOptions,
+  registerSearchAttributes,
+} from '../temporal/connection.js';
+import type { RequestAuth } from '../embedded/auth/index.js';
+import { loadCodec } from '../registry/codec.js';
+import { publishMetrics } from './metrics.js';
+import { loadPlugins } from '../registry/plugins.js';
+import { attemptStatusReader, backupQueue, listBackupQueues } from '../temporal/backup-workers.js';
+import { createTrainPorts } from '../trains/ports.js';
+import { workerIdentity } from '../temporal/worker-identity.js';
+import { wireDependencies } from './wiring.js';
+import { createLaunchActivities } from '../requests/activities.js';
+import { createHookActivities } from '../hooks/activities.js';
+import { createPolicyActivities } from '../inventory/policy/activities.js';
+import { createCallerLookup } from '../inventory/caller.js';
+import { guardActivities } from '../inventory/guard.js';
+import { openInventory } from '../inventory/open.js';
+import { withTrustedMetrics } from '../inventory/rules/trains.js';
+import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
+
+/*
+ * Each process runs two Temporal workers: one on the shared task queue,
+ * and a backup worker on a private queue that can take over a switchover from a crashed process.
+ */
+
+/** Options for {@link runWorker}. */
+export interface WorkerOptions {
+  /** The Temporal task queue to poll. The default is `rollgate`. */
+  readonly taskQueue?: string;
+  /** The directory in which the worker stores report files and probe journals. The default is `artifacts`. */
+  readonly artifacts?: string;
+  /**
+   * The inventory, which is a directory of Cluster documents. Requests can refer to these clusters by name, and the worker
+   * rejects any other host, command or secret reference. By default, the worker accepts any definition from a caller.
+   */
+  readonly clusters?: string;
+  /**
+   * A secret reference, such as `env:NAME`, to the key that authenticates the definitions that runs have pinned. All workers
+   * on a task queue need the same key. It requires `clusters`. By default, a key is generated in the `artifacts` directory.
+   */
+  readonly inventoryKey?: string;
+  /**
+   * The plugin modules to load, as paths relative to the current directory or as `file:` URLs. All workers on a task queue
+   * must load the same plugins.
+   */
+  readonly plugins?: readonly string[];
+  /**
+   * The path or `file:` URL of a module that exports a payload codec, for example to encrypt the data that Temporal stores.
+   * Workers and clients must use the same codec.
+   */
+  readonly codec?: string;
+  /** Aborting this signal shuts the worker down. Running activities have 20 seconds to finish before they are canceled. */
+  readonly signal?: AbortSignal;
+  /**
+   * The `ip:port` address on which to serve Prometheus metrics at `/metrics`. Metrics are disabled by default. If a process
+   * runs several workers, only the first worker's address is used.
+   */
+  readonly metrics?: string;
+  /** The Pino logger to use. The default is the result of {@link createLogger}. */
+  readonly logger?: Logger;
+  /** The interceptors to pass to the Temporal worker. */
+  readonly interceptors?: WorkerInterceptors;
+  /**
+   * The maximum number of workflows to cache in memory. With 0, every workflow task replays the history. The Temporal SDK
+   * chooses the default.
+   */
+  readonly maxCachedWorkflows?: number;
+}
+
+/** The time that running activities have to finish during shutdown. */
+const shutdownGrace = '20s';
+
+/**
+ * The time before another worker takes over the workflows of a crashed worker. With the SDK's default of 10
+ * seconds, a crash during a switchover would block clients for that long.
+ */
+const stickyTimeout = '1s';
+
+/**
+ * Activities mostly wait, and each run has three at a time. With the SDK's default of 100 slots, the
+ * monitoring activities of a large release train wave would occupy every slot and delay a promotion.
+ */
+const maxConcurrentActivities = 1000;
+
+/** The additional settings of a worker that belongs to the embedded Temporal service. */
+interface Embedding {
+  readonly address: string;
+  readonly auth: RequestAuth;
+  onStarted(): void;
+}
+
+/** Returns the payload conversion, interceptors and workflow code, which depend on the codec and on authentication. */
+async function loadSdkSettings({ codec, interceptors }: WorkerOptions, auth: RequestAuth | undefined) {
+  const payloadCodecs = codec === undefined ? undefined : await loadCodec(codec);
+  const dataConverter = payloadCodecs && {
+    payloadCodecs,
+    failureConverterPath: distPath('../temporal/encoded-failures.cjs'),
+  };
+  const codePath = dataConverter ? distPath('../workflow-bundle-encoded.cjs') : workflowBundle;
+  if (!auth) return { dataConverter, interceptors, bundle: { codePath } };
+  return {
+    dataConverter: { ...dataConverter, payloadCodecs: auth.payloadCodecs(payloadCodecs) },
+    interceptors: {
+      ...interceptors,
+      activity: [auth.activityInterceptor, ...(interceptors?.activity ?? [])],
+    },
+    clientInterceptors: auth.clientInterceptors,
+    bundle: await auth.workflowBundle(codePath),
+  };
+}
+
+/** Implements `runWorker`. */
+export async function runWorkerProcess(options: WorkerOptions, embedding?: Embedding): Promise<void> {
+  const plugins = await loadPlugins(options.plugins ?? []);
+  const { dataConverter, interceptors, clientInterceptors, bundle } = await loadSdkSettings(
+    options,
+    embedding?.auth,
+  );
+  const logger = options.logger ?? createLogger();
+  const artifacts = options.artifacts ?? 'artifacts';
+  const inventory = await openInventory({ ...options, artifacts, plugins, logger });
+  installRuntime(logger, options.metrics);
+  const taskQueue = options.taskQueue ?? defaultTaskQueue;
+  const { connection, namespace } = embedding ? connectLoopback(embedding.address) : await connectTemporal();
+  // The SDK's workers cannot use a client connection, so they need a second, native one.
+  let native: NativeConnection | undefined;
+  try {
+    const missing = await ensureSearchAttributes(connection, namespace, logger);
+    const temporal = await readNamespaceId(connection, namespace);
+    const deps = {
+      ...wireDependencies({ artifacts, plugins, temporal }),
+      workflows: createWorkflowLookup(connection, namespace),
+      // Lists the task queues of the backup workers.
+      standBys: () => listBackupQueues(connection, namespace, taskQueue),
+    };
+    const client = new Client({ connection, namespace, dataConverter, interceptors: clientInterceptors });
+    const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
+    const callers = createCallerLookup(client);
+    const guarded = (activities: object): object =>
+      inventory ? guardActivities(activities, { ...inventory, callers, secrets: deps.secrets }) : activities;
+    const readInventory = inventory && (async () => (await inventory.read()).clusters);
+    native = await NativeConnection.connect(
+      embedding ? { address: embedding.address } : nativeConnectOptions(),
+    );
+    const common = {
+      connection: native,
+      namespace,
+      identity: workerIdentity(inventory?.sealer.fingerprint),
+      dataConverter,
+      interceptors,
+      maxConcurrentActivityTaskExecutions: maxConcurrentActivities,
+      shutdownGraceTime: shutdownGrace,
+      // The SDK delays heartbeats by default. Backup workers need recent ones to detect a crash.
+      maxHeartbeatThrottleInterval: '500ms',
+      defaultHeartbeatThrottleInterval: '500ms',
+    } as const;
+    const worker = await Worker.create({
+      ...common,
+      taskQueue,
+      workflowBundle: bundle,
+      activities: guarded({
+        ...createActivities(deps),
+        ...createTrainActivities(deps, inventory ? withTrustedMetrics(train, inventory.read) : train),
+        ...createLaunchActivities({ client, plugins, missing, readInventory }),
+        ...createHookActivities(deps),
+        ...createPolicyActivities(),
+      }),
+      stickyQueueScheduleToStartTimeout: stickyTimeout,
+      maxCachedWorkflows: options.maxCachedWorkflows,
+    });
+    const backupWorker = await Worker.create({
+      ...common,
+      taskQueue: backupQueue(taskQueue, common.identity),
+      activities: guarded(createBackupWorkerActivities(deps, attemptStatusReader(connection, namespace))),
+    });
+    logger.info({ taskQueue, namespace }, 'worker started');
+    const shutdown = new AbortController();
+    const metricsLoop =
+      options.metrics !== undefined &&
+      publishMetrics(client, taskQueue, Runtime.instance().metricMeter, logger, shutdown.signal);
+    const stopped = Promise.race([whenAborted(options.signal), whenAborted(shutdown.signal)]);
+    const running = [worker, backupWorker].map((instance) => instance.runUntil(stopped));
+    embedding?.onStarted();
+    try {
+      await Promise.all(running);
+    } finally {
+      // If one worker fails, stop the other too. The connection cannot be closed while a worker uses it.
+      shutdown.abort();
+      await Promise.allSettled(running);
+      await metricsLoop;
+    }
+    logger.info({ taskQueue }, 'worker stopped');
+  } finally {
+    await native?.close();
+    await connection.close();
+  }
+}
+
+/** Tries to register the search attributes, and returns those that are still missing. */
+async function ensureSearchAttributes(
+  connection: Connection,
+  namespace: string,
+  logger: Logger,
+): Promise<string[]> {
+  const unregistered: string[] = [];
+  // Register the train attribute separately, because the namespace's limit may allow only the others.
+  for (const names of [Object.values(searchAttributes), [trainAttribute]]) {
+    try {
+      await registerSearchAttributes(connection, namespace, names);
+    } catch (error) {
+      const missing = await missingSearchAttributes(connection, namespace, names);
+      const fields = { missing, reason: messageOf(error), add: registrationCommands(namespace, missing) };
+      if (missing.includes(trainAttribute))
+        logger.info(
+          fields,
+          'could not register the search attribute for release trains; runs cannot be filtered by train in Temporal',
+        );
+      else
+        logger.warn(
+          fields,
+          'could not register search attributes in the namespace; runs still work, but cannot be filtered by these attributes in Temporal',
+        );
+      unregistered.push(...missing);
+    }
+  }
+  return unregistered;
+}
+
+const distPath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+
+/** The absolute path of rollgate's prebuilt workflow bundle. You can use the bundle to replay workflow histories. */
+export const workflowBundle = distPath('../workflow-bundle.js');
+
+/** Creates the default worker logger, which writes one JSON object per line to standard error. */
+export const createLogger = (): Logger =>
+  pino(
+    { name: 'rollgate', serializers: { error: pino.stdSerializers.err } },
+    pino.destination({ dest: 2, sync: true }),
+  );
+
+let runtimeInstalled = false;
+
+/** Installs the process-wide Temporal runtime, which serves metrics and sends the SDK's logs to `logger`. */
+function installRuntime(logger: Logger, bindAddress: string | undefined): void {
+  if (runtimeInstalled) return;
+  const metrics = bindAddress === undefined ? undefined : { prometheus: { bindAddress } };
+  try {
+    Runtime.install({
+      logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
+        // The backup worker intentionally has no workflows.
+        if (message.startsWith('No workflows registered')) return;
+        logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
+      }),
+      // Forward the logs of the native module, which would otherwise write to standard output.
+      telemetryOptions: { logging: { forward: {} }, metrics },
+      shutdownSignals: [],
+    });
+  } catch (error) {
+    if (bindAddress === undefined) throw error;
+    throw new RollgateError(
+      'USAGE',
+      `could not serve metrics on ${bindAddress}: ${messageOf(error)}`,
+      'Specify a local IP address and an unused port, such as 0.0.0.0:9464.',
+      { cause: error },
+    );
+  }
+  runtimeInstalled = true;
+}
+
+function whenAborted(signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) resolve();
+    signal?.addEventListener('abort', () => resolve(), { once: true });
+  });
+}
