@@ -1,21 +1,17 @@
 import { z } from 'zod';
+import { durationMs, durationPattern } from './spec-durations.js';
 
 /* The schemas of single values in configuration documents, such as durations, names and addresses. */
 
-const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
 
 /** Uses the same message for a non-string value, because a bare number needs a unit rather than quotes. */
 const withUnit = (pattern: RegExp, expected: string) => z.string(expected).regex(pattern, expected);
 
-/** Parses a duration such as `500ms`, `30s`, `5m`, `2h` or `1d` to milliseconds. */
-export const Duration = withUnit(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
-  .transform((text) => {
-    const match = /^([\d.]+)(ms|s|m|h|d)$/.exec(text);
-    if (!match) throw new TypeError(`invalid duration: ${text}`);
-    return Math.round(Number(match[1]) * unitMs[match[2] as keyof typeof unitMs]);
-  })
-  .refine((ms) => ms <= 366 * unitMs.d, 'a duration of at most 366d');
+/** Parses a duration such as `500ms`, `30s`, `1h30m`, `1w` or `0` to milliseconds. */
+export const Duration = withUnit(durationPattern, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
+  .transform(durationMs)
+  .refine((ms) => ms <= 366 * 86_400_000, 'a duration of at most 366d');
 
 /** Parses a size such as `0B`, `64KiB`, `16MiB` or `1GiB` to bytes. */
 export const Size = withUnit(
@@ -55,7 +51,7 @@ export const SecretRef = z
   );
 export type SecretRef = z.infer<typeof SecretRef>;
 
-export const VersionText = z.string().regex(/^\d+(\.\d+){0,3}$/, 'a version in quotes, such as "17.10"');
+export const VersionText = z.string().regex(/^\d+(\.\d+){0,3}$/, 'a version such as "17.10"');
 export const Sha256 = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
 
 /** `host:port`, with an IPv6 host in brackets and a port from 1 to 65535. */

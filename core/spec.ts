@@ -1,6 +1,7 @@
 import { z, type ZodType } from 'zod';
 import { hookFields } from './hooks/spec.js';
 import { policyFields } from './policy/spec.js';
+import { absoluteTime, dayNames, timePatterns } from './schedule/syntax.js';
 import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
 
 /**
@@ -75,7 +76,7 @@ export const ArtifactSpec = z
       )
       .optional()
       .describe(
-        'A map from package name to exact version, in quotes. Use instead of `path` on hosts with a package manager.',
+        'A map from package name to exact version. Use instead of `path` on hosts with a package manager.',
       ),
   })
   .transform(({ path, sha256, packages }, context): ArtifactSpec => {
@@ -116,19 +117,17 @@ export const TimeZone = z
   .string()
   .refine(isTimeZone, 'an IANA time zone name, such as Europe/Berlin, America/New_York or UTC');
 
-const WallTime = z
-  .string()
-  .regex(/^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/, 'a time of day in HH:MM format, such as "09:00"');
+const WallTime = z.string().regex(timePatterns.time, 'a time of day in HH:MM format, such as "09:00"');
 
 const isDay = (day: string): boolean => {
   const time = Date.parse(day);
   return !Number.isNaN(time) && new Date(time).toISOString().startsWith(day);
 };
 
-/** A local date with an optional time, such as `2026-12-18` or `2026-12-18 17:00`. */
+/** A date with an optional time and UTC offset, such as `2026-12-18` or `2026-12-18 17:00`. */
 export const WallDate = z
   .string()
-  .regex(/^\d{4}-\d\d-\d\d( ([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?)?$/, {
+  .regex(timePatterns.date, {
     error: 'a date such as 2026-12-18, or a date and time such as "2026-12-18 17:00"',
     abort: true,
   })
@@ -140,7 +139,7 @@ const secondsOf = (time: string): number =>
 export const WindowSpec = z
   .strictObject({
     days: z
-      .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
+      .array(z.enum(dayNames), 'days of the week, such as mon-fri or [tue, thu]')
       .min(1)
       .optional()
       .describe('The days of the week on which the maintenance window opens. Default: every day.'),
@@ -167,6 +166,13 @@ export const WindowSpec = z
   });
 export type WindowSpec = z.infer<typeof WindowSpec>;
 
+function endsAfterStart({ from, to }: { from: string; to: string }): boolean {
+  const [start, end] = [absoluteTime(from), absoluteTime(to)];
+  if (start !== undefined && end !== undefined) return end > start;
+  // A date without a time has 10 characters and includes the whole day.
+  return (to.length === 10 ? `${to} 24:00` : to) > from;
+}
+
 export const FreezeSpec = z
   .strictObject({
     from: WallDate.describe('The first day of the change freeze, or the date and time at which it starts.'),
@@ -183,8 +189,12 @@ export const FreezeSpec = z
       .optional()
       .describe('The reason to display while a run waits for the change freeze to end.'),
   })
-  // A date without a time has 10 characters and includes the whole day.
-  .refine(({ from, to }) => (to.length === 10 ? `${to} 24:00` : to) > from, {
+  // The time zone can come from another document, so a local date cannot be compared with an absolute one.
+  .refine(({ from, to }) => (absoluteTime(from) === undefined) === (absoluteTime(to) === undefined), {
+    path: ['to'],
+    error: 'a time with a UTC offset in both "from" and "to", or in neither',
+  })
+  .refine(endsAfterStart, {
     path: ['to'],
     error: 'a date or time later than "from"',
   });
@@ -231,7 +241,7 @@ export const ClusterSpec = z.strictObject({
   artifacts: z
     .record(VersionText, ArtifactSpec)
     .default({})
-    .describe('A map from version, in quotes, to the packages or installation directory for that version.'),
+    .describe('A map from version to the packages or installation directory for that version.'),
   routing: z
     .union([RouterSettings, z.array(RouterSettings).min(1)])
     .default({ kind: 'none' })
@@ -351,7 +361,7 @@ const runFields = {
 export const RollingUpgradeSpec = z.strictObject({
   name: Name,
   cluster: Name.describe('The `metadata.name` of the Cluster document.'),
-  to: VersionText.describe('The target version, in quotes, such as "17.10".'),
+  to: VersionText.describe('The target version, such as "17.10".'),
   downgrade: z
     .boolean()
     .optional()
@@ -414,7 +424,7 @@ export type RollingUpgradeSpec = z.infer<typeof RollingUpgradeSpec>;
 export const VersionSwitchSpec = z.strictObject({
   name: Name,
   cluster: Name.describe('The `metadata.name` of the Cluster document.'),
-  to: VersionText.describe('The target feature level, in quotes, such as "2".'),
+  to: VersionText.describe('The target feature level, such as "2".'),
   approval: z
     .boolean()
     .default(true)
@@ -444,7 +454,7 @@ export const ClusterFormationSpec = z.strictObject({
   cluster: Name.describe('The `metadata.name` of the Cluster document, which must list all future members.'),
   seed: NodeName.describe('The standalone node whose data is used to initialize the cluster.'),
   version: VersionText.describe(
-    'The version that all members run, in quotes, such as "3.6.16". The version must be listed under `artifacts` in the Cluster document.',
+    'The version that all members run, such as "3.6.16". The version must be listed under `artifacts` in the Cluster document.',
   ),
   expand: z
     .array(NodeName)
@@ -584,9 +594,7 @@ export const PipelineSpec = z.strictObject({
 export type PipelineSpec = z.infer<typeof PipelineSpec>;
 
 /** `HH:MM`, UTC. */
-const TimeOfDay = z
-  .string()
-  .regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a UTC time of day in quotes, such as "02:30"');
+const TimeOfDay = z.string().regex(timePatterns.minute, 'a UTC time of day, such as "02:30"');
 
 /**
  * The Zod schema for a major upgrade. The input is one object with `name` and the keys from the `spec`

@@ -13,6 +13,8 @@ const maxRetryAfterMs = 3_600_000;
 interface HttpRequest extends Credentials {
   /** A URL, or a secret reference to one. */
   readonly url: string;
+  /** Set if the path and query contain no token, so that an error can repeat their parts. */
+  readonly hasPublicUrl?: boolean;
   /** The body of a POST request. Without it, the method is GET. */
   readonly json?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -42,9 +44,10 @@ export async function sendRequest(
   const isSecretUrl = /^(env|file):/.test(request.url);
   const url = isSecretUrl ? (await secrets.resolve(request.url)).trim() : request.url;
   const authorization = await authorizationOf(request, secrets);
-  const hidden = [...sensitiveParts(url, isSecretUrl), ...(authorization?.split(' ').slice(1) ?? [])].filter(
-    Boolean,
-  );
+  const hidden = [
+    ...sensitiveParts(url, isSecretUrl, request.hasPublicUrl),
+    ...(authorization?.split(' ').slice(1) ?? []),
+  ].filter(Boolean);
   const sanitize = (text: string): string =>
     clipText(hidden.reduce((rest, part) => rest.replaceAll(part, '[secret]'), secrets.redact(text)));
   let dispatcher: Dispatcher | undefined;
@@ -101,10 +104,12 @@ async function authorizationOf(
 }
 
 /** Error pages often repeat parts of the URL. Short parts are left visible, because they match ordinary text. */
-function sensitiveParts(url: string, isSecret: boolean): string[] {
+function sensitiveParts(url: string, isSecret: boolean, isPublic = false): string[] {
   if (!URL.canParse(url)) return [url];
   const { hostname, pathname, search, searchParams } = new URL(url);
-  const pieces = isSecret ? [hostname, ...pathname.split('/'), ...searchParams.values()] : [];
+  const encodedValues = search.split(/[?&]/).map((parameter) => parameter.replace(/^[^=]*=(?=[^=])/, ''));
+  const tokens = isPublic ? [] : [...pathname.split('/'), ...encodedValues, ...searchParams.values()];
+  const pieces = isSecret ? [hostname, ...tokens] : tokens;
   return [url, pathname, search, ...pieces].filter((part) => part.length >= 6);
 }
 

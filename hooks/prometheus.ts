@@ -47,7 +47,7 @@ export async function queryMetric(
   const url = `${base}/api/v1/query?${new URLSearchParams({ query }).toString()}`;
   try {
     // Redirects are safe here, because a login page does not parse as a query result.
-    const request = { url, token, basicAuth, followsRedirects: true };
+    const request = { url, token, basicAuth, followsRedirects: true, hasPublicUrl: true };
     const { body, summary, retryAfterMs } = await sendRequest(request, secrets, signal);
     const response = QueryResponse.safeParse(body.startsWith('{') ? JSON.parse(body) : undefined).data;
     const { verdict, observed } = response

@@ -1,5 +1,5 @@
 import type { Document, LineCounter, Node } from 'yaml';
-import { isAlias, isMap, isNode, isScalar, isSeq, visit } from 'yaml';
+import { isMap, isNode, isScalar, isSeq } from 'yaml';
 import { z, type ZodType } from 'zod';
 import {
   apiVersion,
@@ -21,6 +21,7 @@ import type { Plugins } from '../registry/plugins.js';
 import { hostSettings, routingSettings, systemSettings } from '../registry/settings.js';
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
+import { pairsOf, resolveAlias } from './yaml-keys.js';
 
 /*
  * Builds the schemas of configuration documents, and maps key paths in a document to lines and columns for
@@ -206,7 +207,7 @@ export function valueAt(value: unknown, path: Path): unknown {
 
 /** Returns a scalar as it appears in the file, such as `17.10`, which YAML parses as 17.1. */
 export function sourceTextAt(document: SourceDocument, path: Path): string | undefined {
-  const node = document.yaml.getIn([...path], true);
+  const node = resolveAlias(document.yaml, locate(document, path, false).node);
   return isScalar(node) ? node.source : undefined;
 }
 
@@ -233,18 +234,18 @@ export function problemAtOffset(
   return { file, line, column: col, path: '', code: 'SPEC_INVALID', message, remedy };
 }
 
-/** Returns the character offset of a path, and the path with its keys spelled as in the file. */
+/** Returns the node and character offset of a path, and the path with its keys spelled as in the file. */
 function locate(
   { yaml }: SourceDocument,
   path: Path,
   onKey: boolean,
-): { readonly offset: number; readonly sourcePath: Path } {
+): { readonly offset: number; readonly sourcePath: Path; readonly node: unknown } {
   const sourcePath = [...path];
   let node: unknown = yaml.contents;
   let offset = isNode(node) ? (node.range?.[0] ?? 0) : yaml.range[0];
   for (const [depth, part] of path.entries()) {
-    if (isAlias(node)) node = node.resolve(yaml);
-    const pairs = isMap(node) ? node.items : [];
+    node = resolveAlias(yaml, node);
+    const pairs = pairsOf(yaml, node);
     // Paths use the internal name of a renamed key, but the file can use either name.
     const [pair] = [String(part), ...spellingsOf(path.slice(0, depth + 1))].flatMap((name) =>
       pairs.filter((p) => keyText(p.key) === name),
@@ -261,28 +262,9 @@ function locate(
     // entry.
     offset = last ? next : (key ?? next);
   }
-  return { offset, sourcePath };
+  return { offset, sourcePath, node };
 }
 
 const isEmpty = (node: Node): boolean => isScalar(node) && node.value === null && (node.source ?? '') === '';
 
 const keyText = (key: unknown): string => (isScalar(key) ? String(key.value) : '');
-
-/** Reports keys that YAML does not parse as strings, such as the version 17.10, which would become 17.1. */
-export function nonStringKeyProblems(document: SourceDocument): SpecProblem[] {
-  const problems: SpecProblem[] = [];
-  visit(document.yaml, {
-    Pair: (_, { key }) => {
-      if (!isNode(key) || (isScalar(key) && typeof key.value === 'string')) return;
-      const text =
-        isScalar(key) && typeof key.value === 'number'
-          ? {
-              message: `key ${key.source ?? ''} must be a string, but YAML parses it as the number ${key.value}`,
-              remedy: `Put the key in quotes: "${key.source ?? ''}".`,
-            }
-          : { message: 'the key is not a string', remedy: 'Use a plain or quoted string as the key.' };
-      problems.push(problemAtOffset(document, key.range?.[0] ?? 0, text));
-    },
-  });
-  return problems;
-}

@@ -162,7 +162,7 @@ export function addSpellings(schema: JsonSchema): void {
     const map = key.parent.reduce<JsonSchema | undefined>(childOf, schema);
     const property = childOf(map, key[key.stored]);
     if (!map || !property) continue;
-    const deprecated = { ...property, ...deprecatedFor(current) };
+    const deprecated: JsonSchema = { deprecated: true, ...property, ...deprecatedFor(current) };
     // A tool that fills in defaults must not set both keys.
     delete deprecated.default;
     map.properties = { ...map.properties, [current]: property, [former]: deprecated };

@@ -12,6 +12,7 @@ import {
 import { noPlugins, type Plugins } from '../registry/plugins.js';
 import { documentSchemas } from './document-schemas.js';
 import { addSpellings, kindName } from './former-spellings.js';
+import { withValueForms } from './normalize.js';
 
 export type JsonSchema = z.core.JSONSchema.BaseSchema;
 
@@ -20,11 +21,19 @@ export type JsonSchema = z.core.JSONSchema.BaseSchema;
  * kind, the schema is a union from which editors select by the `kind` key.
  */
 export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchema {
+  return inputSchema('file', kind, plugins);
+}
+
+/** A document that is passed as a value has no source text, so its versions must be strings. */
+export function inputSchema(input: 'file' | 'value', kind: Kind | undefined, plugins: Plugins): JsonSchema {
   const schemas = documentSchemas(plugins);
   const { Cluster, ...runs } = schemas;
   const schema =
     kind === undefined ? z.discriminatedUnion('kind', [Cluster, ...Object.values(runs)]) : schemas[kind];
-  const { $schema, ...rest } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
+  const { $schema, ...rest } = withValueForms(
+    z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }),
+    input,
+  );
   // The Zod schemas have only one name for each renamed key or kind. Add the other name in place.
   for (const document of rest.oneOf ?? [rest]) addSpellings(document);
   return { $schema, title: kind === undefined ? 'rollgate' : `rollgate ${kindName(kind)}`, ...rest };

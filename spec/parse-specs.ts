@@ -4,11 +4,13 @@ import { loadPlugins, noPlugins, type Plugins } from '../registry/plugins.js';
 import type { Mistake } from './cross-checks.js';
 import { type AnyDocument, documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
-import { documentSchemas, nonStringKeyProblems, problemAt, valueAt } from './document-schemas.js';
+import { documentSchemas, problemAt, valueAt } from './document-schemas.js';
 import { kindName } from './former-spellings.js';
-import { nearestWord, problemsOfIssue, showValue } from './problems.js';
+import { normalizeDocument } from './normalize.js';
+import { nearestWord, problemsOfIssue, toJsonSchema } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
 import { readFiles } from './read-files.js';
+import { showValue } from './show-value.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
 import { shortList } from '../core/train/text.js';
 
@@ -97,20 +99,21 @@ function collectSpecs(
     const read = readDocuments(source);
     problems.push(...read.problems);
     if (read.problems.length > 0) allDocumentsRead = false;
-    for (const document of read.documents) {
-      const kind = readKind(document);
+    for (const written of read.documents) {
+      const kind = readKind(written);
       if (typeof kind !== 'string') {
         problems.push(...kind);
         allDocumentsRead = false;
         continue;
       }
+      const { document, problems: ambiguities } = normalizeDocument(written, toJsonSchema(schemas[kind]));
       const errors = [
-        ...nonStringKeyProblems(document),
+        ...ambiguities,
         ...registerName(document, kind, definitions),
         ...schemaProblems(document, schemas[kind]),
       ];
       if (errors.length === 0) {
-        // `schemas[kind]` validated the document as written, including plugin settings. `kinds[kind]` parses
+        // `schemas[kind]` validated the whole document, including plugin settings. `kinds[kind]` parses
         // the flattened form that the rest of rollgate uses.
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
         // `clusters` lists the keys that name a cluster. `check` needs only this document. `checkAgainst`

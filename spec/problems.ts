@@ -3,6 +3,7 @@ import { counted } from '../core/format.js';
 import type { Path, SourceDocument } from './document-schemas.js';
 import { problemAt, sourceTextAt, valueAt, formatPath } from './document-schemas.js';
 import { addSpellings, spellingsOf } from './former-spellings.js';
+import { looksSecret, showKey, showValue } from './show-value.js';
 import type { SpecProblem } from './spec-error.js';
 
 /*
@@ -42,8 +43,6 @@ export function problemsOfIssue(
       return [badValue(document, path, describeExpected(issue))];
   }
 }
-
-const mergeKey = '<<';
 
 function unknownKey(document: SourceDocument, schema: ZodType, parent: Path, key: string): SpecProblem {
   // YAML parses `port:5432` or `port=5432` as a single key.
@@ -141,7 +140,7 @@ function plainSecret(document: SourceDocument, path: Path): SpecProblem {
   });
 }
 
-/** Reports a value that needs quotes. For example, YAML parses `to: 17.10` as the number 17.1. */
+/** Reports a value that needs quotes. For example, JSON input turns the version 17.10 into 17.1. */
 function unquoted(
   document: SourceDocument,
   path: Path,
@@ -211,8 +210,6 @@ type Schema = z.core.JSONSchema.BaseSchema;
  * Returns the fix for an unknown key: a similar key, another location for the key, or the list of valid keys.
  */
 function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string): string {
-  if (key === mergeKey)
-    return 'YAML merge keys are not supported. Use an alias for the whole value, or write out each key.';
   const schema = toJsonSchema(type);
   const map = schemaAt(schema, document, parent);
   const known = keysOf(map);
@@ -228,7 +225,7 @@ function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string
 
 /** Caches the JSON Schema of each document kind, which is easier to traverse than its Zod type. */
 const schemaCache = new WeakMap<ZodType, Schema>();
-function toJsonSchema(type: ZodType): Schema {
+export function toJsonSchema(type: ZodType): Schema {
   const cached = schemaCache.get(type);
   if (cached) return cached;
   const schema = z.toJSONSchema(type, { io: 'input', unrepresentable: 'any' });
@@ -317,38 +314,4 @@ function editDistance(a: string, b: string): number {
     last = row;
   }
   return last[b.length] ?? 0;
-}
-
-const secretWords = /pass(word|wd|phrase)?|pwd|secret|token|credential|key|private|auth|salt/i;
-
-/** Returns whether a key in the path suggests that the value is a secret. */
-const looksSecret = (path: Path): boolean =>
-  path.some((part) => typeof part === 'string' && secretWords.test(part));
-
-/**
- * Describes a value for an error message. The value is hidden if its path suggests a secret, or if it could
- * contain one, as a URL or a long string can.
- */
-export function showValue(value: unknown, path: Path): string {
-  if (value === undefined) return 'nothing';
-  if (value === null) return 'an empty value';
-  if (Array.isArray(value)) return 'a list';
-  if (typeof value === 'object') return 'a map';
-  const type = `a ${typeof value}`;
-  if (looksSecret(path)) return `${type} (value hidden)`;
-  if (typeof value === 'number' || typeof value === 'boolean') return `the ${typeof value} ${value}`;
-  if (typeof value !== 'string') return type;
-  if (value === '') return 'an empty string';
-  return /^[A-Za-z0-9 _.,:/+-]{1,48}$/.test(value) && !value.includes('://')
-    ? `"${value}"`
-    : `${type} of ${value.length} characters`;
-}
-
-/**
- * Describes a key for an error message. YAML parses `password:x` as a single key, so its suffix is hidden.
- */
-function showKey(key: string): string {
-  if (key === mergeKey || /^[A-Za-z0-9_.-]{1,40}$/.test(key)) return `"${key}"`;
-  const name = /^([A-Za-z0-9_.-]{1,40})[:=]/.exec(key)?.[1];
-  return name === undefined ? `(${key.length} characters, not shown)` : `starting with "${name}"`;
 }

@@ -1,7 +1,9 @@
 import { type ErrorCode, isScalar, LineCounter, parseAllDocuments } from 'yaml';
 import { problemAt, problemAtOffset, type SourceDocument } from './document-schemas.js';
 import { withStoredSpellings } from './former-spellings.js';
+import { showKey } from './show-value.js';
 import type { SpecProblem } from './spec-error.js';
+import { convertKeysToText } from './yaml-keys.js';
 
 export interface Source {
   /** The path as the user specified it. It is used only in messages. */
@@ -23,7 +25,13 @@ export function readDocuments({ file, text, isGenerated }: Source): {
   problems: readonly SpecProblem[];
 } {
   const lines = isGenerated ? undefined : new LineCounter();
-  const parsed = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, version: '1.2' });
+  const parsed = parseAllDocuments(text, {
+    lineCounter: lines,
+    prettyErrors: false,
+    version: '1.2',
+    merge: true,
+    uniqueKeys: false,
+  });
   const nonEmpty = 'empty' in parsed ? [] : parsed.filter((d) => !isEmpty(d.contents) || d.errors.length > 0);
   // Replace the parser's messages, because they can quote source text that contains a secret.
   const problems = nonEmpty.flatMap((d) =>
@@ -43,6 +51,13 @@ export function readDocuments({ file, text, isGenerated }: Source): {
   }
   if (problems.length > 0) return { documents: [], problems };
   const documents = nonEmpty.flatMap((yaml) => {
+    const keyErrors = convertKeysToText(yaml);
+    for (const { code, offset, key } of keyErrors) {
+      const { message, remedy } = syntaxErrors[code];
+      const detailed = key === undefined ? message : `${message} ${showKey(key)}`;
+      problems.push(problemAtOffset({ file, lines }, offset, { message: detailed, remedy }));
+    }
+    if (keyErrors.length > 0) return [];
     try {
       const { value, conflicts } = withStoredSpellings(yaml.toJS());
       const document = { file, lines, yaml, value };
@@ -79,12 +94,18 @@ const structure = {
 };
 const anchors = {
   message: 'invalid YAML anchor, alias or tag',
-  remedy: 'Use a literal value. If the value starts with "*", "&" or "!", put it in quotes.',
+  remedy:
+    'Define each anchor before its alias, in the same document. If the value starts with "*", "&" or "!", put it in quotes.',
 };
 
-const syntaxErrors: Record<ErrorCode, { message: string; remedy: string }> = {
+const syntaxErrors: Record<ErrorCode | 'BAD_MERGE', { message: string; remedy: string }> = {
   DUPLICATE_KEY: { message: 'duplicate key', remedy: 'Remove one of the two entries.' },
   TAB_AS_INDENT: { message: 'YAML does not allow tabs for indentation', remedy: 'Indent with spaces.' },
+  BAD_MERGE: {
+    message: 'the merge key "<<" does not refer to another map',
+    remedy:
+      'Write "<<: *name", and mark an earlier map in the same document with "&name". Anchors do not apply across "---".',
+  },
   BAD_INDENT: indentation,
   BLOCK_IN_FLOW: indentation,
   BAD_ALIAS: anchors,

@@ -5,7 +5,7 @@ import { publicTrainControls, publicWorkflows } from '../core/api/workflow-types
 import { controlActions } from '../core/index.js';
 import { noPlugins, type Plugins } from '../registry/plugins.js';
 import { kindName } from './former-spellings.js';
-import { type JsonSchema, jsonSchema } from './json-schema.js';
+import { inputSchema, type JsonSchema } from './json-schema.js';
 import * as messages from './workflow-messages.js';
 
 const ref = (name: string): JsonSchema => ({ $ref: `#/$defs/${name}` });
@@ -28,7 +28,7 @@ function convert(schema: ZodType): JsonSchema {
  * `result`, `signals`, `updates` and `queries` with references to the named schemas in `$defs`.
  */
 export function workflowSchema(plugins: Plugins = noPlugins): JsonSchema {
-  const { $schema, oneOf } = jsonSchema(undefined, plugins);
+  const { $schema, oneOf } = inputSchema('value', undefined, plugins);
   const source: JsonSchema[] = [ref('Document'), { type: 'string', description: 'YAML text.' }];
   const operations = [...new Set(Object.values(publicWorkflows))];
   return {
@@ -83,7 +83,7 @@ function inputOf(operation: Operation, plugins: Plugins): JsonSchema {
   const spec =
     operation === 'NodeDrain'
       ? convert(DrainRequest)
-      : (jsonSchema(operation, plugins).properties?.['spec'] as JsonSchema);
+      : (inputSchema('value', operation, plugins).properties?.['spec'] as JsonSchema);
   const properties: JsonSchema['properties'] = { ...spec.properties, ...options };
   for (const key of ['cluster', 'source', 'destination']) {
     const name = properties[key];

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { ClusterSpec } from '../core/index.js';
 import { trainDocuments } from '../core/train/fleet.js';
+import { requireUnsignedStarts } from '../core/train/signed-start.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
 import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../core/train/state.js';
 import type { WorkflowStart } from '../core/api/launch.js';
@@ -25,6 +26,7 @@ export const unpack = (pack: string): readonly ClusterSpec[] =>
   JSON.parse(brotliDecompressSync(Buffer.from(pack, 'base64')).toString('utf8')) as ClusterSpec[];
 
 export function trainStartOf(documents: TrainDocuments): WorkflowStart {
+  requireUnsignedStarts(documents.packs.flatMap(unpack));
   const { name, to } = documents.spec;
   const { system, clusters } = documents.fleet;
   return {

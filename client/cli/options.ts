@@ -79,7 +79,7 @@ export const stageOption = (): Option =>
 function parseDurationMs(text: string): number {
   const parsed = Duration.safeParse(text);
   if (!parsed.success)
-    throw new InvalidArgumentError('Expected a duration such as 500ms, 30s, 5m, 2h or 1d.');
+    throw new InvalidArgumentError(`Expected ${parsed.error.issues[0]?.message ?? 'a duration'}.`);
   return parsed.data;
 }
 

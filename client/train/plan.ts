@@ -2,6 +2,7 @@ import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } f
 import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/draft.js';
+import { needsSignedStart, unsignedStartRefusal } from '../../core/train/signed-start.js';
 import type { TrainCluster } from '../../core/train/state.js';
 import { approvalTerms, buildUpgradeSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../temporal/errors.js';
@@ -163,19 +164,7 @@ const iso = (time = Infinity): string | undefined =>
 
 const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], approvals: [] };
 
-const unsignedStart: Verdict = {
-  ...busy,
-  verdict: 'refused',
-  refusals: [
-    {
-      code: 'POLICY_VIOLATED',
-      message:
-        'policy.preventSelfApproval requires a signed start, but a release train cannot sign its runs, even with --signing-key',
-      remedy:
-        'Remove the cluster from the train, and upgrade it separately with "rollgate upgrade" and --signing-key.',
-    },
-  ],
-};
+const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsignedStartRefusal] };
 
 /** Rewrites a remedy for a train, which acknowledges risks in `upgrade.accept` instead of with `--accept`. */
 function trainRemedy(remedy: string): string {
@@ -204,7 +193,7 @@ async function planCluster(
   upgrade: RollingUpgradeSpec,
 ): Promise<Verdict> {
   // A worker rejects a cluster whose policy differs from its inventory, so the given policy is reliable.
-  if (cluster.policy?.preventSelfApproval === true) return unsignedStart;
+  if (needsSignedStart(cluster)) return unsignedStart;
   if (await planner.isBusy(cluster.name)) return busy;
   try {
     const plan = await planner.plan(cluster, upgrade);

@@ -41,6 +41,7 @@ export function validateAndPack(specs: TrainSpecs): TrainDocuments {
 
 /**
  * Starts a release train and returns the ID of its first workflow execution.
+ * @throws `POLICY_VIOLATED` if a cluster requires a signed start.
  * @throws `RUN_ALREADY_RUNNING` if a train with the same name is in progress.
  */
 export async function startTrain(session: Session, documents: TrainDocuments): Promise<string> {

@@ -1,3 +1,4 @@
+import { urlOrigin } from './hide-urls.js';
 import type { NotifyTarget } from './spec.js';
 
 /* The delivery rules that the notifications of runs and release trains share. */
@@ -41,4 +42,4 @@ export const receiverKey = (to: NotifyTarget): string => to.slack ?? to.webhook 
 
 /** Describes a receiver for display. The URL path is omitted because it may contain a secret. */
 export const describeReceiver = ({ slack, webhook = '' }: NotifyTarget): string =>
-  slack === undefined ? `webhook ${webhook.replace(/^(https?:\/\/[^/?]+).*/i, '$1')}` : 'Slack';
+  slack === undefined ? `webhook ${urlOrigin(webhook)}` : 'Slack';

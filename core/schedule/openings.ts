@@ -1,6 +1,7 @@
 import { DateTime } from 'luxon';
 import type { FreezeSpec, WindowSpec } from '../spec.js';
 import type { Calendar } from './calendar.js';
+import { absoluteTime } from './syntax.js';
 
 /*
  * Calculates when maintenance windows and change freezes allow a step to start. Only activities may use this
@@ -118,11 +119,11 @@ const freezeInterval = ({ from, to, timezone, reason }: FreezeSpec, defaultZone:
 
 /**
  * Parses a local date such as `2026-12-18 17:00`. If the time is omitted, `boundary` selects the start or end
- * of the day.
+ * of the day. A UTC offset in the date takes precedence over `zone`.
  */
 export function parseLocalTime(date: string, zone: string, boundary: 'begin' | 'end'): number {
   const [day = '', time = boundary === 'begin' ? '00:00' : '24:00'] = date.split(' ');
-  return toTimestamp(Date.parse(day) / dayMs, time, zone);
+  return absoluteTime(date) ?? toTimestamp(Date.parse(day) / dayMs, time, zone);
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { FreezeSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, type RunCalendars } from './calendar.js';
+import { timePatterns, utcOffset } from './syntax.js';
 
 /*
  * Validates the calendars in a `reschedule` request. A signal can carry arbitrary JSON, and workflow code
@@ -30,8 +31,8 @@ const objectOf =
     Object.keys(value).every((key) => Object.hasOwn(fields, key)) &&
     Object.entries(fields).every(([key, check]) => check(value[key]));
 
-const time = text(/^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/);
-const date = text(/^\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?$/);
+const time = text(timePatterns.time);
+const date = text(new RegExp(String.raw`^\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?${utcOffset}?)?$`));
 const zone = text(/^[A-Za-z][\w+/-]{0,63}$/);
 
 const window = objectOf({

@@ -1,5 +1,6 @@
 import { type Calendar, calendarOf, isAlwaysOpen } from '../schedule/calendar.js';
 import type { ClusterSpec } from '../spec.js';
+import { resolveConcurrency } from './concurrency.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
 import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from './state.js';
 import { shortList } from './text.js';
@@ -181,9 +182,8 @@ export function trainDocuments(
   documents: readonly ClusterSpec[],
   { digest, pack }: { digest(text: string): string; pack(clusters: readonly ClusterSpec[]): string },
 ): TrainDocuments {
-  const all = assignWaves(spec, documents).taken.flatMap(({ wave, clusters }) =>
-    clusters.map((cluster) => ({ wave, cluster })),
-  );
+  const { taken } = assignWaves(spec, documents);
+  const all = taken.flatMap(({ wave, clusters }) => clusters.map((cluster) => ({ wave, cluster })));
   const antiAffinityLabels = [...new Set(spec.waves.flatMap((w) => w.apart))];
   const calendars = new Map<string, { readonly index: number; readonly calendar: Calendar }>();
   const clusters = all.map(({ wave, cluster }): TrainCluster => {
@@ -208,7 +208,7 @@ export function trainDocuments(
     };
   });
   return {
-    spec,
+    spec: { ...spec, waves: taken.map((entry) => resolveConcurrency(entry.wave, entry.clusters.length)) },
     fleet: {
       system: all[0]?.cluster.system ?? '',
       clusters,

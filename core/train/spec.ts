@@ -9,8 +9,11 @@ import {
   VersionText,
   WallDate,
 } from '../spec.js';
+import { maxConcurrentRuns, parseConcurrency } from './concurrency.js';
 
 /* The schema of the `ReleaseTrain` document, which describes an upgrade of many clusters in waves. */
+
+const Percentage = z.string().regex(/^([1-9]\d?|100)%$/, 'an integer, or a whole percentage from 1% to 100%');
 
 const Wave = z.strictObject({
   name: Name.optional().describe('The name of the wave. Default: wave-1, wave-2 and so on.'),
@@ -22,11 +25,11 @@ const Wave = z.strictObject({
       'The clusters in this wave: a list of names, a map of labels that must all match, or `others` for all remaining clusters. Each cluster belongs to the first wave that matches it.',
     ),
   atOnce: z
-    .int()
-    .min(1)
-    .max(100)
+    .union([z.int().min(1).max(maxConcurrentRuns), Percentage])
     .default(1)
-    .describe('The maximum number of clusters in this wave to upgrade concurrently. Default: 1.'),
+    .describe(
+      'The maximum number of clusters in this wave to upgrade concurrently, or a percentage of the wave such as 25%, which is rounded down to between 1 and 100 clusters. Default: 1.',
+    ),
   apart: z
     .array(z.string().min(1))
     .default([])
@@ -78,7 +81,7 @@ const RunSettings = RollingUpgradeSpec.omit({
  */
 export const ReleaseTrainSpec = z.strictObject({
   name: Name,
-  to: VersionText.describe('The target version for all clusters, in quotes, such as "17.10".'),
+  to: VersionText.describe('The target version for all clusters, such as "17.10".'),
   only: z
     .strictObject({
       system: z
@@ -96,13 +99,19 @@ export const ReleaseTrainSpec = z.strictObject({
     .array(Wave)
     .min(1)
     .max(50)
-    .transform((waves) => waves.map((wave, i) => ({ ...wave, name: wave.name ?? `wave-${i + 1}` })))
+    .transform((waves) =>
+      waves.map((wave, i) => ({
+        ...wave,
+        ...parseConcurrency(wave.atOnce),
+        name: wave.name ?? `wave-${i + 1}`,
+      })),
+    )
     .describe('The waves, in the order in which they run. Every selected cluster must match a wave.'),
   ...calendarFields,
   halt: z
     .strictObject({
       failed: z
-        .union([z.int().min(1), z.string().regex(/^([1-9]\d?|100)%$/)], {
+        .union([z.int().min(1), Percentage], {
           error: 'a positive integer, or a percentage such as "5%"',
         })
         .default(1)

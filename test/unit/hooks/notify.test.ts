@@ -29,7 +29,7 @@ beforeEach(async () => {
       got.push({ method: request.method, headers: request.headers, body: Buffer.concat(chunks).toString() });
       response
         .writeHead(Number(/status\/(\d+)/.exec(request.url ?? '')?.[1] ?? 204), { location: '/' })
-        .end();
+        .end(request.url?.includes('echo') === true ? request.url.split(/[/=]/).at(-1) : undefined);
     });
   });
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
@@ -56,6 +56,15 @@ describe('R-TRAIN-4: a notification', () => {
         `${message.id}.${String(headers['webhook-timestamp'])}.${body}`,
       );
       expect(headers['webhook-signature']).toBe(`v1,${signed.digest('base64')}`);
+    },
+  );
+
+  it.each(['/hunter2Canary', '?token=hunter2%2BCanary'])(
+    'hides the token in %s if the receiver repeats it',
+    async (token) => {
+      await expect(notify({ webhook: `${base}/status/403/echo${token}` }, message, signal)).rejects.toThrow(
+        /403: \[secret\]$/,
+      );
     },
   );
 

@@ -140,7 +140,7 @@ describe('R-KEEP-1: the scope of aliases', () => {
     expect(problemsIn(major(`${key}: true`))[0]?.remedy).toContain('spec.observe.approveFinalize');
   });
 
-  it.each(['maxConcurrent', 'atOnce'])('rejects %s in a merge key, which YAML 1.2 does not have', (key) => {
-    expect(problemsIn(train(`<<: { ${key}: 2 }`))[0]?.message).toContain('"<<"');
+  it.each(['maxConcurrent', 'atOnce'])('applies to %s in a merge key', (key) => {
+    expect(checkTrain(read(train(`<<: { ${key}: 2 }`))).train.waves[1]?.atOnce).toBe(2);
   });
 });

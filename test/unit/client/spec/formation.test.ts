@@ -123,11 +123,6 @@ describe('R-SPEC-2: ClusterFormation errors include the line, key and remedy', (
       { at: 'spec:', path: 'spec.seed', says: /"seed" is missing/ },
     ],
     [
-      'a version without quotes',
-      mutate(formation, '"3.6.16"', '3.6'),
-      { at: 'version:', path: 'spec.version', says: /unquoted number 3\.6/ },
-    ],
-    [
       'a fractional learnerLag',
       mutate(formation, '  leader:', '  learnerLag: 0.5\n  leader:'),
       { at: 'learnerLag', path: 'spec.learnerLag', says: /integer/ },

@@ -72,7 +72,7 @@ describe('R-SPEC-2: the JSON Schema for editors', () => {
     expect(schema.safeParse({ ...formation, spec: { cluster: 'registry', seed: 'etcd-1' } }).success).toBe(
       false,
     );
-    expect(schema.safeParse({ ...upgrade, spec: { cluster: 'orders', to: 17.1 } }).success).toBe(false);
+    expect(schema.safeParse({ ...upgrade, spec: { cluster: 'orders', to: true } }).success).toBe(false);
     expect(schema.safeParse({ ...upgrade, speck: {} }).success).toBe(false);
     expect(schema.safeParse({ ...cluster, kind: 'RollingUpgrade' }).success).toBe(false);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { parseSpecs, SpecError } from '../../../../spec/index.js';
-import { showValue } from '../../../../spec/problems.js';
+import { showValue } from '../../../../spec/show-value.js';
 
 /** A secret that must never appear in a message, regardless of its location in the file. */
 const canary = 'hunter2Canary';
@@ -35,6 +35,9 @@ const texts: Record<string, string> = {
   'a password with a quote left open': withSettings(`    password: "${canary}`),
   'a password in an address': withSettings('', `postgres://rollgate:${canary}@db:5432/orders`),
   'a password alongside other problems': withSettings(`    password: ${canary}\n    database: [${canary}]`),
+  'a password without a colon': withSettings(`    tls: { password ${canary} }`),
+  'a webhook URL without a scheme': withSettings(`  notify: [{ webhook: ops.example/${canary} }]`),
+  'a webhook URL without a key': withSettings(`  notify: [ops.example/${canary}, { ops.example/${canary} }]`),
   'a key instead of the name of its file': withSettings(`    tls: { key: [${canary}] }`),
 };
 

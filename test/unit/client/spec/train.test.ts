@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../spec/index.js';
 import { validateAndPack } from '../../../../client/train/start.js';
+import { trainStartOf } from '../../../../temporal/train-payload.js';
 import { clusterText, fiveClusters, trainExample } from '../../../support/client/train-files.js';
 
 const five = fiveClusters.map((name) => clusterText(name));
@@ -58,13 +59,25 @@ describe('R-SPEC-2: parsing a ReleaseTrain', () => {
     ).toEqual(['0.yaml:10 spec: unknown key "labels" → Did you mean metadata.labels?']);
   });
 
-  test('suggests quotes for a numeric label', () => {
-    expect(problems(eightLines, [clusterText('staging', { tier: 3 }), ...five.slice(1)])).toEqual([
-      expect.stringMatching(/metadata\.labels\.tier.* tier: "3"/),
+  test('reads a numeric label as text', () => {
+    const specs = parse(eightLines.replace('[staging]', '{ tier: 3 }'), [
+      clusterText('staging', { tier: 3 }),
+      ...five.slice(1),
     ]);
-    expect(problems(eightLines.replace('[staging]', '{ tier: 3 }'), five)).toEqual([
-      expect.stringMatching(/^train\.yaml:7 spec\.waves\[0\]\.clusters\.tier.* tier: "3"/),
-    ]);
+    expect(checkTrain(specs).train.waves[0]?.clusters).toEqual({ tier: '3' });
+  });
+
+  test('does not start if a selected cluster requires a signed start', () => {
+    const { train, clusters } = checkTrain(parse(eightLines, five));
+    const start = (preventSelfApproval: boolean) => () =>
+      trainStartOf(
+        validateAndPack({
+          train,
+          clusters: clusters.map((c) => ({ ...c, policy: { preventSelfApproval } })),
+        }),
+      );
+    expect(start(true)).toThrow(expect.objectContaining({ code: 'POLICY_VIOLATED' }));
+    expect(start(false)).not.toThrow();
   });
 
   test('reports mismatches between the train and its clusters with a location and remedy', () => {
@@ -82,10 +95,9 @@ describe('R-SPEC-2: parsing a ReleaseTrain', () => {
     ]);
   });
 
-  test('rejects one-digit hours and time zone abbreviations (Node.js reads BST as Dhaka)', () => {
+  test('rejects time zone abbreviations (Node.js reads BST as Dhaka)', () => {
     const of = (from: string, zone: string) =>
       problems(`${eightLines}  ${windows(from, '12:00').replace('UTC', zone)}\n`, five);
-    expect(of('9:00', 'UTC')).toEqual([expect.stringContaining('"09:00"')]);
     for (const zone of ['BST', 'ist', 'EST', 'CEST'])
       expect(of('09:00', zone)).toEqual([expect.stringContaining('IANA time zone')]);
     for (const zone of ['UTC', 'GMT', 'Japan', 'Europe/London']) expect(of('09:00', zone)).toEqual([]);
