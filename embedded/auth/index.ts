@@ -34,9 +34,11 @@ export async function openRequestAuth(stateDirectory: string): Promise<RequestAu
     payloadCodecs: (userCodecs = []) => [createSigningCodec(store.key, userCodecs)],
     clientInterceptors: { workflow: [issueTickets(store)] },
     activityInterceptor: requireTickets(store),
-    workflowBundle: async (codePath) => ({
-      // A line break here would invalidate the source map.
-      code: `globalThis.${enablingGlobal} = true; ${await readFile(codePath, 'utf8')}`,
-    }),
+    async workflowBundle(codePath) {
+      const code = await readFile(codePath, 'utf8');
+      // The SDK requires its version on the first line and the source map on the last.
+      const end = code.lastIndexOf('\n//# sourceMappingURL=');
+      return { code: `${code.slice(0, end)}\n;globalThis.${enablingGlobal} = true;${code.slice(end)}` };
+    },
   };
 }

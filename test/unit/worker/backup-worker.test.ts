@@ -35,6 +35,11 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
     expect(attemptStatusOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
   });
 
+  it('accepts the activity IDs of embedded workers', () => {
+    const embedded = pending(9, 'settlePrimary', 10_600, { activityId: '9/run' });
+    expect(attemptStatusOf(10, [embedded], 'me')).toMatchObject({ token: 10_051 });
+  });
+
   it('ignores a backup in the same process as the attempt', () => {
     const beside = [pending(9, 'settlePrimary', 10_600), pending(10, 'standBy', 11_100)];
     expect(attemptStatusOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
