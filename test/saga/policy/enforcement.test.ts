@@ -229,3 +229,18 @@ it('denies foreign workflow code everything that approvers have not signed', asy
   expect(model.node('b').running).toBe(true);
   await workflow.terminate();
 });
+
+it('resolves "latest" in a plan with the hash of the selected version, but never in a run', async () => {
+  const { model, clientOf, input } = await setUp();
+  const client = clientOf(ann.file);
+  const plan = (to: string) => client.plan(input.cluster, { ...input.upgrade, name: `to-${to}`, to });
+  const { hash } = await plan('1.2');
+  expect(await plan('latest')).toMatchObject({ kind: 'possible', target: '1.2', hash });
+
+  const run = await client.start({ ...input, upgrade: { ...input.upgrade, to: 'latest' } });
+  expect((await run.result()).plan?.refusals.map(({ code }) => code)).toContain('VERSION_UNREADABLE');
+  expect(model.effects).toEqual([]);
+
+  for (const node of model.nodes) Object.assign(node, { version: '1.2', installed: '1.2' });
+  expect(await plan('latest')).toMatchObject({ kind: 'done', target: '1.2' });
+});
