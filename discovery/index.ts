@@ -1,10 +1,10 @@
-import { type ArtifactSpec, type EffectContext, messageOf, type SecretResolver } from '../core/index.js';
+import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
 import type { FindFixedAddress, DiscoveredCluster } from '../core/ports/discovery.js';
-import { type FoundHost, discoverHost } from '../hosts/installed/discover.js';
 import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
-import { type FoundRouter, detectRouters } from '../routers/discover.js';
+import type { DetectedRouter, FoundRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
+import { inspectHost, mergeArtifacts } from './inspect-host.js';
 import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
@@ -57,7 +57,7 @@ export interface Discovered {
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
 
-const hostPart = (address: string): string => address.slice(0, address.lastIndexOf(':'));
+export const hostPart = (address: string): string => address.slice(0, address.lastIndexOf(':'));
 
 /**
  * Inspects a running cluster and its hosts, and returns the cluster's configuration. This function is read-only and does not
@@ -162,8 +162,21 @@ function flagDuplicateIds(destination: Discovered, source: Discovered): Discover
   return { ...destination, decide };
 }
 
-function connectionTo(address: string, { login, sshConfig: config }: DiscoverOptions): HostConnection {
-  const host = hostPart(address);
+/** Lists the hosts, other than those of the nodes, from which clients are connected. */
+export function externalClients({ nodes }: DiscoveredCluster): string[] {
+  const hosts = [...loopback, ...nodes.map(({ address }) => hostPart(address))];
+  return [...new Set(nodes.flatMap((node) => node.clients ?? []))].filter(
+    (client) => !hosts.includes(client),
+  );
+}
+
+const connectionTo = (address: string, options: DiscoverOptions): HostConnection =>
+  connectionToHost(hostPart(address), options);
+
+export function connectionToHost(
+  host: string,
+  { login, sshConfig: config }: Pick<DiscoverOptions, 'login' | 'sshConfig'>,
+): HostConnection {
   if (loopback.includes(host)) return { kind: 'local' };
   const destination = login === undefined ? host : `${login}@${host}`;
   return { kind: 'ssh', destination, ...(config !== undefined && { config }) };
@@ -197,44 +210,20 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
   const decide: string[][] = [];
-  const proxies: Awaited<ReturnType<typeof detectRouters>>[number][] = [];
+  const proxies: DetectedRouter[] = [];
   for (const node of cluster.nodes) {
     const connection = connectionTo(node.address, options);
-    const inspect = async (): Promise<FoundHost> => {
-      const inspection = await discoverHost(connection, { ...node, to: options.to }, ctx);
-      proxies.push(...(await detectRouters(connection, node.id, ctx)));
-      return inspection;
-    };
-    const inspection = await inspect().catch((error: unknown): FoundHost => {
-      ctx.signal.throwIfAborted();
-
-      return {
-        host: { kind: 'installed', machine: connection, dataDir: node.process.dataDir },
-        artifacts: {},
-        decide: [`Could not inspect the host of this node: ${messageOf(error)}`],
-      };
-    });
+    const { routers, ...inspection } = await inspectHost(connection, { ...node, to: options.to }, ctx);
+    proxies.push(...routers);
     nodes.push({ id: node.id, address: node.address, host: inspection.host });
-    const reviewItems = [...node.decide, ...inspection.decide];
-    decide.push(reviewItems);
-    for (const [version, artifact] of Object.entries(inspection.artifacts)) {
-      const previous = artifacts[version];
-      if (previous !== undefined && JSON.stringify(previous) !== JSON.stringify(artifact)) {
-        reviewItems.push(
-          `Version ${version} uses different packages or a different installation directory on this node than on the nodes listed above. Check the artifacts key.`,
-        );
-      }
-      artifacts[version] ??= artifact;
-    }
+    decide.push([...node.decide, ...inspection.decide, ...mergeArtifacts(artifacts, inspection.artifacts)]);
   }
-  const hosts = [...loopback, ...cluster.nodes.map(({ address }) => hostPart(address))];
-  const clients = new Set(cluster.nodes.flatMap((node) => node.clients ?? []));
   return {
     name: options.name ?? cluster.name,
     spec: { system: cluster.system, settings: cluster.settings, nodes, artifacts },
     decide,
     between: {
-      clients: [...clients].filter((client) => !hosts.includes(client)),
+      clients: externalClients(cluster),
       routers: proxies.map(({ router }) => router),
       ...(proxies.some(({ isRead }) => !isRead) && { isGuess: true as const }),
     },

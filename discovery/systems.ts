@@ -1,5 +1,5 @@
 import { RollgateError, type SecretResolver } from '../core/index.js';
-import type { FindFixedAddress, DiscoveredCluster } from '../core/ports/discovery.js';
+import type { FindFixedAddress, DiscoveredCluster, DiscoveryLogin } from '../core/ports/discovery.js';
 import { discoverEtcd } from '../systems/etcd/discover.js';
 import { discoverPatroni, isPatroni } from '../systems/postgres/patroni/discover.js';
 import { requireConninfo, discoverPostgres } from '../systems/postgres/discover.js';
@@ -12,6 +12,7 @@ interface DiscoverOptions {
   /** Paths on the local host. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   readonly secrets: SecretResolver;
+  readonly login?: DiscoveryLogin;
   /** Replaces a virtual IP with the permanent address of the host that currently has it. */
   readonly findOwnAddress?: FindFixedAddress;
 }
@@ -28,17 +29,17 @@ export const extractPassword = (address: URL | string): string =>
  * @throws USAGE if the URL scheme is not supported.
  */
 export async function discoverSystem(options: DiscoverOptions): Promise<DiscoveredCluster> {
-  const { url, tls, secrets, findOwnAddress } = options;
-  if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress);
+  const { url, tls, secrets, findOwnAddress, login } = options;
+  if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress, login);
   switch (url.protocol) {
     case 'postgres:':
     case 'postgresql:':
-      return discoverPostgres(url.href, secrets, findOwnAddress);
+      return discoverPostgres(url.href, secrets, findOwnAddress, login);
     case 'http:':
     case 'https:':
       return (await isPatroni(url, tls, secrets))
-        ? discoverPatroni(url, tls, secrets)
-        : discoverEtcd(url, tls, secrets);
+        ? discoverPatroni(url, tls, secrets, login)
+        : discoverEtcd(url, tls, secrets, login);
     default:
       throw new RollgateError(
         'USAGE',

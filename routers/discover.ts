@@ -9,12 +9,24 @@ export type FoundRouter = Readonly<Record<string, unknown>> & { readonly kind: '
 
 const findScript = loadScript(import.meta.url, './find-routers.sh');
 
-interface DetectedRouter {
+/** An entry in the `[databases]` section of PgBouncer. */
+export interface DatabaseEntry {
+  readonly name: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface DetectedRouter {
   readonly router: FoundRouter;
   /** False if PgBouncer's configuration was unreadable, so that its database entries are assumed. */
   readonly isRead: boolean;
   /** The hosts that PgBouncer's database entries point to. The list is empty if none are known. */
   readonly hosts: readonly string[];
+  readonly entries: readonly DatabaseEntry[];
+  /** The ports on which HAProxy leads only to replicas, according to its health checks. */
+  readonly readPorts: readonly number[];
+  /** The operating system user that runs the process. */
+  readonly owner: string;
 }
 
 /**
@@ -29,16 +41,30 @@ export async function detectRouters(
 ): Promise<readonly DetectedRouter[]> {
   const label = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
   const output = await routerHost(label, scriptsForHost(machine).asLogin()).query(findScript, [], ctx);
-  // For each instance, the script prints `router NAME FILES` and then its configuration, prefixed with `| `.
+  // For each instance, the script prints `router NAME FILES`, its user and then its configuration, prefixed with `| `.
   const [, ...sections] = `\n${output}`.split('\nrouter ');
   return sections.map((text) => {
-    const [first = '', ...file] = text.split('\n');
+    const [first = '', owner = '', ...file] = text.split('\n');
     const lines = file.map((line) => line.replace(/^\| /, '').trim());
     if (!first.startsWith('pgbouncer '))
-      return { router: { kind: 'haproxy', machine, ...parseHaproxyConfig(lines) }, isRead: true, hosts: [] };
-    const { settings, hosts } = parsePgbouncerConfig(lines, node);
+      return {
+        router: { kind: 'haproxy', machine, ...parseHaproxyConfig(lines) },
+        isRead: true,
+        hosts: [],
+        entries: [],
+        readPorts: findReadPorts(lines),
+        owner,
+      };
+    const { settings, entries } = parsePgbouncerConfig(lines, node);
     const isRead = lines.includes('[databases]');
-    return { router: { kind: 'pgbouncer', machine, ...settings }, isRead, hosts };
+    return {
+      router: { kind: 'pgbouncer', machine, ...settings },
+      isRead,
+      hosts: entries.map(({ host }) => host),
+      entries,
+      readPorts: [],
+      owner,
+    };
   });
 }
 
@@ -49,12 +75,13 @@ export const isLocalHost = (host: string): boolean => /^(\/|localhost$|127\.|::1
 function parsePgbouncerConfig(
   lines: readonly string[],
   node: NodeId,
-): { readonly settings: Record<string, unknown>; readonly hosts: readonly string[] } {
+): { readonly settings: Record<string, unknown>; readonly entries: readonly DatabaseEntry[] } {
   const from = lines.indexOf('[databases]') + 1;
   const to = lines.findIndex((line, i) => i >= from && line.startsWith('['));
   const entries = lines.slice(from, to < 0 ? undefined : to).flatMap((line) => {
     const [, name, value = ''] = /^([A-Za-z_][\w.-]*|\*)\s*=(.*)$/.exec(line) ?? [];
-    return name === undefined ? [] : [{ name, host: /\bhost\s*=\s*(\S+)/.exec(value)?.[1] ?? '/' }];
+    const port = Number(/\bport\s*=\s*(\d+)/.exec(value)?.[1] ?? 5432);
+    return name === undefined ? [] : [{ name, port, host: /\bhost\s*=\s*(\S+)/.exec(value)?.[1] ?? '/' }];
   });
   const setting = (key: string): string | undefined =>
     lines.flatMap((line) => new RegExp(`^${key}\\s*=\\s*(\\S+)`).exec(line)?.[1] ?? [])[0];
@@ -66,7 +93,21 @@ function parsePgbouncerConfig(
     // If every entry is local, this instance serves only this node.
     ...(entries.length > 0 && entries.every(({ host }) => isLocalHost(host)) && { beside: node }),
   };
-  return { settings, hosts: entries.map(({ host }) => host) };
+  return { settings, entries };
+}
+
+/** Returns the ports of the HAProxy sections whose backend checks one of Patroni's replica endpoints. */
+function findReadPorts(lines: readonly string[]): number[] {
+  const sections = lines.join('\n').split(/^(?:frontend|backend|listen)\s+/m);
+  const nameOf = (section: string): string | undefined => section.split(/\s/, 1)[0];
+  const readBackends = sections
+    .filter((section) => /^(option\s+httpchk|http-check)\b.*\/(replica|read-only|a?sync)/m.test(section))
+    .map(nameOf);
+  return sections
+    .filter((section) =>
+      readBackends.includes(/^default_backend\s+(\S+)/m.exec(section)?.[1] ?? nameOf(section)),
+    )
+    .flatMap((section) => [...section.matchAll(/^bind\s+\S*:(\d+)/gm)].map(([, port]) => Number(port)));
 }
 
 /** Derives routing settings from haproxy.cfg. See https://docs.haproxy.org/3.0/configuration.html. */

@@ -1,5 +1,5 @@
 # Lists the PgBouncer and HAProxy instances on this host for discover.ts. For each, prints `router NAME
-# FILES` and then its readable configuration, with `| ` before every line.
+# FILES`, its user and then its readable configuration, with `| ` before every line.
 #
 # `print_config PATH DEPTH` prints a file, or the .cfg files of a directory, and follows PgBouncer's
 # `%include`.
@@ -23,8 +23,8 @@ grep -lsxE 'pgbouncer|haproxy' /proc/[0-9]*/comm | while read -r comm; do
   # Processes with the same configuration files belong to one instance.
   case "$seen" in *" $files "*) continue ;; esac
   seen="$seen $files "
-  # shellcheck disable=SC2034 # `as_owner` reads it.
   owner=$(stat -c %U "$proc")
   echo "router $name $(echo "$files" | tr '\n' ' ')"
+  echo "$owner"
   echo "$files" | while read -r file; do print_config "$file" 0; done
 done

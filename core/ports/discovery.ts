@@ -17,6 +17,15 @@ export interface DiscoveredNode {
   readonly clients?: readonly string[];
   /** Open questions that the operator must resolve before using the cluster file. */
   readonly decide: readonly string[];
+  /** Set if `id` was derived from the address, and the replication settings do not use that name yet. */
+  readonly unconfirmedId?: 'primary' | 'replica';
+}
+
+/** The database login for discovery, where it overrides the address and the environment. */
+export interface DiscoveryLogin {
+  readonly user?: string;
+  /** A secret reference. */
+  readonly password?: string;
 }
 
 /** Information that identifies a node's server process when its host is inspected. */

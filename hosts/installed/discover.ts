@@ -3,6 +3,7 @@ import { type ArtifactSpec, type EffectContext, listed, type NodeSpec } from '..
 import type { DiscoveredProcess } from '../../core/ports/discovery.js';
 import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
+import type { ScriptsForHost } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { digestEntries } from '../artifact-digest.js';
 import { createNodeBinder, type InstalledNode } from './node.js';
@@ -19,6 +20,8 @@ export interface FoundHost {
   readonly host: Partial<InstalledHostSettings>;
   readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
   readonly decide: readonly string[];
+  /** Set if Patroni manages a server that was discovered without the Patroni REST API. */
+  readonly isUnderPatroni?: true;
 }
 
 /** Maps the output of `uname -m` to the architecture names in Go release archives. */
@@ -31,10 +34,12 @@ const findInstallation = loadScript(import.meta.url, './find-installation.sh');
 interface DiscoveredNode {
   readonly id: string;
   readonly version?: string;
-  /** The target version of the upgrade. */
+  /** The target version of the upgrade, or `latest`. */
   readonly to?: string | undefined;
   readonly process: DiscoveredProcess;
 }
+
+const isExactVersion = (to: string | undefined): to is string => to !== undefined && to !== 'latest';
 
 /** Returns the non-empty values that the scripts printed for a key. */
 type HostFacts = (key: string) => string[];
@@ -48,6 +53,7 @@ export async function discoverHost(
   connection: HostConnection,
   node: DiscoveredNode,
   ctx: EffectContext,
+  scripts?: ScriptsForHost,
 ): Promise<FoundHost> {
   const { process } = node;
   const settings: InstalledHostSettings = {
@@ -59,13 +65,13 @@ export async function discoverHost(
     package: { kind: 'apt', name: 'unknown' },
   };
   const spec: NodeSpec = { id: node.id, group: 'default', address: 'unknown:1', host: settings };
-  const host = createNodeBinder()(spec, ctx);
+  const host = createNodeBinder(scripts)(spec, ctx);
   const facts = await collectFacts(host, node);
   const installer = detectInstaller(facts, process);
   const artifacts = installer ? await findArtifacts(host, installer, facts, node) : {};
   const decide = reviewItems(facts, process);
   if (!installer) decide.push('could not detect how the server binary was installed: set host.package');
-  if (node.to !== undefined && artifacts[node.to] === undefined)
+  if (isExactVersion(node.to) && artifacts[node.to] === undefined)
     decide.push(
       `version ${node.to} is not available on this host (available versions: ${listed(Object.keys(artifacts)) || 'none'})`,
     );
@@ -80,7 +86,12 @@ export async function discoverHost(
     ...(user !== undefined && { user }),
     ...(keepsStateInDataDir && { record: `${dataDir}/.rollgate` }),
   };
-  return { host: detected, artifacts, decide };
+  return {
+    host: detected,
+    artifacts,
+    decide,
+    ...(facts('patroni-unit').length > 0 && { isUnderPatroni: true }),
+  };
 }
 
 /** Inspects the server process and, if it is running, its data directory and installation. */
@@ -179,7 +190,7 @@ async function findArtifacts(
       const version = extractVersion(basename(path));
       if (version !== undefined) artifacts[version] ??= { path };
     }
-    if (node.to !== undefined) artifacts[node.to] ??= { path: defaultReleaseDir(file, node.to) };
+    if (isExactVersion(node.to)) artifacts[node.to] ??= { path: defaultReleaseDir(file, node.to) };
   }
   return artifacts;
 }

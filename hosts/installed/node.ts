@@ -34,8 +34,9 @@ export interface InstalledNode extends InstalledHostSettings {
 /**
  * Returns a function that binds a node to an operation. Bound nodes share one pool of shells for each host.
  */
-export function createNodeBinder(): (node: NodeSpec, ctx: EffectContext) => InstalledNode {
-  const scriptsOn = createScripts();
+export function createNodeBinder(
+  scriptsOn = createScripts(),
+): (node: NodeSpec, ctx: EffectContext) => InstalledNode {
   return (node, ctx) => {
     const settings = parseHostSettings(InstalledHostSettings, node);
     const bind =

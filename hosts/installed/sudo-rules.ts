@@ -58,10 +58,21 @@ function matchesCommand(rule: string, [binary = '', ...args]: readonly string[])
   const file = globToRegExp(path.endsWith('/') ? `${path}*` : path, '[^/]');
   if (!searchPath.some((directory) => file.test(binary.startsWith('/') ? binary : `${directory}/${binary}`)))
     return false;
+  // Since sudo 1.9.10, arguments between `^` and `$` are a regular expression.
+  if (ruleArgs?.startsWith('^') && ruleArgs.endsWith('$')) return matchesRegExp(ruleArgs, args.join(' '));
   return (
     ruleArgs === undefined ||
     (ruleArgs === '""' ? args.length === 0 : globToRegExp(ruleArgs, '.').test(args.join(' ')))
   );
+}
+
+function matchesRegExp(pattern: string, text: string): boolean {
+  try {
+    return new RegExp(pattern).test(text);
+  } catch {
+    // JavaScript rejects some POSIX expressions. Another rule must then permit the command.
+    return false;
+  }
 }
 
 /** Converts an `fnmatch` pattern. A character after any number of backslashes is literal. */

@@ -5,7 +5,12 @@ import {
   RollgateError,
   type SecretResolver,
 } from '../../core/index.js';
-import type { DiscoveredCluster, DiscoveredNode, DiscoveredProcess } from '../../core/ports/discovery.js';
+import type {
+  DiscoveredCluster,
+  DiscoveredNode,
+  DiscoveredProcess,
+  DiscoveryLogin,
+} from '../../core/ports/discovery.js';
 import { NodeName, NodeSpec } from '../../core/spec.js';
 import { createEtcdClient, settingsOf } from './client.js';
 import { certificateFault } from './certificates.js';
@@ -25,11 +30,13 @@ export async function discoverEtcd(
   url: URL,
   tls: { readonly ca?: string; readonly cert?: string; readonly key?: string },
   secrets: SecretResolver,
+  login: DiscoveryLogin = {},
 ): Promise<DiscoveredCluster> {
   const client = createEtcdClient(secrets);
   const connection = {
     ...(url.protocol === 'https:' && { tls }),
     ...(url.username !== '' && { user: decodeURIComponent(url.username), password: 'env:ETCD_PASSWORD' }),
+    ...login,
   };
   // The client addresses nodes through a cluster specification, so wrap the URL in a provisional one.
   const first = NodeSpec.parse({
@@ -78,6 +85,7 @@ async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly
         'SYSTEM_REFUSED',
         `could not authenticate to ${address}: ${messageOf(error)}`,
         remedy,
+        { cause: error },
       );
     }
     throw (

@@ -1,6 +1,11 @@
 import { userInfo } from 'node:os';
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
-import type { FindFixedAddress, DiscoveredCluster, DiscoveredNode } from '../../core/ports/discovery.js';
+import type {
+  FindFixedAddress,
+  DiscoveredCluster,
+  DiscoveredNode,
+  DiscoveryLogin,
+} from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
 import { findRepmgr } from './upgrade/repmgr/metadata.js';
 import { senders } from './server/objects.js';
@@ -63,10 +68,11 @@ export async function discoverPostgres(
   text: string,
   secrets: SecretResolver,
   findOwnAddress?: FindFixedAddress,
+  login: DiscoveryLogin = {},
 ): Promise<DiscoveredCluster> {
   const conninfo = requireConninfo(text);
   const sessions = createSessions(secrets);
-  return discoverFromSeed(sessions, await findSeed(sessions, conninfo), findOwnAddress);
+  return discoverFromSeed(sessions, await findSeed(sessions, conninfo, login), findOwnAddress);
 }
 
 /** The server from which discovery starts, with the settings that connected successfully. */
@@ -166,14 +172,19 @@ interface Replica {
 }
 
 /** Queries the first host that accepts a connection. If none does, this throws the last error. */
-async function findSeed(sessions: Sessions, conninfo: Conninfo): Promise<SeedServer> {
+async function findSeed(sessions: Sessions, conninfo: Conninfo, login: DiscoveryLogin): Promise<SeedServer> {
   let lastError: unknown;
   for (const { host, hostaddr, port } of targetsOf(conninfo)) {
     // A path is a Unix socket directory, which only local processes can use.
     const name = (hostaddr || host || process.env['PGHOST'] || 'localhost').replace(/^\/.*/, 'localhost');
     const address = formatAddress(name, port || process.env['PGPORT'] || defaultPort);
     try {
-      const settings = await negotiateTls(sessions, toSettings(conninfo), address, sslModeIn(conninfo));
+      const settings = await negotiateTls(
+        sessions,
+        { ...toSettings(conninfo), ...login },
+        address,
+        sslModeIn(conninfo),
+      );
       return { address, settings, info: await queryServerInfo(sessions, settings, address) };
     } catch (error) {
       lastError = error;
@@ -307,11 +318,12 @@ async function discoverReplica(
       `this replica connects to the primary with the application_name "${follower.name}"${isShared ? ', which another replica also uses' : ''}. Set application_name=${id} in its primary_conninfo. ${applicationNameHint(id)}`,
     );
   }
+  const naming = { id, ...(id !== follower.name && { unconfirmedId: 'replica' as const }) };
   try {
     const info = await queryServerInfo(sessions, settings, address);
     if (info.inRecovery && info.identity === identity)
       return {
-        node: { id, decide: reviewNotes, ...toDiscoveredNode(address, info) },
+        node: { ...naming, decide: reviewNotes, ...toDiscoveredNode(address, info) },
         upstream: upstreamOf(info, address),
       };
     reviewNotes.push('the server at this address is not a replica of the primary. Correct the address');
@@ -319,7 +331,12 @@ async function discoverReplica(
     reviewNotes.push(`check the address of this node: ${messageOf(error)}`);
   }
   return {
-    node: { id, address, decide: reviewNotes, process: { program: 'postgres', file: 'postmaster.pid' } },
+    node: {
+      ...naming,
+      address,
+      decide: reviewNotes,
+      process: { program: 'postgres', file: 'postmaster.pid' },
+    },
   };
 }
 
@@ -329,7 +346,7 @@ function choosePrimaryId(
   address: string,
   taken: readonly string[],
   nameInRepmgr: string | undefined,
-): Pick<DiscoveredNode, 'id' | 'decide'> {
+): Pick<DiscoveredNode, 'id' | 'decide' | 'unconfirmedId'> {
   const isFree = (name: string | undefined): name is string =>
     name !== undefined && !taken.includes(name) && NodeName.safeParse(name).success && name !== 'walreceiver';
   const configured = tryParse(() => parseConninfo(info.conninfo).get('application_name'));
@@ -344,6 +361,7 @@ function choosePrimaryId(
   if (listed.every((name) => name === '*')) return { id: derived, decide: [] };
   return {
     id: derived,
+    unconfirmedId: 'primary',
     decide: [
       `this node will use "${derived}" as its application_name when it becomes a replica. Choose a node ID that is listed in synchronous_standby_names`,
     ],

@@ -57,24 +57,18 @@ export function discoverCommand(cli: Cli): Command {
     .option('--key <file>', 'Client private key for HTTPS')
     .action(
       cli.action(async (invocation, args: readonly string[], options: DiscoverOptions) => {
-        const { name, login, sshConfig, to, major, ca, cert, key } = options;
+        const { name, login, sshConfig, to, major } = options;
         if (major === undefined && options.targetHosts !== undefined)
           throw new RollgateError(
             'USAGE',
             '--target-hosts requires --major',
             'Specify the target major version, such as --major 18.',
           );
-        // Use absolute paths, because workers have a different working directory.
-        const tls = Object.fromEntries(
-          Object.entries({ ca, cert, key }).flatMap(([option, file]) =>
-            file === undefined ? [] : [[option, resolve(file)]],
-          ),
-        );
         // Import the worker lazily, because it loads the native Temporal module and the database drivers.
         const { discoverCluster, discoverUpgrade } = await import('../../../worker/index.js');
         const request = {
           url: parseAddress(args),
-          tls,
+          tls: tlsFiles(options),
           login,
           sshConfig,
           signal: invocation.context.signal,
@@ -103,8 +97,20 @@ export function discoverCommand(cli: Cli): Command {
     );
 }
 
+/** Returns absolute paths, because workers have a different working directory. */
+export const tlsFiles = ({
+  ca,
+  cert,
+  key,
+}: Pick<DiscoverOptions, 'ca' | 'cert' | 'key'>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries({ ca, cert, key }).flatMap(([option, file]) =>
+      file === undefined ? [] : [[option, resolve(file)]],
+    ),
+  );
+
 /** Parses the address argument. A leading system name, as in `etcd https://db-1:2379`, is ignored. */
-function parseAddress(args: readonly string[]): URL | string {
+export function parseAddress(args: readonly string[]): URL | string {
   const text = args.at(-1) ?? '';
   // A libpq URI or `key=value` string stays unparsed, because it can list several hosts.
   if (/^(postgres(ql)?:\/\/|\w+ *= *\S)/.test(text) && args.length <= 2) return text;
@@ -116,7 +122,7 @@ function parseAddress(args: readonly string[]): URL | string {
   );
 }
 
-function checkName(text: string): string {
+export function checkName(text: string): string {
   const parsed = Name.safeParse(text);
   if (parsed.success) return parsed.data;
   throw new RollgateError(

@@ -23,6 +23,9 @@ type HostConnection = z.infer<typeof hostSettings.installed>['machine'];
 
 /** The sudoers lines that the SSH user needs on one host, and the nodes and proxies that require them. */
 interface HostAccess {
+  readonly machine: HostConnection;
+  /** The groups to which the SSH user must belong. */
+  readonly groups: Set<string>;
   readonly nodes: string[];
   readonly routers: string[];
   readonly lines: Set<string>;
@@ -78,11 +81,18 @@ export function hostAccessCommand(cli: Cli): Command {
 }
 
 /** Collects the required permissions by host, because a proxy can share a host with a node. */
-function collectAccess(clusters: readonly ClusterSpec[], login: string): Iterable<HostAccess> {
+export function collectAccess(clusters: readonly ClusterSpec[], login: string): HostAccess[] {
   const byHost = new Map<string, HostAccess>();
   const add = (machine: HostConnection, rulesFor: (sshUser: string) => string): HostAccess => {
     const key = JSON.stringify(machine);
-    const access = byHost.get(key) ?? { nodes: [], routers: [], lines: new Set(), once: new Set() };
+    const access = byHost.get(key) ?? {
+      machine,
+      groups: new Set(),
+      nodes: [],
+      routers: [],
+      lines: new Set(),
+      once: new Set(),
+    };
     for (const line of rulesFor(sshUserOf(machine) ?? login).split('\n'))
       if (line !== '') access.lines.add(line);
     byHost.set(key, access);
@@ -111,15 +121,16 @@ function collectAccess(clusters: readonly ClusterSpec[], login: string): Iterabl
         const access = add(machine, (sshUser) => (user === undefined ? '' : runAsRule(sshUser, user)));
         // Without `user`, rollgate accesses the HAProxy socket through group membership instead of sudo.
         const hostName = machine.kind === 'ssh' ? machine.destination : 'the HAProxy host';
-        if (user === undefined)
+        if (user === undefined) {
+          access.groups.add('haproxy');
           access.once.add(
             `To grant access to the HAProxy socket, run once on ${hostName}: usermod -aG haproxy ${sshUserOf(machine) ?? login}`,
           );
-        else access.routers.push('HAProxy');
+        } else access.routers.push('HAProxy');
       }
     }
   }
-  return byHost.values();
+  return [...byHost.values()];
 }
 
 const sshUserOf = (machine: HostConnection): string | undefined =>

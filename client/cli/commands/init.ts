@@ -1,6 +1,65 @@
-import { Command } from 'commander';
+import { resolve } from 'node:path';
+import { Command, InvalidArgumentError } from 'commander';
+import { VersionText } from '../../../core/spec.js';
 import type { Cli } from '../cli.js';
+import { initialize, type InitOptions } from '../init/initialize.js';
+import { checkName, parseAddress } from './discover.js';
 
-export function initCommand(_cli: Cli): Command {
-  return new Command('init');
+export function initCommand(cli: Cli): Command {
+  return new Command('init')
+    .description(
+      'Set up a running cluster for upgrades, and show the plan.\n\nrollgate discovers the cluster, asks for what it cannot detect, and writes the cluster file. With --admin-user, it also installs the sudo rules. It prompts before every change to a host, and is safe to repeat.',
+    )
+    .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL or etcd client URL of any node')
+    .option('--admin-user <user>', 'SSH user that can run any command with sudo, or root')
+    .option('--login <user>', 'SSH user for upgrades; created if it is missing (default: the admin user)')
+    .option('--to <version>', 'Target version of the plan', parseTarget, 'latest')
+    .option(
+      '--release <location>',
+      'For standalone binaries, the URL of the release archive or its directory on the hosts',
+    )
+    .option('--name <name>', 'Cluster name (default: detected)', checkName)
+    .option('-f, --file <file>', 'Cluster file to write', 'cluster.yaml')
+    .option('--overwrite', 'Replace an existing cluster file')
+    .option('--user <name>', 'Database user (default: from the address, or postgres)')
+    .option('--password-file <file>', 'File that contains the database password')
+    .option('--sudo-password-file <file>', 'File that contains the sudo password of the admin user')
+    .option('--patroni-user <name>', 'User of the Patroni REST API')
+    .option('--patroni-password-file <file>', 'File that contains the password of the Patroni REST API')
+    .option(
+      '--host-key <fingerprint>',
+      'Trust the unknown SSH host key with this SHA256 fingerprint; repeatable',
+      (key: string, others: readonly string[] | undefined) => [...(others ?? []), key],
+    )
+    .option('--accept-host-keys', 'Trust all unknown SSH host keys')
+    .option('--proxy-hosts <hosts>', 'Comma-separated hosts that run PgBouncer or HAProxy, or "none"')
+    .option('--rename-replicas', 'Set a unique application_name on replicas that lack one')
+    .option('--write-pgpass', 'Store the database password in .pgpass on the PgBouncer hosts')
+    .option('--no-write-pgpass', 'Do not store the database password on the PgBouncer hosts')
+    .option(
+      '--answer <key=value>',
+      'Answer a question about one node or host, such as db-2.dataDir=/data; repeatable',
+      parseAnswer,
+    )
+    .option('-y, --yes', 'Install the account and the sudo rules without a confirmation prompt')
+    .option('--ssh-config <file>', 'SSH configuration file', (file) => resolve(file))
+    .option('--ca <file>', 'CA bundle for HTTPS')
+    .option('--cert <file>', 'Client certificate for HTTPS')
+    .option('--key <file>', 'Client private key for HTTPS')
+    .action(
+      cli.action(async (invocation, args: readonly string[], options: InitOptions) =>
+        initialize(invocation, parseAddress(args), options),
+      ),
+    );
+}
+
+function parseTarget(text: string): string {
+  if (text === 'latest' || VersionText.safeParse(text).success) return text;
+  throw new InvalidArgumentError('Expected a version such as 17.10, or "latest".');
+}
+
+function parseAnswer(text: string, others: InitOptions['answer']): InitOptions['answer'] {
+  const [, key, value] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+  if (key === undefined || value === undefined) throw new InvalidArgumentError('Expected KEY=VALUE.');
+  return { ...others, [key]: value };
 }

@@ -1,9 +1,10 @@
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../../core/index.js';
-import type { DiscoveredCluster, DiscoveredNode } from '../../../core/ports/discovery.js';
+import type { DiscoveredCluster, DiscoveredNode, DiscoveryLogin } from '../../../core/ports/discovery.js';
 import { ClusterSpec as ClusterSchema, Name } from '../../../core/spec.js';
 import { queryServerInfo, toDiscoveredNode, negotiateTls } from '../discover.js';
+import { isPasswordError } from '../discover-login.js';
 import { formatAddress } from '../server/conninfo.js';
-import { causeMessageOf, createSessions } from '../server/sessions.js';
+import { createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
@@ -36,7 +37,9 @@ export async function discoverPatroni(
   url: URL,
   tls: Tls,
   secrets: SecretResolver,
+  overrides: DiscoveryLogin = {},
 ): Promise<DiscoveredCluster> {
+  const postgresLogin = { ...defaultLogin, ...overrides };
   const client = createPatroniClient(secrets);
   const cluster = stubCluster(url, tls);
   const [{ patroni }, { members }] = await Promise.all([
@@ -73,11 +76,12 @@ export async function discoverPatroni(
   );
   // A failed query normally becomes a note on its node. If all failed and one mentions a password, the
   // operator can get a complete result by supplying credentials, so discovery fails instead.
-  if (errors.length === members.length && errors.some((error) => /password/i.test(causeMessageOf(error)))) {
+  if (errors.length === members.length && errors.some(isPasswordError)) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `PostgreSQL authentication failed for ${postgresLogin.user}: ${messageOf(errors[0])}`,
       'Set PGPASSWORD, and set PGUSER if the superuser is not postgres. Then run the command again.',
+      { cause: errors.find(isPasswordError) },
     );
   }
   const isApiUserGuessed = login !== undefined && process.env[apiUser] === undefined;
@@ -102,7 +106,7 @@ export async function discoverPatroni(
  */
 const [apiUser, apiPassword] = ['PATRONI_RESTAPI_USERNAME', 'PATRONI_RESTAPI_PASSWORD'];
 
-const loginHint = `the Patroni REST API requires authentication for changes. Check that settings.patroni.login matches restapi.authentication, and set ${apiPassword} in the environment of the workers`;
+export const loginHint = `the Patroni REST API requires authentication for changes. Check that settings.patroni.login matches restapi.authentication, and set ${apiPassword} in the environment of the workers`;
 
 /**
  * Returns the `login` setting if the REST API requires one. Only write requests are authenticated, so this
@@ -120,7 +124,7 @@ async function detectLogin(client: PatroniClient, cluster: ClusterSpec): Promise
 }
 
 // The PostgreSQL login. `env:NAME` is a secret reference, which keeps the password out of the output.
-const postgresLogin = {
+const defaultLogin = {
   user: process.env['PGUSER'] ?? 'postgres',
   ...(process.env['PGPASSWORD'] !== undefined && { password: 'env:PGPASSWORD' }),
 };
@@ -151,7 +155,7 @@ const stubCluster = (url: URL, tls: Tls): ClusterSpec =>
     // The schema requires an address and a host, but requests go to `patroni.addresses`.
     nodes: [{ id: entryNode, address: `${url.hostname}:5432`, host: { kind: 'unknown' } }],
     settings: {
-      ...postgresLogin,
+      ...defaultLogin,
       manager: 'patroni',
       patroni: { addresses: { [entryNode]: `${url.hostname}:${portOf(url)}` }, ...tlsSettings(url, tls) },
     },

@@ -25,6 +25,12 @@ attach_to_patroni() {
     arguments=$(print_proc_entries "$cmdline" 2>/dev/null)
     patroni_binary=$(echo "$arguments" | grep -m 1 -E '(^|/)patroni$') || continue
     patroni_config=$(echo "$arguments" | tail -n 1)
+    # Relative paths on the command line refer to the working directory of Patroni.
+    working_dir=$(readlink "$process_dir/cwd")
+    case $patroni_config in /*) ;; *) patroni_config=${working_dir%/}/$patroni_config ;; esac
+    case $patroni_binary in [!/]*/*) patroni_binary=${working_dir%/}/$patroni_binary ;; esac
+    # An empty last argument would select the working directory itself.
+    [ "$patroni_config" != "${working_dir%/}/" ] || continue
     # With a data directory such as /data/patroni, the calling script matches too, and all data would be searched.
     [ "$patroni_config" != "$wanted_dir" ] || continue
     # The systemd unit may pass settings, especially credentials, through Environment= and EnvironmentFile=.

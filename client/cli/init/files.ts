@@ -1,0 +1,66 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { messageOf, RollgateError } from '../../../core/index.js';
+import type { Questions } from '../../../discovery/setup/index.js';
+import type { CliContext } from '../cli.js';
+
+/* Writes the cluster file and the password files of `rollgate init`. */
+
+/**
+ * Returns a path outside the directory of the cluster file, which is often under version control. The path depends
+ * on the addresses of the nodes, because cluster names and file names are reused.
+ */
+export function passwordPath(env: CliContext['env'], account: string, addresses: readonly string[]): string {
+  const id = createHash('sha256').update(addresses.toSorted().join()).digest('hex').slice(0, 12);
+  return resolve(
+    env['XDG_CONFIG_HOME'] || join(homedir(), '.config'),
+    'rollgate/passwords',
+    `${id}-${encodeURIComponent(account)}`,
+  );
+}
+
+export async function savePassword(path: string, password: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await writeAtomically(path, `${password}\n`, 0o600);
+}
+
+/** @throws USAGE if the file exists with other contents and the operator does not agree to replace it. */
+export async function saveClusterFile(
+  questions: Questions,
+  file: string,
+  text: string,
+  overwrite?: boolean,
+): Promise<void> {
+  if (existsSync(file)) {
+    if ((await readFile(file, 'utf8').catch(failedToWrite(file))) === text) {
+      questions.tell(`${file} is up to date.`);
+      return;
+    }
+    const flags = '--overwrite, or --file with another name';
+    if (!(
+      overwrite ?? (await questions.confirm(`${file} exists with different contents. Replace it?`, flags))
+    ))
+      throw new RollgateError('USAGE', `${file} already exists and was not changed`, `Pass ${flags}.`);
+  }
+  await writeAtomically(file, text, 0o666).catch(failedToWrite(file));
+  questions.tell(`Wrote ${file}`);
+}
+
+const failedToWrite =
+  (file: string) =>
+  (error: unknown): never => {
+    throw new RollgateError(
+      'USAGE',
+      `could not write ${file}: ${messageOf(error)}`,
+      'Pass --file with a writable path.',
+    );
+  };
+
+async function writeAtomically(path: string, text: string, mode: number): Promise<void> {
+  const temporary = `${path}.${randomUUID()}`;
+  await writeFile(temporary, text, { mode, flag: 'wx' });
+  await rename(temporary, path);
+}

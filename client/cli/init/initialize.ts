@@ -1,0 +1,95 @@
+import { stringify } from 'yaml';
+import { apiVersion, RollgateError } from '../../../core/index.js';
+import type { Questions, SetupContext, SetupOptions } from '../../../discovery/setup/index.js';
+import { checkCluster, parseSpecs } from '../../../spec/index.js';
+import type { Invocation } from '../cli.js';
+import { tlsFiles } from '../commands/discover.js';
+import { collectAccess } from '../commands/host-access.js';
+import { planUpgrade } from '../commands/upgrade.js';
+import { fileArguments } from '../options.js';
+import { exitCodes } from '../print-error.js';
+import { passwordPath, saveClusterFile, savePassword } from './files.js';
+import { createQuestions } from './questions.js';
+
+export type InitOptions = SetupOptions &
+  SetupContext['tls'] & { readonly file: string; readonly overwrite?: boolean };
+
+/**
+ * Runs `rollgate init`: drafts the configuration, writes the cluster file and its passwords, grants the permissions
+ * on the hosts, and prints the plan. Returns the exit code.
+ */
+export async function initialize(
+  invocation: Invocation,
+  address: URL | string,
+  given: InitOptions,
+): Promise<number> {
+  const { env, signal } = invocation.context;
+  const questions = createQuestions(invocation.context);
+  const options = { ...given, adminUser: await chooseAdmin(questions, given) };
+  const { file } = options;
+  // Import these lazily, because they load the database drivers.
+  const { draftCluster, grantAccess, offerPgpass, SetupHosts } =
+    await import('../../../discovery/setup/index.js');
+  const ctx = { signal, heartbeat: () => undefined, runId: 'init' };
+  const setup = { options, tls: tlsFiles(options), env, questions, ctx };
+  const hosts = new SetupHosts(setup);
+  const passwords = new Map<string, string>();
+  const { name, spec, to, password } = await draftCluster(
+    setup,
+    hosts,
+    address,
+    ({ nodes }, account, secret) => {
+      const path = passwordPath(
+        env,
+        account,
+        nodes.map((node) => node.address),
+      );
+      passwords.set(path, secret);
+      return path;
+    },
+  );
+
+  const text = stringify(
+    { apiVersion, kind: 'Cluster', metadata: { name }, spec },
+    { lineWidth: 0, singleQuote: true, aliasDuplicateObjects: false },
+  );
+  const cluster = checkCluster(parseSpecs([{ file, text }]), 'Run "rollgate init" again.');
+  await saveClusterFile(questions, file, text, options.overwrite);
+  for (const [path, secret] of passwords) {
+    await savePassword(path, secret);
+    questions.tell(`Saved the password in ${path} (unencrypted, mode 0600). ${file} refers to that file.`);
+  }
+
+  if (options.adminUser === undefined) {
+    questions.tell(
+      `No sudo rules are installed without --admin-user. To print them, run: rollgate host-access ${fileArguments({ file: [file] })}`,
+    );
+  } else {
+    await grantAccess(setup, hosts.connected, cluster, (login) => collectAccess([cluster], login));
+    if (password !== undefined) await offerPgpass(setup, hosts.connected, cluster, password);
+  }
+
+  questions.tell(`Planning the upgrade of ${name}`);
+  const { refusals } = await planUpgrade(invocation, file, { to });
+  return refusals.every(({ acceptAs }) => acceptAs !== undefined) ? exitCodes.done : exitCodes.failed;
+}
+
+/** Returns the administrator account, if any, and validates both account names, which become part of sudo rules. */
+async function chooseAdmin(
+  questions: Questions,
+  { adminUser, login }: InitOptions,
+): Promise<string | undefined> {
+  const answer =
+    adminUser ??
+    (await questions.text('SSH user that can install sudo rules on the hosts', '--admin-user USER', 'none'));
+  const invalid = [answer, login].find(
+    (user) => user !== undefined && !/^(?!ALL$)[a-z_][\w.-]*$/i.test(user),
+  );
+  if (invalid !== undefined)
+    throw new RollgateError(
+      'USAGE',
+      `invalid SSH user "${invalid}"`,
+      'Specify a user name without a host, such as admin.',
+    );
+  return answer === 'none' ? undefined : answer;
+}

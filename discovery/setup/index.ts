@@ -1,0 +1,7 @@
+/* The steps of `rollgate init` that connect to the database or its hosts. */
+
+export type { Questions, SetupContext, SetupOptions } from './context.js';
+export { draftCluster } from './draft.js';
+export { grantAccess } from './grant-access.js';
+export { SetupHosts } from './hosts.js';
+export { offerPgpass } from './pgpass.js';
