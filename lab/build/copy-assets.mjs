@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 
 const assetsIn = (directory) =>
   readdirSync(directory, { recursive: true }).filter((path) => /\.(sh|css)$/.test(path));
-for (const directory of ['shell', 'hosts', 'routers', 'systems', 'report']) {
+for (const directory of ['shell', 'hosts', 'routers', 'systems', 'report', 'discovery']) {
   for (const path of assetsIn(directory)) cpSync(`${directory}/${path}`, `dist/${directory}/${path}`);
 }
 for (const path of assetsIn('dist')) {
