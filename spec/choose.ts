@@ -189,7 +189,7 @@ export function checkTarget(
 ): { cluster: ClusterSpec; upgrade: RollingUpgradeSpec } {
   const hint =
     specs.formations.size === 0
-      ? ' To plan and run an upgrade with only a cluster file, use: rollgate upgrade FILE --to VERSION'
+      ? ' To upgrade with only a cluster file, use "rollgate plan FILE --to VERSION" or "rollgate upgrade FILE --to VERSION".'
       : ' To run the ClusterFormation in these files, use "rollgate form".';
   const { cluster, document } = selectRun(specs, 'RollingUpgrade', specs.upgrades, name, hint);
   return { cluster, upgrade: document };

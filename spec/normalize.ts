@@ -79,8 +79,11 @@ function couldAccept(schema: Schema, value: unknown): boolean {
 }
 
 /** Returns whether a string can look like a number, as a version, a label or a command argument can. */
-const takesNumericText = (schema: Schema): boolean =>
-  couldAccept(schema, '17') && new RegExp(schema.pattern ?? '').test('17');
+function takesNumericText(schema: Schema): boolean {
+  const { pattern = '' } = schema;
+  // JSON Schema omits the flags of a plugin's pattern, and Unicode escapes require one.
+  return couldAccept(schema, '17') && new RegExp(pattern, /\\[pPu]\{/.test(pattern) ? 'u' : '').test('17');
+}
 
 /**
  * Requires a time zone for a date and time. The caller exempts the canonical spelling, whose default of UTC existing

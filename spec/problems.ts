@@ -109,6 +109,15 @@ function badValue(
   if (typeof value === 'string' && expected.includes(secretSyntax)) return plainSecret(document, path);
   const asText = expectsString(expected) && (typeof value === 'number' || typeof value === 'boolean');
   if (asText) return unquoted(document, path, value, expected);
+  if (
+    typeof value === 'string' &&
+    /^-?\d+(\.\d+)?$/.test(value) &&
+    /^(a number|an integer|a positive integer)/.test(expected)
+  )
+    return problemAt(document, path, {
+      message: `found ${showValue(value, path)} in quotes, but expected ${expected}`,
+      remedy: 'Remove the quotes.',
+    });
   const suggestion = typeof value === 'string' ? didYouMean(value, options) : undefined;
   return problemAt(document, path, {
     message: `found ${showValue(value, path)}, but expected ${expected}`,

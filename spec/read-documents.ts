@@ -25,7 +25,9 @@ export function readDocuments({ file, text, isGenerated }: Source): {
   problems: readonly SpecProblem[];
 } {
   const lines = isGenerated ? undefined : new LineCounter();
-  const parsed = parseAllDocuments(text, {
+  // The parser does not recognize a lone carriage return as a line break.
+  const source = text.includes('\n') ? text : text.replaceAll('\r', '\n');
+  const parsed = parseAllDocuments(source, {
     lineCounter: lines,
     prettyErrors: false,
     version: '1.2',
@@ -49,7 +51,12 @@ export function readDocuments({ file, text, isGenerated }: Source): {
         'Add a document that starts with "apiVersion: rollgate/v1". For examples, see docs/examples/postgres.',
     });
   }
-  if (problems.length > 0) return { documents: [], problems };
+  if (problems.length > 0) {
+    const causes = textDefects
+      .filter(({ pattern }) => pattern.test(source))
+      .map((defect) => problemAtOffset({ file, lines }, source.search(defect.pattern), defect));
+    return { documents: [], problems: [...causes, ...problems] };
+  }
   const documents = nonEmpty.flatMap((yaml) => {
     const keyErrors = convertKeysToText(yaml);
     for (const { code, offset, key } of keyErrors) {
@@ -78,6 +85,20 @@ export function readDocuments({ file, text, isGenerated }: Source): {
 /** Returns whether a document is empty or contains only comments, as after a trailing `---`. */
 const isEmpty = (contents: unknown): boolean =>
   contents === null || (isScalar(contents) && contents.value === null);
+
+/** Causes of syntax errors that the parser reports misleadingly or on another line. */
+const textDefects = [
+  {
+    pattern: /^```/m,
+    message: 'found a Markdown code fence',
+    remedy: 'Remove the lines that start with ```.',
+  },
+  {
+    pattern: /(?<=^|[:-]) {0,80}\u00a0/m,
+    message: 'found a no-break space (U+00A0), which YAML does not treat as a space',
+    remedy: 'Replace each no-break space with an ordinary space.',
+  },
+];
 
 const indentation = {
   message: 'inconsistent indentation',

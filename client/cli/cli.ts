@@ -1,6 +1,7 @@
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import { aligned } from '../../core/format.js';
+import { hideUrlTokens } from '../../core/hooks/hide-urls.js';
 import { connectEmbedded } from '../../embedded/connect.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { ConnectEmbedded } from '../session.js';
@@ -63,10 +64,10 @@ export function createCli(context: CliContext, program: Command): Cli {
       () => connectEmbedded(globals, { ...context, log }),
     );
     const print = (line: string): void => void context.stdout.write(`${line}\n`);
-    const jsonLine = (value: unknown): void => print(JSON.stringify(value));
+    const jsonLine = (value: unknown): void => print(JSON.stringify(value, hideUrlTokens));
     const data: Invocation['data'] = (value, text) => {
       if (globals.output === 'ndjson') jsonLine(value);
-      else print(globals.output === 'json' ? JSON.stringify(value, undefined, 2) : text);
+      else print(globals.output === 'json' ? JSON.stringify(value, hideUrlTokens, 2) : text);
     };
     return {
       ...globals,

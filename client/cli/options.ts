@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentUser } from '../current-user.js';
 import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
 import { formerMajorUpgradeFlag } from '../../spec/former-spellings.js';
+import { shellQuote } from './shell-quote.js';
 
 /*
  * Options and argument parsers that several commands share, and helpers that repeat the user's arguments in
@@ -118,10 +119,6 @@ export const stateWithFiles = (state: RunState, files: FileOptions): RunState =>
   resumeHint: withFiles(state.resumeHint, files),
   leftUndone: state.leftUndone.map((l) => ({ ...l, command: withFiles(l.command, files) })),
 });
-
-/** Quotes an argument for a POSIX shell if necessary. */
-const shellQuote = (text: string): string =>
-  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 
 export interface FollowOptions {
   readonly wait?: boolean;

@@ -48,7 +48,7 @@ spec:
         dataDir: /var/lib/postgresql/17/main
         user: postgres
 
-  # The packages to install for each version. Quote versions, because YAML reads 17.10 as the number 17.1.
+  # The packages to install for each version.
   # For a version that is not listed, rollgate uses the packages in the hosts' repositories.
   artifacts:
     '17.5': { packages: { postgresql-17: '17.5-1.pgdg12+1' } }

@@ -225,6 +225,16 @@ describe('R-SAGA-6: release train commands', () => {
     expect(code).toBe(exitCode);
   });
 
+  it.each(['json', 'ndjson'])('status hides the tokens in URLs in %s output', async (format) => {
+    const url = 'https://ops.example/hunter2Canary';
+    const { spec } = trains.halted;
+    const upgrade = { ...spec.upgrade, checks: [{ name: 'smoke', http: { url } }] };
+    const train = { ...trains.halted, spec: { ...spec, upgrade, notify: [{ webhook: url }] } };
+    const { stdout } = await rollgate(['train', 'status', name, '--output', format], fakeTrain(train));
+    expect(stdout).toContain('https://ops.example/');
+    expect(stdout).not.toContain('hunter2Canary');
+  });
+
   it('status lists clusters that need attention, or every cluster with --all', async () => {
     const rows = async (...more: string[]) =>
       (await rollgate(['train', 'status', name, ...more], fakeTrain(trains.halted))).stdout.match(/^db-\d/gm);

@@ -133,6 +133,7 @@ describe('R-SPEC-2: alternative spellings', () => {
     ['soak: 1M', '"1M"'],
     ['soak: 1h30', '"1h30"'],
     ['soak: 5\u00a0min', '"5<U+00A0>min"'],
+    ['probe: { writers: "4" }', '"4" in quotes'],
     ['restart: maybe', '"maybe"'],
     ['max lag: 1B', '"max lag"'],
     ['windows: [{ days: [Mon-Fri, Sab], from: 9am, to: 5pm, timezone: UTC }]', 'days[1]: found "Sab"'],
@@ -176,6 +177,17 @@ describe('R-SPEC-2: unquoted versions and merge keys', () => {
     ['x-a: { 17.10: a, "17.10": b }', 'duplicate key "17.10"'],
     ['x-a: &a { soak: long }\n  <<: *a', 'f:7:19 spec.soak'],
   ])('rejects %j', (line, cause) => expect(() => readUpgrade(line)).toThrow(cause));
+});
+
+describe('R-SPEC-2: pasted text', () => {
+  it('can have carriage returns as line breaks', () => {
+    expect(read(cluster().replaceAll('\n', '\r'))).toEqual(read(cluster()));
+  });
+
+  it.each([
+    ['Markdown', ['```yaml', cluster(), '```'].join('\n')],
+    ['U+00A0', cluster().replace(': ', ':\u00a0')],
+  ])('is rejected with the cause %s', (cause, text) => expect(() => read(text)).toThrow(cause));
 });
 
 describe('R-SPEC-2: a date and time', () => {
