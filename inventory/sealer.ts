@@ -1,9 +1,8 @@
-import { createHmac, randomBytes, randomUUID, timingSafeEqual } from 'node:crypto';
-import { link, mkdir, rm, writeFile } from 'node:fs/promises';
+import { createHmac, timingSafeEqual } from 'node:crypto';
 import { resolve } from 'node:path';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { RollgateError, type SecretResolver } from '../core/index.js';
-import { errorCode } from '../util/errors.js';
+import { ensureKeyFile } from '../util/key-file.js';
 import type { Sealer } from './guarded-call.js';
 
 /* A token has the form `<key fingerprint>.<compressed JSON>.<HMAC-SHA256>`. Workflow histories store tokens. */
@@ -50,21 +49,6 @@ export async function loadSealer(
   artifacts: string,
   secrets: SecretResolver,
 ): Promise<KeyedSealer> {
-  return createSealer(await secrets.resolve(reference ?? `file:${await ensureKeyFile(artifacts)}`));
-}
-
-async function ensureKeyFile(directory: string): Promise<string> {
-  const path = resolve(directory, '.inventory-key');
-  const temporary = `${path}.${randomUUID()}`;
-  await mkdir(directory, { recursive: true });
-  await writeFile(temporary, randomBytes(32).toString('hex'), { mode: 0o600, flush: true });
-  try {
-    // A link is atomic and never replaces a file, so workers that start concurrently agree on one key.
-    await link(temporary, path);
-  } catch (error) {
-    if (errorCode(error) !== 'EEXIST') throw error;
-  } finally {
-    await rm(temporary);
-  }
-  return path;
+  const keyFile = resolve(artifacts, '.inventory-key');
+  return createSealer(await secrets.resolve(reference ?? `file:${await ensureKeyFile(keyFile)}`));
 }
