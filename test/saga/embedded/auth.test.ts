@@ -151,6 +151,7 @@ describe('an activity', () => {
         commandType: CommandType.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK,
         scheduleActivityTaskCommandAttributes: {
           ...scheduled,
+          useWorkflowBuildId: false,
           input: kind === 'no' ? null : scheduled?.input,
         },
       });
