@@ -55,7 +55,8 @@ export function readDocuments({ file, text, isGenerated }: Source): {
     const causes = textDefects
       .filter(({ pattern }) => pattern.test(source))
       .map((defect) => problemAtOffset({ file, lines }, source.search(defect.pattern), defect));
-    return { documents: [], problems: [...causes, ...problems] };
+    // One defect can produce hundreds of syntax errors, which would hide it.
+    return { documents: [], problems: causes.length > 0 ? [...causes, ...problems.slice(0, 1)] : problems };
   }
   const documents = nonEmpty.flatMap((yaml) => {
     const keyErrors = convertKeysToText(yaml);
