@@ -46,7 +46,7 @@ jobs:
           go-version: '1.26'
           cache-dependency-path: lab/programs/*/go.sum
       - run: git config --system --add safe.directory "$PWD"
-      - run: apt-get update && apt-get install -y --no-install-recommends iproute2 socat sudo
+      - run: apt-get update && apt-get install -y --no-install-recommends fish iproute2 mmdebstrap socat sudo zsh
       - run: npm ci --no-audit --no-fund
       - run: npm run test:full -- ${{ matrix.part }}
 

@@ -59,7 +59,9 @@ export const hostScriptTests: readonly string[] = [
 ].map((path) => `test/unit/${path}`);
 
 export const needsLinux = (file: string): boolean =>
-  [...hostScriptTests, 'test/unit/systems/program/run-program'].some((prefix) => file.startsWith(prefix));
+  [...hostScriptTests, 'test/unit/systems/program/run-program', 'test/unit/client/completion'].some(
+    (prefix) => file.startsWith(prefix),
+  );
 
 /** @throws Error if the file, given by its path below `test/`, would never run */
 export function partOf(file: string): Part {
