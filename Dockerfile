@@ -20,14 +20,15 @@ RUN apt-get update && apt-get download postgresql-client-15 && dpkg --extract po
 
 FROM node:24-trixie-slim
 # OpenSSH fails for a UID without a passwd entry. libnss-unknown provides an entry for any UID.
-RUN apt-get update \
+# useradd must run first, because every UID appears to be taken afterward.
+RUN useradd --uid 10001 --user-group --home-dir /var/lib/rollgate rollgate \
+    && apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates libnss-unknown openssh-client postgresql-client-17 tini \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=postgresql-15 /client/usr/lib/postgresql/15/bin/pg_dump /usr/local/bin/pg_dump-15
 COPY --from=build /opt/rollgate /opt/rollgate
 # Container engines run an arbitrary UID in group 0, so that group can write to the volume.
 RUN ln -s /opt/rollgate/dist/client/cli/main.js /usr/local/bin/rollgate \
-    && useradd --uid 10001 --user-group --home-dir /var/lib/rollgate rollgate \
     && install -d -o rollgate -g 0 -m 770 /var/lib/rollgate \
     && printf '%s\n' 'IdentityFile /etc/rollgate/ssh_key' 'GlobalKnownHostsFile /etc/rollgate/known_hosts' \
        >/etc/ssh/ssh_config.d/rollgate.conf
