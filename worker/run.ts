@@ -118,6 +118,7 @@ async function loadSdkSettings({ codec, interceptors }: WorkerOptions, auth: Req
     dataConverter: { ...dataConverter, payloadCodecs: auth.payloadCodecs(payloadCodecs) },
     interceptors: {
       ...interceptors,
+      client: auth.clientInterceptors,
       activity: [auth.activityInterceptor, ...(interceptors?.activity ?? [])],
     },
     clientInterceptors: auth.clientInterceptors,

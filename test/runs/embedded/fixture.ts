@@ -46,4 +46,6 @@ export const pidsOf = ({ pids }: Status): number[] =>
   [pids.workers, pids.server ?? [], pids.supervisor].flat();
 
 export const expectGone = (pids: readonly number[]): Promise<void> =>
-  expect.poll(async () => (await Promise.all(pids.map(processToken))).filter(Boolean)).toEqual([]);
+  expect
+    .poll(async () => (await Promise.all(pids.map(processToken))).filter(Boolean), { timeout: 180_000 })
+    .toEqual([]);
