@@ -70,6 +70,14 @@ onLinux('R-SAGA-1: identifies Patroni by its exact data directory', async () => 
   expect(await run(checkPatronictlScript, [at('orders'), 'orders', 'p1'])).toBe(1);
 });
 
+onLinux('resolves a relative configuration path from the working directory of Patroni', async () => {
+  stub.write('woken', '');
+  const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('data')}\n`);
+  await begin('/bin/sh', ['-c', 'cd "$desk"; exec bin/patroni config.yml']);
+  expect(await run(checkPatronictlScript, [at('data'), 'orders', 'p1'])).toBe(0);
+  expect(stub.calls('patronictl')[0]).toContain(`-c ${config} `);
+});
+
 onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async () => {
   const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/find-rewind.sh');
   const file = (more: string): string =>
