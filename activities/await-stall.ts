@@ -7,7 +7,7 @@ import { sleep } from './effect.js';
  *
  * The server reports when a statement started, not when its commit began to wait. A long statement therefore
  * counts only from the poll before the one that finds it waiting. If the subscriber has no lag, the commit is
- * waiting for another standby and does not count.
+ * waiting for another standby and does not count. Neither does the time in which the publisher is unreachable.
  */
 export async function awaitStall(
   observeStream: () => Promise<StreamView>,
@@ -15,11 +15,14 @@ export async function awaitStall(
   signal: AbortSignal,
 ): Promise<string> {
   let since = performance.now();
+  let polledAt = since;
   for (;;) {
     const { commitWaitMs, lag, flowing, error } = await observeStream();
     const now = performance.now();
     if (valueOf(lag) === 0) since = now;
-    else if (commitWaitMs !== undefined) since = Math.max(since, now - commitWaitMs);
+    else if (commitWaitMs === undefined) since += now - polledAt;
+    else since = Math.max(since, now - commitWaitMs);
+    polledAt = now;
     if (now - since >= forMs) {
       return (
         error ??

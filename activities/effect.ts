@@ -23,6 +23,7 @@ import {
 import { poll, sleep as delay } from '../util/poll.js';
 import { requireOpenWindow } from './not-after.js';
 import { startHeartbeats } from './heartbeats.js';
+import { createProgressReporter } from './progress.js';
 
 /*
  * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
@@ -84,6 +85,7 @@ export async function effect<T>(
       resumed: context.info.heartbeatDetails as unknown,
       signal: context.cancellationSignal,
       heartbeat: heartbeats.report,
+      progress: createProgressReporter(context, heartbeats.setProgress),
     });
   } catch (error) {
     heartbeats.flush();

@@ -9,6 +9,7 @@ import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './ru
 import type { SessionSource } from './session.js';
 import { storedStep } from '../spec/former-spellings.js';
 import { withSignature } from './signing.js';
+import { withLiveProgress } from './live-progress.js';
 
 /*
  * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle
@@ -16,6 +17,9 @@ import { withSignature } from './signing.js';
  * `withLiveEvents` adds the events of a switchover in progress to the state, and `withFormerNames` adds the
  * deprecated properties of earlier releases.
  */
+
+const withHeartbeats: typeof withLiveEvents = async (state, ...source) =>
+  withLiveProgress(await withLiveEvents(state, ...source), ...source);
 
 /**
  * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
@@ -26,7 +30,7 @@ export function createRunHandle(sessions: SessionSource, run: RunKey, signingKey
   const wait = async (options?: WaitOptions): Promise<PublicRunState> =>
     withFormerNames(await waitForEnd<RunState>(sessions, run, remedy, options));
   const status = async (): Promise<PublicRunState> =>
-    withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents));
+    withFormerNames(await readCurrentState(sessions, run, markTerminated, withHeartbeats));
   const control =
     (action: ControlAction) =>
     async (input: ControlInput = {}): Promise<ControlReply> => {
@@ -74,6 +78,7 @@ function markTerminated(state: RunState, description: WorkflowExecutionDescripti
   const earlierFailure = currentFailure(state);
   return {
     ...state,
+    dataProgress: undefined,
     ...(state.pipeline && { pipeline: { ...state.pipeline, outcome: 'failed' } }),
     status: {
       kind: 'ended',

@@ -3,6 +3,7 @@ import type { LoadedDataConverter } from '@temporalio/common';
 import { optionalTsToMs } from '@temporalio/common/time';
 import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
+import { heartbeatDetailsOf } from './heartbeat-details.js';
 
 /**
  * Adds the events of a switchover in progress to the timeline. A single activity performs the whole
@@ -16,24 +17,18 @@ import { changeText } from '../core/run/wording.js';
 export async function withLiveEvents(
   state: RunState,
   { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
-  { payloadCodecs, payloadConverter }: LoadedDataConverter,
+  converter: LoadedDataConverter,
 ): Promise<RunState> {
   // `settlePrimary` is the stored name of the switchover activity.
   const activity = raw.pendingActivities?.find(({ activityType }) => activityType?.name === 'settlePrimary');
-  let payloads = activity?.heartbeatDetails?.payloads;
-  if (!payloads?.length) return state;
-  // The description contains raw payloads. Codecs decode in the reverse order of encoding.
-  for (const codec of payloadCodecs.toReversed()) payloads = await codec.decode(payloads);
+  const details = await heartbeatDetailsOf<{ changes?: NodeChange[] }>(activity, converter);
+  if (!details?.changes) return state;
   const scheduledAt = optionalTsToMs(activity?.scheduledTime) ?? Infinity;
   // An earlier switchover can have events with the same text. The times cannot be compared for equality,
   // because the workflow corrects them if the worker's clock is skewed.
   const isRecorded = ({ at, text }: TimelineEvent): boolean =>
     state.timeline.some((e) => e.text === text && Date.parse(e.at) >= Math.min(Date.parse(at), scheduledAt));
-  const events = payloads
-    .flatMap(
-      (payload) =>
-        payloadConverter.fromPayload<{ changes?: NodeChange[] } | undefined>(payload)?.changes ?? [],
-    )
+  const events = details.changes
     .flatMap((change): TimelineEvent[] => {
       const { at, node } = change;
       if (at === undefined) return [];

@@ -36,6 +36,7 @@ export * from './run/ledger.js';
 export * from './run/compensation.js';
 export * from './run/input.js';
 export * from './run/documents.js';
+export type { DataAmount, DataProgress, Measurement } from './run/progress.js';
 export * from './run/specs.js';
 export * from './run/state.js';
 export * from './run/status.js';

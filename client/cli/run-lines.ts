@@ -4,6 +4,7 @@ import { stageText } from '../../core/pipeline/next-stage.js';
 import { phaseOf } from '../../core/run/status.js';
 import { writesText } from '../../core/run/view.js';
 import { stepName } from '../../core/plan/step-name.js';
+import { type DataProgress, percentOf } from '../../core/run/progress.js';
 
 /*
  * Formats the events, control replies and outcome of a run as single lines of text. A run is one operation on
@@ -73,4 +74,22 @@ export function createEventTracker<E extends PrintableEvent = TimelineEvent>(): 
       return true;
     });
   };
+}
+
+const progressIntervalMs = 60_000;
+
+/**
+ * Returns a function that selects the progress worth logging: at the first rate, at every 10%, when it becomes stale
+ * or current, and otherwise one new measurement a minute.
+ */
+export function createProgressTracker(): (progress: readonly DataProgress[]) => DataProgress[] {
+  const logged = new Map<string, { readonly stage: string; readonly at: number }>();
+  return (progress) =>
+    progress.filter((p) => {
+      const stage = [Math.floor((percentOf(p) ?? 0) / 10), p.perSecond === undefined, p.isStale].join();
+      const [last, at] = [logged.get(p.id), Date.parse(p.at)];
+      if (last?.stage === stage && at - last.at < progressIntervalMs) return false;
+      logged.set(p.id, { stage, at });
+      return true;
+    });
 }

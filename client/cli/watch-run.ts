@@ -19,7 +19,14 @@ import { type EventRole, follow, printEvent, printsJsonEvents } from './follow.j
 import { type FollowOptions, type FileOptions, stateWithFiles } from './options.js';
 import { exitCodeOf } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
-import { createEventTracker, eventLine, outcomeLine, timelineOf } from './run-lines.js';
+import {
+  createEventTracker,
+  createProgressTracker,
+  eventLine,
+  outcomeLine,
+  timelineOf,
+} from './run-lines.js';
+import { asStale, progressText } from '../../core/run/progress.js';
 
 /*
  * Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. A run
@@ -77,7 +84,13 @@ const retryingText = (error: RollgateError): string =>
 function liveTable(invocation: Invocation): RunDisplay {
   const draw = createLogUpdate(invocation.context.stdout);
   const newEvents = createEventTracker();
-  let frame = '';
+  let last: RunState | undefined;
+  const frameOf = (state: RunState): string => {
+    const { rows, columns } = invocation.context.stdout as Partial<Screen>;
+    // Reserve one line for the cursor and one to separate the table from the events.
+    const screen = rows && columns ? { rows: rows - 2, preferredRows: rows / 2, columns } : undefined;
+    return `\n${runFrame(state, invocation.paint, undefined, screen)}`;
+  };
   return {
     state: (state) => {
       const events = newEvents(timelineOf(state));
@@ -85,13 +98,13 @@ function liveTable(invocation: Invocation): RunDisplay {
         draw.clear();
         invocation.context.stdout.write(events.map((event) => `${eventLine(event)}\n`).join(''));
       }
-      const { rows, columns } = invocation.context.stdout as Partial<Screen>;
-      // Reserve one line for the cursor and one to separate the table from the events.
-      const screen = rows && columns ? { rows: rows - 2, preferredRows: rows / 2, columns } : undefined;
-      frame = `\n${runFrame(state, invocation.paint, undefined, screen)}`;
-      draw(frame);
+      last = state;
+      draw(frameOf(state));
     },
-    outage: (error) => draw(`${frame}\n\n${invocation.paint('yellow', retryingText(error))}`),
+    outage: (error) => {
+      const frame = last ? frameOf({ ...last, dataProgress: last.dataProgress?.map(asStale) }) : '';
+      draw(`${frame}\n\n${invocation.paint('yellow', retryingText(error))}`);
+    },
     end: (state) => {
       // Replace the live table with the complete status, which can be taller than the screen.
       if (state) draw.clear();
@@ -104,18 +117,16 @@ function liveTable(invocation: Invocation): RunDisplay {
 /** Without a terminal, each event is printed on its own line, followed by the outcome. */
 function eventStream(invocation: Invocation, role: EventRole): RunDisplay {
   const newEvents = createEventTracker();
-  let lastProgress = '';
+  const newProgress = createProgressTracker();
   let lastWaitKey = '';
   return {
     state: (state) => {
       for (const event of newEvents(timelineOf(state))) printEvent(invocation, role, event, eventLine(event));
       const at = new Date().toISOString();
-      const progress = kindOf(state).progress?.(state, at);
-      // `part` changes with every 10% of a long operation, such as a data copy. Print only then, so that
-      // polling does not flood the log.
-      if (progress && progress.part !== lastProgress) {
-        lastProgress = progress.part;
-        invocation.log(eventLine({ at, kind: 'progress', text: progress.text }));
+      for (const progress of newProgress(state.dataProgress ?? [])) {
+        const text = progressText(progress, at);
+        if (printsJsonEvents(invocation, role)) invocation.jsonLine({ type: 'progress', ...progress, text });
+        else invocation.log(eventLine({ at, kind: 'progress', text }));
       }
       const { key, lines } = describeWait(state);
       if (key !== lastWaitKey) for (const text of lines) invocation.log(text);

@@ -32,16 +32,14 @@ export interface RunKind<S extends RunState> {
   undo(state: S): string | undefined;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
-  /** Returns additional status lines. `now` is in ISO 8601 format. */
-  details?(state: S, now: string): ViewLine[];
+  /** Returns additional status lines. */
+  details?(state: S): ViewLine[];
   /**
    * Explains the consequences of the pending approval, or returns `undefined` if the step title is enough.
    */
   approval?(state: S): string | undefined;
   /** Summarizes the progress, both as a line of text and as data. */
   brief?(state: S): { readonly text: string; readonly data: Readonly<Record<string, unknown>> };
-  /** Describes the long-running operation in progress, if any. `part` changes with every 10% of progress. */
-  progress?(state: S, now: string): { readonly part: string; readonly text: string } | undefined;
   /** Returns the failure to report if an acknowledged risk explains the lost writes. */
   acceptedLoss?(state: S): Pick<RunFailure, 'code' | 'message' | 'remedy'> | undefined;
   /** Describes this kind as a pipeline stage. If omitted, the kind cannot be a stage. */

@@ -1,5 +1,6 @@
 import type { Identities } from '../identity.js';
 import type { SecretRef } from '../spec.js';
+import type { Measurement } from '../run/progress.js';
 
 /** The context that a Temporal activity passes to every operation on a system, host or proxy. */
 export interface EffectContext {
@@ -7,6 +8,11 @@ export interface EffectContext {
   readonly signal: AbortSignal;
   /** Sends a Temporal heartbeat with optional progress details. It is cheap enough to call on every poll. */
   heartbeat(details?: unknown): void;
+  /**
+   * Reports the progress of the running copies or comparisons of a cluster growth, storage change or standby start.
+   * Call it every few seconds, and with an empty list when they have ended.
+   */
+  progress?(measurements: readonly Measurement[]): void;
   /** The last heartbeat details of the previous attempt, if this attempt is a retry. */
   readonly resumed?: unknown;
   /**

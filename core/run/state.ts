@@ -23,6 +23,7 @@ import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { HookState } from '../hooks/state.js';
 import type { PolicyState, Verification } from '../policy/state.js';
+import type { DataProgress } from './progress.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -350,6 +351,8 @@ export interface RunRecord extends HookState, PolicyState {
   direction: 'forward' | 'back';
   /** The step in progress. */
   step?: StepId;
+  /** The running base backups, copies and comparisons, if any. */
+  dataProgress?: readonly DataProgress[] | undefined;
   steps: StepProgress[];
   nodes: NodeProgress[];
   /** The latest verdict for each gate and node, in order of first evaluation. */

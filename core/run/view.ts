@@ -21,6 +21,7 @@ import {
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
+import { progressText } from './progress.js';
 
 /*
  * A run is one operation on a cluster, such as an upgrade, and may be a stage of a pipeline of runs. `kindOf`
@@ -31,12 +32,13 @@ import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 /**
  * Builds the status display of a run for `rollgate status`, `rollgate watch` and the Temporal UI, with the
  * most important information first.
- * @param now The current time in ISO 8601 format, for computing the rates of long operations.
+ * @param now The current time in ISO 8601 format, or `undefined` if the display is read later.
  */
-export function buildRunView(state: RunState, now: string): ViewBlock[] {
+export function buildRunView(state: RunState, now?: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
     headerLines(state),
     stallLines(state),
+    (state.dataProgress ?? []).map((p) => line(progressText(p, now), p.isStale ? 'attention' : 'busy')),
     rejectedRequestLines(state),
     pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
@@ -48,7 +50,7 @@ export function buildRunView(state: RunState, now: string): ViewBlock[] {
       ...state.faults.map((f) => line(`Injected fault: ${f.kind} during ${f.during} at ${f.at}`)),
     ],
     stageLines(state),
-    kindOf(state).details?.(state, now) ?? [],
+    kindOf(state).details?.(state) ?? [],
     withShards(nodeTable(state), state),
     approvalLines(state),
     rejoinLines(state),

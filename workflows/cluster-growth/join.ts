@@ -14,6 +14,7 @@ import { pushUndo, routingId, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { trackDrain, rejoin } from '../nodes/upgrade-node.js';
 import { sameVersionStep } from '../nodes/restarts.js';
+import { withProgress } from '../engine/progress.js';
 
 /*
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
@@ -90,7 +91,9 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
     await initializeData(run, node, step.to);
     const input = { ...run.target, ...joinInput(run, node) };
     addEvent(run, 'step', `Starting ${node} and waiting for it to catch up`, node);
-    const { hasCaughtUp } = await interruptible(run, () => actLong('startJoiner', `Start ${node}`, input));
+    const { hasCaughtUp } = await interruptible(run, () =>
+      withProgress(run, actLong('startJoiner', `Start ${node}`, input)),
+    );
     // A node that caught up in an earlier attempt may already be a voter, so the learner gates do not apply.
     if (!hasCaughtUp)
       await passGates(run, {
@@ -160,7 +163,9 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
   if (run.state.plan?.growth?.install.includes(node) === true)
     await act('installArtifact', `Install ${version} on ${node}`, { ...run.target, node, version });
   addEvent(run, 'step', `Initializing the data directory of ${node}`, node);
-  await interruptible(run, () => actLong('fillNode', `Initialize the data directory of ${node}`, input));
+  await interruptible(run, () =>
+    withProgress(run, actLong('fillNode', `Initialize the data directory of ${node}`, input)),
+  );
 }
 
 /** Removes a node that this run added or partially initialized. */

@@ -67,14 +67,19 @@ function whyNotApplicable(
     case 'rejoin':
       return whyCannotRejoin(state, input, channel);
     case 'rollback':
-      return state.direction === 'back'
-        ? 'the run is already rolling back'
-        : run.procedure.whyRejected?.(run, action);
+      return whyCannotRollBack(run, channel);
     case 'abort':
       return run.interrupt === 'abort'
         ? 'the run is already being aborted'
         : run.procedure.whyRejected?.(run, action);
   }
+}
+
+function whyCannotRollBack(run: Run, channel: 'update' | 'signal'): string | undefined {
+  if (run.state.direction === 'back') return 'the run is already rolling back';
+  if (run.interrupt === 'abort' && (channel === 'update' || patched('rollback-keeps-abort')))
+    return 'the run is already being aborted';
+  return run.procedure.whyRejected?.(run, 'rollback');
 }
 
 const whyNotBlocked = (state: RunState): string | undefined =>

@@ -8,12 +8,9 @@ export function publish(state: RunState): void {
   setCurrentDetails(renderRunMarkdown(state));
 }
 
-/**
- * Renders a run as Markdown. The most important lines come first, because the UI may cut off the rest.
- * @param at The current time in ISO 8601 format.
- */
-export const renderRunMarkdown = (state: RunState, at: string = new Date().toISOString()): string =>
-  buildRunView(state, at).map(toMarkdown).join('\n\n');
+/** Renders a run as Markdown. The most important lines come first, because the UI may cut off the rest. */
+export const renderRunMarkdown = (state: RunState): string =>
+  buildRunView(state).map(toMarkdown).join('\n\n');
 
 export function toMarkdown(block: ViewBlock): string {
   if (block.kind === 'table') {

@@ -21,7 +21,7 @@ import { counted, listed, replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { publish } from '../engine/publish.js';
+import { clearProgressAfter, showProgress } from '../engine/progress.js';
 import { addEvent, recordVerdicts } from '../engine/record.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
@@ -33,6 +33,7 @@ import {
   migrationParts,
   listTables,
 } from './migration-run.js';
+import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js';
 
 /*
  * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
@@ -139,7 +140,12 @@ export async function compareSnapshots(
     groupIntoBatches(ranges, sizes[side], concurrency).map((batch) => ({ side, ranges: batch })),
   );
   const hashes: TableHash[] = [];
-  await processConcurrently(run, work, concurrency, async ({ side, ranges }) => {
+  const meter = createBatchMeter(`Validation ${name}`, progress, {
+    total: sides.reduce((sum, { side, ranges }) => sum + estimateBytes(ranges, sizes[side]), 0),
+    streams: sides.length * concurrency,
+  });
+  showProgress(run, [meter(0, Date.now())]);
+  const hashing = processConcurrently(run, work, concurrency, async ({ side, ranges }) => {
     const summary = `Compute checksums for ${counted(ranges.length, 'chunk')} on the ${sideName(side)}`;
     const batchHashes = await actLong('hashRanges', summary, { ...pairInput, cut: snapshots, side, ranges });
     hashes.push(...batchHashes);
@@ -149,8 +155,9 @@ export async function compareSnapshots(
       progress.rows += batchHashes.reduce((n, h) => n + h.rows, 0);
       progress.bytes += estimateBytes(ranges, sizes.source);
     }
-    publish(run.state);
+    showProgress(run, [meter(estimateBytes(ranges, sizes[side]), Date.now())]);
   });
+  await clearProgressAfter(run, hashing);
   const { tables, unread } = compareSums(sizes, hashes);
   progress.endedAt = now();
   if (unread.length > 0 && direction !== undefined) return unread;
@@ -213,9 +220,17 @@ export async function compareSnapshots(
   return failStep(
     'COPIES_DIFFER',
     `validation ${validation.id} found at least ${counted(validation.mismatches, 'mismatched row')} in ${listed(names)}`,
-    'List the mismatched rows with rollgate major validate or rollgate report. If a client wrote to the target, save those rows first, because a rollback deletes the data on the target. Then fix the mismatches and retry, or roll back.',
+    `List the mismatched rows with rollgate major validate or rollgate report. ${mismatchRemedies[state.authority]}`,
   );
 }
+
+/** The remedy depends on the cluster that accepts writes. */
+const mismatchRemedies = {
+  source:
+    'If a client wrote to the target, save those rows first, because a rollback deletes the data on the target. Then fix the mismatches and retry, or roll back.',
+  destination:
+    'The target is accepting writes. Save any rows that exist only on the source, because finalization retires the source. Fix the mismatches before you retry or roll back, because a rollback returns clients to the data on the source.',
+};
 
 /** Waits until logical replication in the given direction has caught up. */
 export async function awaitStream(run: MigrationRun, direction: Direction): Promise<void> {

@@ -9,7 +9,7 @@ import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failInternal, toRunFailure, now, StepObsolete } from '../engine/failure.js';
-import { publish } from '../engine/publish.js';
+import { showProgress } from '../engine/progress.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
@@ -28,6 +28,7 @@ import {
   listTables,
   toTarget,
 } from './migration-run.js';
+import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js';
 
 /*
  * The steps that seed the target cluster of a major upgrade by copying rows: export a snapshot, copy the
@@ -65,6 +66,8 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
   try {
     const tables = await listTables(run, 'source', undefined);
     const ranges = splitIntoRanges(tables, streams);
+    const { copy: earlier } = state;
+    const snapshotLsn = exported.position.text;
     const progress: Progress = {
       ranges: ranges.length,
       done: 0,
@@ -74,8 +77,14 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
       totalBytes: estimateBytes(ranges, tables),
       work: estimateWork(ranges, tables),
       worked: 0,
+      snapshotLsn,
+      ...(earlier?.snapshotLsn === snapshotLsn && {
+        resumedWork: Math.max(earlier.worked, earlier.resumedWork ?? 0),
+      }),
     };
     state.copy = progress;
+    const meter = createBatchMeter('Copy', progress, { total: progress.totalBytes, streams });
+    showProgress(run, [meter(0, Date.now())]);
     // The copy is interruptible, so that a rollback does not wait for it or for an unreachable target.
     await interruptible(run, () =>
       processConcurrently(run, [groupIntoBatches(ranges, tables, streams)], streams, async (batch) => {
@@ -90,14 +99,17 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
         progress.worked += estimateWork(batch, tables);
         progress.rows += rows;
         progress.bytes += bytes;
-        publish(run.state);
+        showProgress(run, [meter(estimateBytes(batch, tables), Date.now())]);
       }),
     );
+    showProgress(run, [{ ...meter(0, Date.now()), note: 'building indexes and constraints' }]);
     await actLong('finishSchema', 'Build indexes and constraints', pairInput);
     progress.endedAt = now();
     addEvent(run, 'migration', `Copied ${counted(progress.rows, 'row')}`);
   } catch (error) {
     restartCopyOrThrow(run, error);
+  } finally {
+    showProgress(run, []);
   }
   enterPhase(run, 'validating-export');
 }

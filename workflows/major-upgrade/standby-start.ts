@@ -1,4 +1,4 @@
-import { isCancellation } from '@temporalio/workflow';
+import { isCancellation, log, patched } from '@temporalio/workflow';
 import { counted, listed } from '../../core/format.js';
 import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
 import { preCutoverValidationName } from '../../core/kinds/major-upgrade/phases.js';
@@ -7,7 +7,7 @@ import { actLong, actReadOnly } from '../engine/activities.js';
 import { backOff, withMonitor } from '../engine/monitor.js';
 import { failInternal, failStep, toRunFailure, now } from '../engine/failure.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
-import { publish } from '../engine/publish.js';
+import { withProgress } from '../engine/progress.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { trackChange } from '../engine/saga.js';
@@ -241,23 +241,21 @@ async function addReplicas(run: MigrationRun): Promise<void> {
 /** Runs a copy that a rollback can interrupt, and publishes its progress. */
 const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> =>
   withMonitor(
-    () => showProgress(run),
-    () => interruptible(run, copy),
+    () => (patched('activities-report-progress') ? Promise.resolve() : pollBackups(run)),
+    () => withProgress(run, interruptible(run, copy)),
   );
 
-/** Publishes the progress of the base backups until it is canceled. */
-async function showProgress(run: MigrationRun): Promise<void> {
-  const { state, pairInput } = migrationParts(run);
+/** Issues the commands with which earlier releases polled for progress, so that their histories replay. */
+async function pollBackups(run: MigrationRun): Promise<void> {
+  const { pairInput } = migrationParts(run);
   const startedAt = Date.parse(now());
   for (;;) {
     try {
       await backOff(startedAt, 10_000);
-      state.backups = await actReadOnly('observeBackups', 'Check base backup progress', pairInput);
+      await actReadOnly('observeBackups', 'Check base backup progress', pairInput);
     } catch (error) {
-      // Only clear the stale progress. The copy activity reports an unreachable cluster itself.
-      state.backups = undefined;
       if (isCancellation(error)) return;
+      log.info('could not check base backup progress', { reason: toRunFailure(error).message });
     }
-    publish(run.state);
   }
 }

@@ -22,6 +22,7 @@ import {
 } from '../nodes/upgrade-node.js';
 import { sameVersionStep, preflightRestart } from '../nodes/restarts.js';
 import { nodesOutOfService } from '../nodes/reconcile.js';
+import { withProgress } from '../engine/progress.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
@@ -106,12 +107,12 @@ async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   run.state.wires[node] = await readProtocol(run, node);
   pushUndo(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
   const position = await interruptible(run, () =>
-    actLong('exportStorage', `Export the data on ${node}`, input),
+    withProgress(run, actLong('exportStorage', `Export the data on ${node}`, input)),
   );
   addEvent(run, 'step', `Exported the data on ${node} at position ${position.text}`, node);
   addEvent(run, 'step', `Building the new storage on ${node}`, node);
   await interruptible(run, () =>
-    actLong('makeStorage', `Build the new storage on ${node}`, { ...input, at: position }),
+    withProgress(run, actLong('makeStorage', `Build the new storage on ${node}`, { ...input, at: position })),
   );
   await compare(run, node, position, 'at');
   addEvent(run, 'step', `Applying writes to both the old and new storage on ${node}`, node);
@@ -145,7 +146,7 @@ async function compare(
   addEvent(run, 'step', `Comparing the old and new storage on ${node}`, node);
   const summary = `Compare the old and new storage on ${node} ${when} position ${exported.text}`;
   const { position, ...comparison } = await interruptible(run, () =>
-    actLong('compareStorage', summary, input),
+    withProgress(run, actLong('compareStorage', summary, input)),
   );
   const isExpectedPosition =
     when === 'at' ? position.offset === exported.offset : position.offset > exported.offset;

@@ -2,7 +2,6 @@ import { workflowTypes } from '../../run/control.js';
 import type { MigrationRunState } from '../../run/state.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { acceptedLoss } from './loss.js';
-import { progressText, activeOperation } from './progress.js';
 import { isRetiring, shouldDiscard } from './state.js';
 import { explainApproval, describeMigrationRollback } from './undo.js';
 import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
@@ -53,13 +52,6 @@ export const storageMigration: RunKind<MigrationRunState> = {
     text: migrationText(migration, spec.migration),
     data: { migration: { phase: migration.phase, authority: migration.authority } },
   }),
-  progress(state, now) {
-    const [current, text] = [activeOperation(state.migration), progressText(state, now)];
-    if (!current || text === undefined) return undefined;
-    // `done` of `ranges` table chunks have been copied or compared. `part` changes with every 10%.
-    const { done, ranges } = current.progress;
-    return { part: `${current.label} ${Math.floor((10 * done) / ranges)}`, text };
-  },
   acceptedLoss,
   stage: {
     // A completed major upgrade has been finalized, which is irreversible.

@@ -52,7 +52,7 @@ export interface SideSwitch {
   result: 'in-progress' | 'done' | 'undone';
 }
 
-/** The progress of a copy or validation, in which `done` of `ranges` table chunks are complete. */
+/** The stored counters of a copy or validation, in which `done` of `ranges` table chunks are complete. */
 export interface Progress {
   readonly ranges: number;
   done: number;
@@ -62,6 +62,10 @@ export interface Progress {
   /** The estimated total work in pages, including a minimum per chunk. `worked` is the completed part. */
   readonly work: number;
   worked: number;
+  /** The LSN of the snapshot that a copy reads. */
+  readonly snapshotLsn?: string;
+  /** The work that earlier attempts of a copy completed from the same snapshot. */
+  readonly resumedWork?: number;
   readonly startedAt: string;
   endedAt?: string;
 }
@@ -110,8 +114,6 @@ export interface MigrationState {
   copy?: Progress;
   /** Replaces `export` and `copy` if the target is built from a standby. */
   standby?: StandbyProgress;
-  /** The combined progress of the running base backups. */
-  backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
   /** The progress of the current or latest validation. */
   comparison?: Progress & { readonly cut: string };
   validations: Validation[];

@@ -3,7 +3,6 @@ import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
 import type { StorageMigrationSpec } from '../../spec.js';
 import { counted } from '../../format.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
-import { progressText } from './progress.js';
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './labels.js';
 
@@ -21,16 +20,14 @@ export const migrationText = ({ phase, authority }: MigrationState, names: Names
 export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
-/** Returns status lines for the phase, the current progress, and each validation and cutover. */
-export function migrationDetails(state: MigrationRunState, now: string): ViewLine[] {
+/** Returns status lines for the phase and for each validation and cutover. */
+export function migrationDetails(state: MigrationRunState): ViewLine[] {
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
   const since = state.migration.asynchronousSince;
-  const progress = state.status.kind === 'ended' ? undefined : progressText(state, now);
   return [
     line(`Major upgrade: ${migrationText(state.migration, names)}`),
     ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
-    ...(progress === undefined ? [] : [line(progress, 'busy')]),
     ...(indexes ? [line(`Indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(validationLines),
     ...state.migration.switches.map((s) => line(cutoverText(s, names))),

@@ -23,7 +23,8 @@ export interface Login {
 
 /**
  * Returns the connection options and environment for `psql` and `pg_basebackup`. The password goes into the
- * environment, because every user of the host can read arguments.
+ * environment, because every user of the host can read arguments. `sslpassword` is omitted, because it has no
+ * environment variable.
  */
 export function connectionFor({ conninfo, env }: Login, upstream: Member) {
   const { host, port } = endpointOf(upstream.spec);
@@ -61,6 +62,14 @@ export async function loginObstacles(
     const { code, stdout, stderr } = await runUnchecked(hostCtx, { script: '"$@"', args, env });
     // The first column of IDENTIFY_SYSTEM is the system identifier.
     if (code === 0 && stdout.startsWith(`${member.identity}|`)) continue;
+    if (code !== 0 && login.conninfo.has('sslpassword')) {
+      obstacles.push({
+        code: 'REPLICATION_LOGIN',
+        message: `${id} could not open a replication connection to ${member.node} without the sslpassword in primary_conninfo, which rollgate does not pass to client tools: ${summarizeStderr(stderr)}`,
+        remedy: `If the client key is encrypted, define a service with sslpassword in ~/.pg_service.conf of the PostgreSQL system user on every host. Then replace sslpassword with service=NAME in primary_conninfo.`,
+      });
+      continue;
+    }
     const failure =
       code === 0
         ? { message: 'the address belongs to a server of a different cluster', elsewhere: true as const }

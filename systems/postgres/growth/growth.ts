@@ -29,6 +29,7 @@ import {
   ruleWithout,
   withdrawFromRule,
 } from './synchronous-standbys.js';
+import { withBackupProgress } from '../clone/backup-progress.js';
 
 /**
  * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`
@@ -187,7 +188,9 @@ async function copyPrimary(
   const streamingSlot = acceptsAnyStandby(primary.settings) ? undefined : slot;
   const { options, env } = backupCommand(joiner.login, primary, streamingSlot, joining.maxRate);
   try {
-    await stageBaseBackup(hostCtx, { ...joiner, options, env, tablespaces: primary.tablespaces });
+    await withBackupProgress(ctx, [primary], [id], () =>
+      stageBaseBackup(hostCtx, { ...joiner, options, env, tablespaces: primary.tablespaces }),
+    );
   } catch (error) {
     // The run now waits for an operator, and the slot would fill the primary's disk in the meantime.
     if (error instanceof RollgateError && error.code === 'SYSTEM_REFUSED')

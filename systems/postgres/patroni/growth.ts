@@ -21,6 +21,8 @@ import { joinerObstacles } from './joiner.js';
 import { triggerHaLoop, patchConfig, readDynamicConfig } from './dynamic-config.js';
 import { ClusterStatus, isSyncStandby, hasTag, isStrict, isSynchronous, NodeStatus } from './status.js';
 import { ifReachable } from '../server/primary.js';
+import { withBackupProgress } from '../clone/backup-progress.js';
+import { serverOf } from '../server/primary.js';
 
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
@@ -98,13 +100,17 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
 
     async start(cluster, { node }, ctx) {
       const joiner = hostContextFor(deps, cluster, node, ctx);
-      try {
-        await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
-      } catch (error) {
-        // The host waits only a minute for the server, and the base backup can take longer.
-        if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
-        if (!(await awaitReplica(deps, cluster, joiner))) throw error;
-      }
+      // Patroni clones a replica with the `clonefrom` tag if there is one, and otherwise the leader.
+      const upstreams = omitNodes(cluster, node).nodes.map(({ id }) => serverOf(sessions, cluster, id));
+      await withBackupProgress(ctx, upstreams, [node], async () => {
+        try {
+          await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
+        } catch (error) {
+          // The host waits only a minute for the server, and the base backup can take longer.
+          if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
+          if (!(await awaitReplica(deps, cluster, joiner))) throw error;
+        }
+      });
       // Make the leader create the node's slot now instead of in its next HA loop.
       const primary = await queryPrimary(sessions, omitNodes(cluster, node));
       await triggerHaLoop(client, cluster, primary.node);

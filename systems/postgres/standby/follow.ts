@@ -20,6 +20,7 @@ import {
 import { dropSlots, reserveStandbySlot, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
 import { reserveHost, readHostState, runStandbyJob } from './work.js';
+import { withBackupProgress } from '../clone/backup-progress.js';
 
 /*
  * The first step of a major upgrade from a physical standby (see standby-start.ts). It reserves the target
@@ -78,9 +79,10 @@ export const createFollow =
       .map((n) => slotFor(destination, n.hostCtx.id));
     await dropSlots(deps, source, idleSlots, ctx);
 
+    const chosenIds = chosen.map(({ target }) => target.hostCtx.id);
     // Let each standby finish even if the other one fails.
-    const results = await Promise.allSettled(
-      chosen.map(({ target }) => makeStandby(deps, pair, primary, target, maxRate)),
+    const results = await withBackupProgress(ctx, [primary], chosenIds, () =>
+      Promise.allSettled(chosen.map(({ target }) => makeStandby(deps, pair, primary, target, maxRate))),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     for (const { target } of chosen)
@@ -88,7 +90,7 @@ export const createFollow =
         script: checkScript,
         ...(await newClusterInput(primary, target)),
       });
-    return chosen.map(({ target }) => target.hostCtx.id);
+    return chosenIds;
   };
 
 /**
@@ -120,16 +122,19 @@ async function makeStandby(
     await catchUp(deps, pair, target, 'continue');
   } catch (error) {
     const { code } = error as Partial<RollgateError>;
+    // After other errors, the backup may still be running, and a retry needs its WAL.
+    if (code !== 'MIGRATION_RESTART' && code !== 'SYSTEM_REFUSED') throw error;
+    // The run may now wait for an operator, and the slot would fill the source's disk in the meantime. Drop it
+    // first, because the remaining cleanup can fail.
+    await dropSlots(deps, pair.source, [slot], hostCtx.ctx);
     if (code === 'MIGRATION_RESTART') {
       await wipe(deps, pair, [hostCtx]);
       // An old clone may merely have fallen too far behind, so try once more with a new base backup.
       if (wasCopiedEarlier) return makeStandby(deps, pair, primary, target, maxRate);
-    } else if (code !== 'SYSTEM_REFUSED') throw error;
+    }
     // If the primary restarted or changed, that explains the failure, and an automatic retry uses the current
     // primary.
     const isSameInstance = instance !== undefined && instance === (await identifyPrimary(deps, pair));
-    // The run may now wait for an operator, and the slot would fill the source's disk in the meantime.
-    await dropSlots(deps, pair.source, [slot], hostCtx.ctx);
     const { message, remedy } = error as RollgateError;
     throw new RollgateError(isSameInstance ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE', message, remedy, {
       cause: error,

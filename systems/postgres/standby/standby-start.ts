@@ -1,5 +1,5 @@
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { backupName } from '../clone/slot.js';
+import { measureBackups } from '../clone/backup-progress.js';
 import { setDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
 import { rollgateSlots } from '../server/objects.js';
@@ -65,16 +65,12 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       for (const cluster of [source, destination]) {
         const primary = await primaryOrError(sessions, cluster);
         if (primary instanceof Error) continue;
-        // On the target, count every backup, because Patroni uses the node name as its `application_name`.
-        const { rows } = await primary.withClient((client) =>
-          client.query<{ bytes: number; totalBytes: number }>(
-            `SELECT sum(backup_streamed)::float8 AS bytes, sum(backup_total)::float8 AS "totalBytes"
-               FROM pg_stat_progress_basebackup JOIN pg_stat_replication USING (pid)
-              WHERE application_name = $1 OR $2 HAVING sum(backup_total) > 0`,
-            [backupName, cluster === destination],
-          ),
+        const backups = await measureBackups(
+          primary,
+          destination.nodes.map(({ id }) => id),
         );
-        if (rows[0]) return rows[0];
+        const totalBytes = backups.reduce((sum, { total = 0 }) => sum + total, 0);
+        if (totalBytes > 0) return { bytes: backups.reduce((sum, { done }) => sum + done, 0), totalBytes };
       }
       return undefined;
     },

@@ -26,7 +26,15 @@ import type { ReplicaDependencies } from '../upgrade/replica.js';
 
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
-const shortScripts = ['status', 'inspect', 'log-in', 'begin', 'save-checksums', 'remove-state'] as const;
+const shortScripts = [
+  'status',
+  'inspect',
+  'log-in',
+  'begin',
+  'save-checksums',
+  'compared-rows',
+  'remove-state',
+] as const;
 const jobs = ['copy', 'prepare-copy', 'compare', 'start-shadow', 'stop-shadow', 'cut-over', 'drop'] as const;
 type ScriptName = (typeof shortScripts | typeof jobs)[number];
 const scripts = Object.fromEntries(

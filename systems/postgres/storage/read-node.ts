@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import type { Position } from '../../../core/index.js';
+import { messageOf, type Position } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { queryLsn } from '../server/primary.js';
 import { queryValues, yieldsRows, majorVersion, scalar, sqlState } from '../server/query.js';
@@ -12,7 +12,8 @@ import {
 } from '../server/sessions.js';
 import { writeSettings, queryAutoSetting } from '../server/system-setting.js';
 import type { StorageServer } from './disks.js';
-import { isChecksummed, fromDatabases, readerSettings, sumStatements } from './sums.js';
+import { isChecksummed, fromDatabases, readerSettings, rowsRead, sumStatements } from './sums.js';
+import { whileMeasuring } from '../server/measure.js';
 
 /*
  * Computes the table checksums of a live replica at one exact LSN. A storage change validates the node's
@@ -113,13 +114,19 @@ async function readWithRetries(
       position: minLsn,
       reason: `WAL replay did not reach LSN ${minLsn.text} within ten minutes`,
     };
+  const total = await estimateRows(server, control);
   const deadline = performance.now() + retryLimits.ms;
   for (let tries = 1; ; tries++) {
     let position = minLsn;
     try {
       position = await pause(server, control);
       ctx.heartbeat({ node: server.node, kind: 'read' });
-      const sums = await checksumDatabases(server, control, position, staysPaused);
+      const sums: string[] = [];
+      await whileMeasuring(
+        ctx,
+        () => Promise.resolve([rowsRead(server, 'active', countRows(sums), total)]),
+        () => checksumDatabases(server, control, position, staysPaused, sums),
+      );
       return { kind: 'read', position, sums };
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -129,6 +136,26 @@ async function readWithRetries(
     }
     await resume(control);
     await sleep(300, ctx.signal);
+  }
+}
+
+const countRows = (sums: readonly string[]): number =>
+  sums.reduce((rows, sum) => rows + Number(sum.split('\t')[1]), 0);
+
+/** Estimates the number of rows from the planner statistics, which needs no table locks. */
+async function estimateRows(server: StorageServer, control: ClientBase): Promise<number | undefined> {
+  const statement = `SELECT sum(greatest(reltuples, 0)::bigint)::float8 FROM pg_class c WHERE ${isChecksummed}`;
+  let rows = 0;
+  try {
+    for (const database of await queryValues<string>(control, `SELECT datname ${fromDatabases}`))
+      await withReaders(server, [database], async (clients) => {
+        for (const client of clients) rows += (await scalar<number>(client, statement)) ?? 0;
+      });
+    return rows;
+  } catch (error) {
+    server.ctx.signal.throwIfAborted();
+    server.ctx.warn?.(`could not estimate the number of rows on ${server.node}: ${messageOf(error)}`);
+    return undefined;
   }
 }
 
@@ -156,13 +183,14 @@ const resume = (client: ClientBase): Promise<unknown> =>
 const lockedRelationsSql = `SELECT format('%I.%s', current_database(), c.oid::regclass) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
   WHERE l.mode = 'AccessExclusiveLock' AND ${isChecksummed} AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
 
+/** Appends the checksum of each relation to `sums` as soon as it is known. */
 async function checksumDatabases(
   server: StorageServer,
   control: ClientBase,
   lsn: Position,
   staysPaused: boolean,
-): Promise<string[]> {
-  const sums: string[][] = [];
+  sums: string[],
+): Promise<void> {
   for (const group of await listDatabaseBatches(server, control)) {
     await withReaders(server, group, async (clients) => {
       for (const client of clients) {
@@ -170,21 +198,19 @@ async function checksumDatabases(
         const name = await scalar<string>(client, lockedRelationsSql);
         if (name !== undefined) throw new SnapshotError(`a transaction on the primary has locked ${name}`);
         // Sequences ignore snapshots, so read them while replay is paused.
-        sums.push(await checksumRelations(client, "c.relkind = 'S'"));
+        await checksumRelations(client, "c.relkind = 'S'", sums);
       }
       if ((await queryReplayLsn(control)).text !== lsn.text)
         throw new SnapshotError('another session resumed WAL replay');
       if (!staysPaused) await resume(control);
-      for (const client of clients) sums.push(await checksumRelations(client, "c.relkind <> 'S'"));
+      for (const client of clients) await checksumRelations(client, "c.relkind <> 'S'", sums);
     }).catch((error: unknown) => {
       throw toSnapshotError(error, group.join(', '));
     });
   }
-  return sums.flat();
 }
 
-async function checksumRelations(client: ClientBase, filter: string): Promise<string[]> {
-  const sums: string[] = [];
+async function checksumRelations(client: ClientBase, filter: string, sums: string[]): Promise<void> {
   const statements = await queryValues<string>(client, sumStatements(filter));
   await client.query('SAVEPOINT unlocked');
   for (const statement of statements) {
@@ -198,7 +224,6 @@ async function checksumRelations(client: ClientBase, filter: string): Promise<st
     // Release the table's lock, which could block replay. There may also be more tables than lock slots.
     await client.query('ROLLBACK TO unlocked');
   }
-  return sums;
 }
 
 /**

@@ -24,6 +24,7 @@ import { restoreReplay, readTableChecksums } from './read-node.js';
 import { queryServerFacts, findLocalConnection, type ServerFacts, shadowSettings } from './shadow.js';
 import { compareChecksums, saveChecksums } from './sums.js';
 import { readWireFingerprint } from './wire.js';
+import { withBackupProgress } from '../clone/backup-progress.js';
 
 /**
  * Moves a replica to another directory, changes its data checksums, or both, as `to` requests.
@@ -205,7 +206,10 @@ async function takeBaseBackup(
   }
   await retainWal(deps, server);
   // Take the base backup over a local connection, through the shadow's slot.
-  await server.runJob('copy', [await findLocalConnection(server, facts, 'keep'), shadowName]);
+  const connection = await findLocalConnection(server, facts, 'keep');
+  await withBackupProgress(ctx, [server], ['its new storage'], () =>
+    server.runJob('copy', [connection, shadowName]),
+  );
   const recorded = await recordChecksums(server);
   if (recorded.reason === undefined) return recorded.position;
   throw new RollgateError(

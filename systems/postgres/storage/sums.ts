@@ -2,6 +2,8 @@ import type { Position } from '../../../core/index.js';
 import type { StorageComparison } from '../../../core/ports/storage.js';
 import { withoutTimeouts } from '../server/sessions.js';
 import type { StorageServer } from './disks.js';
+import { whileMeasuring } from '../server/measure.js';
+import type { Measurement } from '../../../core/run/progress.js';
 
 /*
  * Validates a storage change with a checksum of each table. The same statements run at the same LSN on the
@@ -85,13 +87,34 @@ const checksumScript = `SET default_transaction_isolation = 'read committed';
  */
 const corruptionStates = ['XX001', 'XX002', '58P01'];
 
+/** Describes the progress of reading one storage. Rows are counted when their table is complete. */
+export const rowsRead = (
+  { node }: StorageServer,
+  storage: 'active' | 'inactive',
+  done: number,
+  total: number | undefined,
+): Measurement => ({
+  id: `${node}/${storage}`,
+  label: `Validation of the ${storage} storage on ${node}`,
+  unit: 'rows',
+  done,
+  total,
+  isStepwise: true,
+});
+
 /** Compares the inactive storage with the saved checksums. The verdict `hold` blocks the run. */
 export async function compareChecksums(
   server: StorageServer,
   position: Position,
   shadow: readonly string[],
 ): Promise<StorageComparison> {
-  const lines = await server.runJob('compare', [position.text, databaseUrisSql, checksumScript, ...shadow]);
+  const measure = async (): Promise<Measurement[]> => {
+    const [total, done = 0] = (await server.runChecked('compared-rows', [])).map(Number);
+    return [rowsRead(server, 'inactive', done, total)];
+  };
+  const lines = await whileMeasuring(server.ctx, measure, () =>
+    server.runJob('compare', [position.text, databaseUrisSql, checksumScript, ...shadow]),
+  );
   // The script prints the numbers of relations and rows, the SQLSTATEs of any errors, the number of differing
   // relations, and up to ten of their names as JSON strings.
   const [totals = '', failed = '', differing = '', ...examples] = lines;

@@ -72,7 +72,7 @@ describe('R-MIG-8: a failed major upgrade attempt', () => {
       during: async (context) => {
         await context.until(
           'it tells how far the copies are',
-          (s) => (migrationIn(s)?.backups?.bytes ?? 0) > 0,
+          (s) => (s.dataProgress?.[0]?.remainingMs ?? 0) > 0,
         );
         await context.handle.rollback({ by });
       },

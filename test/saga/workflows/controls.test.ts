@@ -150,6 +150,20 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.nodes.every((n) => n.routed && n.running)).toBe(true);
   });
 
+  it('does not let a rollback replace a pending abort', async () => {
+    const model = new Model();
+    model.onEffect = async (e) => {
+      if (e !== 'stop b') return;
+      model.onEffect = () => undefined;
+      await run.update('abort');
+      await run.handle.signal('rollback');
+    };
+    const run = await harness.start(model, {});
+    const state = await run.result();
+    expect(state.decisions).toMatchObject([{ accepted: true }, { action: 'rollback', accepted: false }]);
+    expect(outcomeOf(state)).toBe('aborted');
+  });
+
   it('aborts on a signal without input and leaves no temporary overrides', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);

@@ -36,6 +36,21 @@ function failOnce(model: Model, effect: string): void {
 }
 
 describe.concurrent('R-FORM-5: growing a running cluster', () => {
+  it('shows signaled progress only during the copy, and ignores a malformed signal', async () => {
+    const model = single();
+    const progress = [{ id: 'b', label: 'Base backup', unit: 'bytes', done: 1, at: '' }];
+    let shown: RunState | undefined;
+    model.onEffect = async (effect) => {
+      if (!effect.startsWith('fill b')) return;
+      await run.handle.signal('dataProgress', progress);
+      await run.handle.signal('dataProgress', [null]);
+      shown = await run.until('shows progress', (s) => s.dataProgress !== undefined);
+    };
+    const run = await harness.grow(model, { add });
+    expect((await run.result()).dataProgress).toBeUndefined();
+    expect(shown?.dataProgress).toEqual(progress);
+  });
+
   it('adds one node at a time, records checkpoints, and routes clients only after admission', async () => {
     const model = single();
     model.node('c').installed = '1.1';

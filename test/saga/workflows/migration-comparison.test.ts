@@ -74,6 +74,8 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     const run = await harness.migrate(model);
     const state = await blocked(run);
     expect(currentFailure(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'observe' });
+    expect(currentFailure(state)?.remedy).toContain('only on the source');
+    expect(state.dataProgress).toBeUndefined();
     expect(migrationIn(state)).toMatchObject({ phase: 'observing', authority: 'destination' });
     await run.update('retry');
     await run.until(

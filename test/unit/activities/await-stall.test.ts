@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { awaitStall } from '../../../activities/await-stall.js';
-import { known, type StreamView } from '../../../core/index.js';
+import { known, type StreamView, unknown } from '../../../core/index.js';
 
 const forMs = 40;
 const long = 3_600_000;
@@ -27,6 +27,7 @@ describe('R-MIG-3: detection of commits that stall waiting for the other cluster
     ['slow statements that wait only briefly', [view(long, 9), view(0, 9)]],
     ['waits for a standby while the other cluster has no lag', [view(long, 0), view(long, 0)]],
     ['a loaded server with a different waiting commit at each poll', [view(3, 9), view(4, 9)]],
+    ['an unreachable publisher', [{ flowing: unknown('no response'), lag: unknown('no response') }]],
   ])('ignores %s', async (_, some) => {
     const first = Array.from({ length: 20 }, () => some).flat();
     expect(await pollsUntilStall(first)).toBeGreaterThan(first.length);

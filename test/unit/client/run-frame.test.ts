@@ -76,9 +76,7 @@ describe('R-SAGA-6: major upgrade status display', () => {
     const lines = runFrame(copyingRun(), plain, secondsIn(7.5)).split('\n');
     expect(lines[0]).toBe('orders: postgres major upgrade to orders-18');
     expect(lines).toContain('Major upgrade: phase bootstrapping, writes go to orders');
-    expect(lines).toContain(
-      'Copy: 2 of 5 chunks, 480,000 rows, 31.0 MiB, total table size 125.0 MiB; 109,091 rows/s, 7.0 MiB/s; about 4 s left',
-    );
+    expect(lines).toContain('Copy: 64.0 MiB of 125.0 MiB (51%), 14.5 MiB/s, about 5 s left, 480,000 rows');
     expect(lines.some((l) => l.startsWith('Rollback: deletes the copy'))).toBe(true);
   });
 

@@ -122,7 +122,9 @@ describe.concurrent('watch', () => {
       client: watched(copying, copying, waitingRun('cutover'), waitingRun('accept'), migratedRun()),
     });
     expect(code).toBe(0);
-    expect(stderr.match(/Z {2}progress +Copy: 2 of 5/g)).toHaveLength(1);
+    expect(stdout.match(/"type":"progress".*"remainingMs":4228/g)).toHaveLength(1);
+    const plain = await rollgate(['watch', 'orders'], { client: watched(copying, copying, migratedRun()) });
+    expect(plain.stderr.match(/Z {2}progress +Copy: 64.0 MiB of/g)).toHaveLength(1);
     expect(stderr).toMatch(/fences orders.*\n.*rollgate approve orders --step cutover/);
     expect(stderr).toMatch(/no longer roll back.*\n.*--step finalize/);
     expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '')).toMatchObject({

@@ -288,14 +288,28 @@ export function migratedRun(): MigrationRunState {
 }
 
 /** Returns the run 4.4 s into the copy, with two of five chunks done. */
-export const copyingRun = (): MigrationRunState =>
-  rewind(migratedRun(), 7.5, {
+export const copyingRun = (): MigrationRunState => ({
+  ...rewind(migratedRun(), 7.5, {
     phase: 'bootstrapping',
     authority: 'source',
     copy: { ...copy, done: 2, worked: 8192, rows: 480_000, bytes: 32_505_856, endedAt: undefined },
     validations: [],
     switches: [],
-  });
+  }),
+  dataProgress: [
+    {
+      id: 'Copy',
+      label: 'Copy',
+      unit: 'bytes',
+      done: 2 ** 26,
+      total: copy.totalBytes,
+      perSecond: 15_252_015,
+      remainingMs: 4228,
+      note: '480,000 rows',
+      at: at(7.5),
+    },
+  ],
+});
 
 /** Returns a run that is blocked because the validation before the cutover found differences. */
 export const differingRun = (): MigrationRunState => ({

@@ -30,13 +30,13 @@ it("R-SAGA-6: shows a finished run's outcome and offers no rollback", () => {
 });
 
 it("R-SAGA-6: shows a major upgrade's phase, active cluster and progress", () => {
-  const lines = page(copyingRun(), at(7.5)).split('\n');
+  const lines = page(copyingRun()).split('\n');
   expect(lines.slice(0, 2)).toEqual(['### orders: postgres major upgrade to orders-18', '']);
   expect(lines[2]).toContain('**Phase: migrating');
   const text = lines.join('\n');
   expect(text).toMatch(/bootstrapping.* orders\s/);
-  expect(text).toMatch(
-    /2 of 5 chunks, 480.000 rows, 31\.0 MiB.* 125\.0 MiB; 109.091 rows\/s, 7\.0 MiB\/s.* 4 s/,
+  expect(text).toContain(
+    `Copy: 64.0 MiB of 125.0 MiB (51%), 14.5 MiB/s, about 5 s left, 480,000 rows (as of ${at(7.5)})`,
   );
 });
 

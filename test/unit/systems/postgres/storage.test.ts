@@ -112,6 +112,9 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(run('save-checksums', '0', '0/5')).toBe('');
     stub.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
     expect(run('compare', '0/5', 'databases', 'sums')).toBe('2 5\n\n2\nb\nc\n');
+    expect(run('compared-rows')).toBe('5\n5\n');
+    expect(run('save-checksums', '0', '0/5')).toBe('');
+    expect(run('compared-rows')).toBe('5\n');
     expect(run('compare', '0/4', 'databases', 'sums')).toMatch(/recorded at LSN 0\/4/);
     expect(run('start-shadow', '0/5')).toBe('');
     expect(run('stop-shadow')).toBe('0/4\n');

@@ -1,0 +1,53 @@
+import { expect, it, vi } from 'vitest';
+import { RollgateError } from '../../../../core/index.js';
+import { loginObstacles } from '../../../../systems/postgres/clone/login.js';
+import { createFollow } from '../../../../systems/postgres/standby/follow.js';
+
+const { slots, primary, hostCtx } = vi.hoisted(() => ({
+  slots: new Set<string>(),
+  primary: { node: 'a-1', tablespaces: [], settings: {} },
+  hostCtx: { id: 'b-1', spec: {} },
+}));
+const fail = (code: RollgateError['code']) => Promise.reject(new RollgateError(code, code, ''));
+
+vi.mock('../../../../systems/postgres/clone/members.js', () => ({ queryPrimary: () => primary }));
+vi.mock('../../../../systems/postgres/server/conninfo.js', async (original) => ({
+  ...(await original<object>()),
+  endpointOf: () => ({ host: 'a-1', port: 5432 }),
+}));
+vi.mock('../../../../systems/postgres/server/primary.js', () => ({
+  primaryOrError: () => new RollgateError('NO_PRIMARY', '', ''),
+}));
+vi.mock('../../../../systems/postgres/standby/target-node.js', () => ({
+  hostContextsFor: () => [hostCtx],
+  requireTargetNode: () => ({ hostCtx, login: { conninfo: new Map(), env: {} } }),
+}));
+vi.mock('../../../../systems/postgres/standby/slots.js', () => ({
+  slotFor: () => 'standby',
+  reserveStandbySlot: () => slots.add('standby'),
+  dropSlots: (_deps: unknown, _source: unknown, names: string[]) => names.map((name) => slots.delete(name)),
+}));
+vi.mock('../../../../systems/postgres/standby/work.js', () => ({
+  reserveHost: () => undefined,
+  readHostState: () => ({ hostCtx, dataOrigin: 'none' }),
+  runStandbyJob: () => fail('MIGRATION_RESTART'),
+}));
+vi.mock('../../../../systems/postgres/standby/wipe.js', () => ({
+  wipe: (_deps: unknown, _pair: unknown, hosts: unknown[]) => hosts.length > 0 && fail('HOST_UNKNOWN'),
+}));
+
+it('drops the slot of an unusable standby even if its host cannot be cleaned up', async () => {
+  const pair = { source: {}, destination: { settings: {} } };
+  const following = createFollow({} as never)(pair as never, { maxRate: undefined }, {} as never);
+  await expect(following).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  expect([...slots]).toEqual([]);
+});
+
+it('names the omitted sslpassword when a replication login fails, without revealing it', async () => {
+  const run = vi.fn(() => ({ code: 2, stdout: '', stderr: 'could not load private key file' }));
+  const login = { bin: '/bin', env: {}, conninfo: new Map([['sslpassword', 'passphrase']]) };
+  const host = { ...hostCtx, host: { exec: { run } } };
+  const obstacles = await loginObstacles({} as never, host as never, login, [primary as never]);
+  expect(obstacles[0]?.remedy).toContain('sslpassword');
+  expect(JSON.stringify([obstacles, run.mock.calls])).not.toContain('passphrase');
+});
