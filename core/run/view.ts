@@ -38,7 +38,7 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
     headerLines(state),
     stallLines(state),
-    (state.dataProgress ?? []).map((p) => line(progressText(p, now), p.isStale ? 'attention' : 'busy')),
+    progressLines(state, now),
     rejectedRequestLines(state),
     pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
@@ -88,6 +88,11 @@ function headerLines(state: RunState): ViewLine[] {
     ),
   ];
 }
+
+const progressLines = ({ status, dataProgress = [] }: RunState, now: string | undefined): ViewLine[] =>
+  status.kind === 'ended'
+    ? []
+    : dataProgress.map((p) => line(progressText(p, now), p.isStale ? 'attention' : 'busy'));
 
 /** Returns the time at which the current wait started, or `undefined` if the run is not waiting. */
 function waitingSince(state: RunState): string | undefined {

@@ -37,7 +37,7 @@ vi.mock('../../../../systems/postgres/standby/wipe.js', () => ({
 }));
 
 it('drops the slot of an unusable standby even if its host cannot be cleaned up', async () => {
-  const pair = { source: {}, destination: { settings: {} } };
+  const pair = { source: {}, destination: { settings: { user: 'postgres' } } };
   const following = createFollow({} as never)(pair as never, { maxRate: undefined }, {} as never);
   await expect(following).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   expect([...slots]).toEqual([]);
