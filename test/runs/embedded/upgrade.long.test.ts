@@ -50,7 +50,7 @@ async function startUpgrade(idle: string) {
     },
     async expectUpgraded() {
       const summary = JSON.parse(await readFile(join(artifacts, runId, 'summary.json'), 'utf8')) as Summary;
-      expect(summary).toMatchObject({ status: 'completed', writes: { lost: 0 } });
+      expect([summary.run.outcome, summary.writes?.lost], summary.failure?.message).toEqual(['completed', 0]);
       expect(summary.writes?.acknowledged).toBeGreaterThan(0);
       expect((await inspectNodes(sample)).map((node) => node.version)).toEqual(['17.10', '17.10', '17.10']);
       expect(spawnSync('grep', ['-rqFe', secret.DB_PASSWORD, user.directory]).status).toBe(1);
