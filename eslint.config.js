@@ -46,7 +46,10 @@ const layers = {
     'trains',
     'discovery',
     'conformance',
+    // The worker imports only the type of the authentication that it is given.
+    'embedded/auth/index.ts',
   ],
+  embedded: ['core', 'util', 'hosts/local', 'registry', 'temporal', 'worker'],
   // The client validates and prints settings, but loads no adapter. It loads the worker only on demand.
   client: [
     'core',
@@ -65,6 +68,8 @@ const layers = {
     'hosts/artifact-digest.ts',
     'hosts/installed/access.ts',
     'worker/index.ts',
+    'embedded',
+    'discovery/setup/index.ts',
   ],
 };
 
