@@ -25,5 +25,12 @@ export async function withLiveProgress(
   const details = await heartbeatDetailsOf<{ dataProgress?: DataProgress[] }>(pending[0], converter);
   const progress = details?.dataProgress ?? state.dataProgress ?? [];
   if (progress.length === 0) return { ...state, dataProgress: undefined };
-  return { ...state, dataProgress: pending.every(awaitsRetry) ? progress.map(asStale) : progress };
+  const dataProgress = pending.every(awaitsRetry) ? progress.map(asStale) : progress;
+  // The only activities of a major upgrade that measure their own progress are base backups.
+  if (!('migration' in state) || !details?.dataProgress) return { ...state, dataProgress };
+  const backups = {
+    bytes: progress.reduce((sum, { done }) => sum + done, 0),
+    totalBytes: progress.reduce((sum, { done, total }) => sum + (total ?? done), 0),
+  };
+  return { ...state, dataProgress, migration: { ...state.migration, backups } };
 }

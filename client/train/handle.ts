@@ -10,6 +10,8 @@ import type { SessionSource } from '../session.js';
 import type { TrainSpecs } from '../../spec/train-problems.js';
 import { validateAndPack } from './start.js';
 import { nameInWorkflowId } from '../../core/api/launch.js';
+import { requireUnsignedStarts } from '../../core/train/signed-start.js';
+import { unpack } from '../../temporal/train-payload.js';
 
 /*
  * A release train is a Temporal workflow that upgrades many clusters in ordered groups (waves). It starts a
@@ -108,8 +110,11 @@ export function createTrainHandle(
     skip: control('skip'),
     retry: control('retry'),
     abort: control('abort'),
-    update: async ({ by, reason, ...specs }) =>
-      control('update')({ by, reason, documents: validateAndPack(specs) }),
+    update: async ({ by, reason, ...specs }) => {
+      const documents = validateAndPack(specs);
+      requireUnsignedStarts(documents.packs.flatMap(unpack));
+      return control('update')({ by, reason, documents });
+    },
   };
 }
 

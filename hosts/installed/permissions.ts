@@ -15,7 +15,7 @@ const maxListed = 3;
 
 const checkScript = loadScript(import.meta.url, './check-permissions.sh');
 
-/** Replaces each command by its legacy form if sudo permits only that form without a password. */
+/** Replaces each command by a legacy form if sudo permits only that form without a password. */
 export async function choosePermitted(
   host: InstalledNode,
   commands: readonly RootCommand[],
@@ -26,9 +26,7 @@ export async function choosePermitted(
   const rules = parseSudoRules(listing.stdout.toString('utf8'));
   const isPermitted = (command: readonly string[]): boolean =>
     ruleFor(rules, 'root', command)?.password === 'not asked';
-  return commands.map((command) =>
-    command.legacy && !isPermitted(command) && isPermitted(command.legacy) ? command.legacy : command,
-  );
+  return commands.map((command) => [command, ...(command.legacy ?? [])].find(isPermitted) ?? command);
 }
 
 /**

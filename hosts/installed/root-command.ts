@@ -3,11 +3,11 @@
  * in both sudo and sudo-rs.
  */
 export type RootCommand = readonly string[] & {
-  /** The equivalent command in the sudoers files that earlier releases printed. */
-  readonly legacy?: readonly string[];
+  /** The equivalent commands in the sudoers files that earlier releases printed. */
+  readonly legacy?: readonly (readonly string[])[];
 };
 
-export const withLegacy = (command: readonly string[], legacy: readonly string[]): RootCommand =>
+export const withLegacy = (command: readonly string[], ...legacy: (readonly string[])[]): RootCommand =>
   Object.assign([...command], { legacy });
 
 /** A `find` test for file names that match an extended regular expression. */

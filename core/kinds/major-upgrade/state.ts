@@ -114,6 +114,8 @@ export interface MigrationState {
   copy?: Progress;
   /** Replaces `export` and `copy` if the target is built from a standby. */
   standby?: StandbyProgress;
+  /** The combined progress of the running base backups. The client derives it from `dataProgress`. */
+  backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
   /** The progress of the current or latest validation. */
   comparison?: Progress & { readonly cut: string };
   validations: Validation[];

@@ -19,11 +19,14 @@ export function findBinaries(
   binary: string,
   actions: readonly string[] = [],
 ): RootCommand {
-  const find = ['find', '-L', directory, '-maxdepth', '1', '-type', 'f'];
+  const legacyFind = ['find', '-L', directory, '-maxdepth', '1', '-type', 'f'];
   const name = basename(binary);
+  const matches = nameMatches(`${asPattern(name)}${letters}`);
   return withLegacy(
-    [...find, ...nameMatches(`${asPattern(name)}${letters}`), ...actions],
-    [...find, '-regex', `.*/${name.replace(/[.+*?$]/g, '[$&]')}[a-z]*`, ...actions],
+    // `-L` fails if the directory contains a link to itself, such as /usr/bin/X11.
+    ['find', '-H', directory, '-maxdepth', '1', ...matches, '-xtype', 'f', ...actions],
+    [...legacyFind, ...matches, ...actions],
+    [...legacyFind, '-regex', `.*/${name.replace(/[.+*?$]/g, '[$&]')}[a-z]*`, ...actions],
   );
 }
 

@@ -175,7 +175,7 @@ test('R-HOST-3: reports a full disk and keeps the installed version', async () =
 test('R-HOST-4: generates and checks sudo rules for the declared releases', async () => {
   const artifacts = { '1.2.3': at('1.2.3'), '1.2.4': at('1.2.4') };
   const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
-  expect(rights).toContain(`/usr/bin/find -L ${at('1.2.4').path} -maxdepth 1`);
+  expect(rights).toContain(`/usr/bin/find -H ${at('1.2.4').path} -maxdepth 1`);
   stub.login('rollgate', 1000);
   stub.stand(
     'sudo',

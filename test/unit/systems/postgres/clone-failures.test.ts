@@ -1,7 +1,11 @@
-import { expect, it, vi } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
 import { RollgateError } from '../../../../core/index.js';
 import { loginObstacles } from '../../../../systems/postgres/clone/login.js';
 import { createFollow } from '../../../../systems/postgres/standby/follow.js';
+
+// Test files share a process, so no other file may load these modules before or after the mocks.
+vi.hoisted(() => vi.resetModules());
+afterAll(() => vi.resetModules());
 
 const { slots, primary, hostCtx } = vi.hoisted(() => ({
   slots: new Set<string>(),
