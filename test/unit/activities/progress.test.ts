@@ -69,6 +69,21 @@ it('marks progress as stale before a retry, at its start, and when measurements 
   expect(await readByClient(sent)).toEqual([{ isStale: true }]);
 });
 
+it('keeps the released field migration.backups', async () => {
+  const dataProgress = [
+    { done: 1, total: 10 },
+    { done: 2, total: 10 },
+  ];
+  const payloads = [defaultDataConverter.payloadConverter.toPayload({ dataProgress })];
+  const pendingActivities = [{ activityType: { name: 'followSource' }, heartbeatDetails: { payloads } }];
+  const run = await withLiveProgress(
+    { migration: {} } as never,
+    { raw: { pendingActivities } },
+    defaultDataConverter,
+  );
+  expect(run).toMatchObject({ migration: { backups: { bytes: 3, totalBytes: 20 } } });
+});
+
 it('sends 30 heartbeats a minute during a long copy', () => {
   const { sent, copy } = startCopy();
   copy(30);

@@ -66,3 +66,8 @@ it('finds the variables that the compressed clusters of a release train need', (
     'SSH_AUTH_SOCK',
   ]);
 });
+
+it('rejects a workflow check before a plan or run starts', () => {
+  const upgrade = { checks: [{ name: 'smoke', workflow: { type: 'smoke', taskQueue: 'app' } }] };
+  expect(() => needsOf('run', [{ upgrade }], {})).toThrow(expect.objectContaining({ code: 'USAGE' }));
+});
