@@ -123,6 +123,8 @@ export default tseslint.config(
       // Adapters are plain objects whose methods do not use `this`.
       '@typescript-eslint/unbound-method': 'off',
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
+      // Zod's `z.NEVER`, and the branches that handle values from newer workers, use `never` deliberately.
+      '@typescript-eslint/no-unsafe-never': 'off',
       'import-x/no-cycle': ['error', { ignoreExternal: true }],
       'import-x/no-restricted-paths': [
         'error',
@@ -146,7 +148,7 @@ export default tseslint.config(
     // Tests need no type annotations.
     files: ['test/**/*.ts'],
     rules: Object.fromEntries(
-      ['argument', 'assignment', 'call', 'member-access', 'return'].map((use) => [
+      ['argument', 'assignment', 'call', 'enum-assignment', 'member-access', 'return'].map((use) => [
         `@typescript-eslint/no-unsafe-${use}`,
         'off',
       ]),

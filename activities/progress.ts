@@ -39,9 +39,9 @@ export function createProgressReporter(
     if (progress.length === 0 ? !isShown : !isDue) return;
     signaledAt = now;
     isShown = progress.length > 0;
-    signalWorkflow(context, progress).catch((error: unknown) =>
-      context.log.warn(`could not send progress to the workflow: ${messageOf(error)}`),
-    );
+    signalWorkflow(context, progress).catch((error: unknown) => {
+      context.log.warn(`could not send progress to the workflow: ${messageOf(error)}`);
+    });
   };
 }
 

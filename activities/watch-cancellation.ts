@@ -23,7 +23,7 @@ const watchersByRunId = new Map<string, Watchers>();
  */
 export function watchCancellation(context: Context, onUnwanted: () => void): () => void {
   const runId = context.info.workflowExecution?.runId ?? '';
-  const watchers: Watchers = watchersByRunId.get(runId) ?? new Map<Context, () => void>();
+  const watchers = watchersByRunId.get(runId) ?? new Map<Context, () => void>();
   watchers.set(context, onUnwanted);
   if (!watchersByRunId.has(runId)) {
     watchersByRunId.set(runId, watchers);

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client } from '@temporalio/client';
-import { msToTs } from '@temporalio/common';
+import proto from '@temporalio/proto';
 import { searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
 import { pathExists, succeedsUnless } from '../hosts/local/durable-file.js';
@@ -29,7 +29,7 @@ export interface Server {
 const ip = '127.0.0.1';
 
 /** `rollgate rollback` and `rollgate report` read finished runs, which the server deletes after a day by default. */
-const retention = '90d';
+const retentionSeconds = 90 * 24 * 3600;
 
 /** Runs its arguments, and kills their process group when the supervisor's end of standard input closes. */
 const untilSupervisorExits = 'exec 3<&0; (read -r _ <&3; kill -KILL 0) & exec "$@"';
@@ -87,7 +87,8 @@ export async function startServer(binary: string, directory: string, state: Stat
     const isBound = (): boolean => output.includes(`:${String(state.port)}`);
     await waitUntil(() => isBound() || !isAlive(child), { pollMs: 20, timeoutMs: startTimeoutMs });
     if (!isBound() || !isAlive(child)) throw startError('Temporal server', directory);
-    const config = { workflowExecutionRetentionTtl: msToTs(retention) };
+    const retention = proto.google.protobuf.Duration.fromObject({ seconds: retentionSeconds });
+    const config = { workflowExecutionRetentionTtl: retention };
     await connection.workflowService.updateNamespace({ namespace: 'default', config });
     state.isCreatingDatabase = false;
     await writeState(directory, state);

@@ -31,7 +31,7 @@ export function superviseWorker(options: {
   const log = openSync(options.log, 'a');
   const pids: number[] = [];
   let stopping = false;
-  let child: ChildProcess = start();
+  let child = start();
 
   function start(): ChildProcess {
     const build = (pids.length === 0 ? options.firstBuild : undefined) ?? options.build ?? inCheckout();

@@ -116,7 +116,7 @@ export interface CliContext {
     connectEmbedded: ConnectEmbedded,
   ): RollgateClient;
   /** Prompts for a line of input. It is undefined if standard input is not a terminal. */
-  readonly ask?: (question: string) => Promise<string>;
+  readonly ask?: (question: string, signal?: AbortSignal) => Promise<string>;
 }
 
 export const outputFormats = ['text', 'json', 'ndjson'] as const;

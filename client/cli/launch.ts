@@ -132,6 +132,7 @@ export async function confirmAndLaunch(
   const exitCode = await launch(invocation, withResolvedTarget(planned, plan), {
     planHash: plan.hash,
     wait: true,
+    promptsForApprovals: yes !== true,
   });
   if (exitCode === exitCodes.done) for (const line of nextSteps(plan)) invocation.log(line);
   return exitCode;

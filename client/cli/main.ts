@@ -31,13 +31,13 @@ const code = await runCli(process.argv.slice(2), {
   signal: interrupt.signal,
   createClient: createClientWith,
   ...(process.stdin.isTTY && {
-    async ask(question: string) {
+    async ask(question: string, signal: AbortSignal = interrupt.signal) {
       const terminal = createInterface({ input: process.stdin, output: process.stderr });
       // Readline intercepts Ctrl-C and Ctrl-D, which would otherwise leave the question unanswered.
       const cancel = (): void => interrupt.abort();
       terminal.on('SIGINT', cancel).on('close', cancel);
       try {
-        return await terminal.question(question, { signal: interrupt.signal });
+        return await terminal.question(question, { signal: AbortSignal.any([interrupt.signal, signal]) });
       } finally {
         terminal.off('close', cancel).close();
       }

@@ -121,6 +121,8 @@ export const stateWithFiles = (state: RunState, files: FileOptions): RunState =>
 });
 
 export interface FollowOptions {
+  /** Whether to prompt for approvals if the run is displayed on a terminal. */
+  readonly promptsForApprovals?: boolean;
   readonly wait?: boolean;
   readonly timeout?: number;
   readonly exitOnApproval?: boolean;

@@ -14,6 +14,7 @@ import {
 } from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
 import type { RunHandle } from '../run-handle.js';
+import { approvalKey, promptForApproval } from './approval-prompt.js';
 import type { Invocation } from './cli.js';
 import { type EventRole, follow, printEvent, printsJsonEvents } from './follow.js';
 import { type FollowOptions, type FileOptions, stateWithFiles } from './options.js';
@@ -58,23 +59,43 @@ export async function watchRun(
   const live = invocation.output === 'text' && isTTY === true && columns !== 0;
   const display = live ? liveTable(invocation) : eventStream(invocation, role);
   const withPaths = (state: RunState): RunState => (files ? stateWithFiles(state, files) : state);
-  let last: RunState | undefined;
-  try {
-    last = await follow({
-      handle,
-      signal: invocation.context.signal,
-      timeoutMs: options.timeout,
-      remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
-      isEnd: (state) =>
-        isOver(state) || (options.exitOnApproval === true && awaitedApproval(state) !== undefined),
-      pollMs: live ? 300 : 500,
-      onState: (state) => display.state(withPaths(state)),
-      onOutage: (error) => display.outage(error),
-    });
-  } finally {
-    display.end(last && withPaths(last));
+  const polling = {
+    handle,
+    signal: invocation.context.signal,
+    timeoutMs: options.timeout,
+    remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
+    pollMs: live ? 300 : 500,
+  };
+  let answered: string | undefined;
+  const needsPrompt = (state: RunState): boolean =>
+    live && options.promptsForApprovals === true && ![undefined, answered].includes(approvalKey(state));
+  for (;;) {
+    let last: RunState | undefined;
+    try {
+      last = await follow<RunState>({
+        ...polling,
+        isEnd: (state) =>
+          isOver(state) ||
+          needsPrompt(state) ||
+          (options.exitOnApproval === true && awaitedApproval(state) !== undefined),
+        onState: (state) => display.state(withPaths(state)),
+        onOutage: (error) => display.outage(error),
+      });
+    } finally {
+      display.end(last && withPaths(last));
+    }
+    if (!needsPrompt(last)) return exitCodeOf(last);
+    const isAnswered = await promptForApproval(invocation, handle, last, (isEnd, signal) =>
+      follow({
+        ...polling,
+        signal,
+        isEnd,
+        onState: () => undefined,
+        onOutage: (error) => invocation.log(retryingText(error)),
+      }),
+    );
+    if (isAnswered) answered = approvalKey(last);
   }
-  return exitCodeOf(last);
 }
 
 const retryingText = (error: RollgateError): string =>
@@ -82,6 +103,7 @@ const retryingText = (error: RollgateError): string =>
 
 /** On a terminal, events are printed above the status table and remain in the scrollback. */
 function liveTable(invocation: Invocation): RunDisplay {
+  // log-update stays at version 6. Version 7.2 erases earlier output when the height of the table changes.
   const draw = createLogUpdate(invocation.context.stdout);
   const newEvents = createEventTracker();
   let last: RunState | undefined;

@@ -68,8 +68,13 @@ const verdicts: Record<Plan['kind'], string> = {
   refused: 'refused (no changes were made)',
 };
 
+const verdictOf = ({ kind, refusals }: Plan): string =>
+  kind === 'refused' && refusals.every(({ acceptAs }) => acceptAs !== undefined)
+    ? 'refused until you fix or acknowledge its risks'
+    : verdicts[kind];
+
 const heading = (plan: Plan, { heading: parts, done }: PlanLayout): string[] => [
-  `${parts[0]} ${plan.cluster} (${plan.system})${parts[1]} ${plan.target}: ${verdicts[plan.kind]}${plan.kind === 'done' ? ` (${done})` : ''}`,
+  `${parts[0]} ${plan.cluster} (${plan.system})${parts[1]} ${plan.target}: ${verdictOf(plan)}${plan.kind === 'done' ? ` (${done})` : ''}`,
   `plan ${plan.hash}, based on the cluster state at ${plan.observedAt}`,
 ];
 

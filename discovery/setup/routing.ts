@@ -66,10 +66,10 @@ async function askForHosts(
   const clients = externalClients(cluster);
   if (colocated.length > 0) questions.tell(`PgBouncer or HAProxy is running on ${listed(colocated)}.`);
   if (clients.length > 0) questions.tell(`Clients connect from ${listed(clients)}.`);
-  // Any client could be a proxy, so a script must answer explicitly.
-  const hasDefault = questions.isInteractive || clients.length === 0;
+  // Any client could be a proxy, so the answer must then be explicit.
+  const hasDefault = clients.length === 0;
   return questions.text(
-    'Hosts that run PgBouncer or HAProxy for this cluster, separated by commas',
+    'Hosts that run PgBouncer or HAProxy for this cluster (comma-separated, or "none")',
     '--proxy-hosts HOST,HOST or --proxy-hosts none',
     hasDefault ? colocated.join(',') || 'none' : undefined,
   );

@@ -9,7 +9,7 @@ import { quoted } from '../../shell/invocation.js';
  */
 
 /** Prints the machine ID and the MAC addresses of a host. */
-export const printIdentity: string = `${loadScript(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
+export const printIdentity = `${loadScript(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
 
 const verifyScript = loadScript(import.meta.url, './verify-host.sh');
 

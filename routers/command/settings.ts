@@ -36,6 +36,6 @@ export const CommandRoutingSettings = z
   })
   .refine(({ hold, release }) => hold === undefined || release !== undefined, {
     path: ['release'],
-    message: 'a command that resumes clients (required when `hold` is set)',
+    error: 'a command that resumes clients (required when `hold` is set)',
   });
 export type CommandRoutingSettings = z.infer<typeof CommandRoutingSettings>;

@@ -41,8 +41,11 @@ export async function renameReplica(
     await client.query(`ALTER SYSTEM SET primary_conninfo = ${client.escapeLiteral(renamed)}`);
     await client.query('SELECT pg_reload_conf()');
   });
-  for (const deadline = Date.now() + reconnectTimeoutMs; Date.now() < deadline; await delay(200))
+  const deadline = Date.now() + reconnectTimeoutMs;
+  while (Date.now() < deadline) {
     if ((await queryPrimary(sessions, cluster)).followers.some(({ name }) => name === id)) return;
+    await delay(200);
+  }
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `replica ${address} did not reconnect to the primary as ${id} within ${reconnectTimeoutMs / 1000} s`,

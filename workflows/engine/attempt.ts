@@ -1,4 +1,3 @@
-import type { PlanStep } from '../../core/plan/plan.js';
 import type { NodeStatus, RunState } from '../../core/run/state.js';
 import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
@@ -240,7 +239,7 @@ export async function applyInterrupt(run: Run): Promise<boolean> {
 const needsApproval = ({ state }: Run, id: string): boolean =>
   state.direction === 'forward' &&
   !state.approved.includes(id) &&
-  state.plan?.steps.find((s: PlanStep) => s.id === id)?.approval === true;
+  state.plan?.steps.find((s) => s.id === id)?.approval === true;
 
 export async function awaitStepApproval(run: Run, id: string, title: string): Promise<void> {
   if (needsApproval(run, id)) await awaitApproval(run, id, title);

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
-import { startTemporal, type TemporalServer } from '../../../lab/temporal.js';
+import { startTemporal } from '../../../lab/temporal.js';
 import { connectTemporal, registerSearchAttributes } from '../../../temporal/connection.js';
 import { expectInitialData, withData } from '../../support/etcd/data.js';
 import { expectMembers, expectProof, startCounts } from '../../support/etcd/proof.js';
@@ -19,7 +19,7 @@ it('R-SAGA-1: resumes after Temporal is down for 20 s once the seed is serving',
   const options = { port: await freePort(), dbFile: join(directory, 'temporal.db') };
   // Use a dedicated Temporal server, because the shared one must not be killed.
   vi.stubEnv('TEMPORAL_ADDRESS', undefined);
-  let server: TemporalServer = await startTemporal(options);
+  let server = await startTemporal(options);
   let killedAt = 0;
   try {
     const { address } = server;

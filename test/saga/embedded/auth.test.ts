@@ -32,7 +32,7 @@ async function complete(type: string, args: unknown[] = []): Promise<WorkflowHan
 const failureOf = (result: Promise<unknown>) =>
   result.then(
     () => 'no failure',
-    (error: Error) => rootCause(error.cause ?? error),
+    (error: unknown) => rootCause((error as Error).cause ?? error),
   );
 
 const eventIn = async <K extends keyof HistoryEvent>(run: WorkflowHandle, key: K) =>

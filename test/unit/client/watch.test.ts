@@ -46,6 +46,14 @@ describe.concurrent('watch', () => {
     expect(stdout).toContain('Outcome: completed');
   });
 
+  it('grows the table without cursor-down sequences, which do not scroll at the bottom of the screen', async () => {
+    const { stdout } = await rollgate(['watch', 'orders'], {
+      client: watched(rolling(), waiting(), ended('completed')),
+      terminal: true,
+    });
+    expect(stdout).not.toMatch(/\[\d+B/);
+  });
+
   it('shows the location of the report unless the run wrote none', async () => {
     const output = async (state: RunState) =>
       (await rollgate(['watch', 'orders'], { client: watched(state), terminal: true })).stdout;

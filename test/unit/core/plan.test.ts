@@ -3,7 +3,7 @@ import {
   planRollingUpgrade,
   type UpgradePlanInput as PlanInput,
 } from '../../../core/kinds/rolling-upgrade/plan.js';
-import type { ArtifactReport, Plan, Refusal } from '../../../core/plan/plan.js';
+import type { ArtifactReport, Plan } from '../../../core/plan/plan.js';
 import { known, type StopSafety, unknown } from '../../../core/view.js';
 import {
   unread,
@@ -682,7 +682,7 @@ describe('R-PLAN-2: failed checks have a code, a reason and a remedy', () => {
     const refused = plan(test.change);
     expect(refused.kind).toBe('refused');
     expect(refused.steps).toEqual([]);
-    const found = refused.refusals.filter((r: Refusal) => r.code === test.code);
+    const found = refused.refusals.filter((r) => r.code === test.code);
     expect(found.length).toBeGreaterThan(0);
     const [first] = found;
     expect(first?.message).toMatch(test.message);

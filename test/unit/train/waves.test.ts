@@ -85,7 +85,7 @@ describe('waves', () => {
       ['constructor'],
     );
     expect(train.settle()).toEqual([]);
-    train.metrics = { constructor: { verdict: 'fine' as const, observed: '0' } };
+    train.metrics = Object.fromEntries([['constructor', { verdict: 'fine' as const, observed: '0' }]]);
     expect(train.settle()).toEqual(['plan constructor']);
     train.approve();
     expect(train.settle()).toEqual(['start constructor']);
