@@ -22,6 +22,8 @@ export const stateDirectory = (env: Environment): string =>
 export const cacheDirectory = (env: Environment = process.env): string =>
   xdgDirectory(env['XDG_CACHE_HOME'], '.cache');
 
+export const artifactsDirectory = (directory: string): string => join(directory, 'artifacts');
+
 export const logFile = (directory: string): string => join(directory, 'embedded.log');
 
 /** Throws unless the directory is missing or only this user can change it. Commands send secrets to its socket. */

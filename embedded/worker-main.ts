@@ -1,10 +1,10 @@
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { runWorkerProcess } from '../worker/run.js';
 import { openRequestAuth } from './auth/index.js';
 import { log } from './child.js';
 import { toFailure } from './protocol.js';
 import type { WorkerMessage } from './workers.js';
+import { artifactsDirectory } from './state.js';
 
 /* The entry point of an embedded worker. It replies to each message from the supervisor (see `workers.ts`). */
 
@@ -35,7 +35,7 @@ process.on('message', (message: WorkerMessage) => {
 });
 try {
   await runWorkerProcess(
-    { ...setup, artifacts: join(directory, 'artifacts'), signal: shutdown.signal },
+    { ...setup, artifacts: artifactsDirectory(directory), signal: shutdown.signal },
     { address, auth: await openRequestAuth(directory), onStarted: acknowledge },
   );
   process.exit(0);

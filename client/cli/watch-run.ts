@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { createLogUpdate } from 'log-update';
 import { capitalized } from '../../core/format.js';
 import type { RollgateError } from '../../core/index.js';
@@ -13,6 +15,7 @@ import {
   awaitedWindow,
 } from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
+import { artifactsDirectory, stateDirectory } from '../../embedded/state.js';
 import type { RunHandle } from '../run-handle.js';
 import { approvalKey, promptForApproval } from './approval-prompt.js';
 import type { Invocation } from './cli.js';
@@ -84,6 +87,7 @@ export async function watchRun(
     } finally {
       display.end(last && withPaths(last));
     }
+    if (isOver(last)) printLocalReport(invocation, last);
     if (!needsPrompt(last)) return exitCodeOf(last);
     const isAnswered = await promptForApproval(invocation, handle, last, (isEnd, signal) =>
       follow({
@@ -96,6 +100,16 @@ export async function watchRun(
     );
     if (isAnswered) answered = approvalKey(last);
   }
+}
+
+/** The state of a run does not contain the worker's directories, but those of embedded workers are known. */
+function printLocalReport({ context, log }: Invocation, { pipeline, run }: RunState): void {
+  const path = join(
+    artifactsDirectory(stateDirectory(context.env)),
+    pipeline?.runId ?? run.id,
+    'report.html',
+  );
+  if (existsSync(path)) log(`Report on this host: ${path}`);
 }
 
 const retryingText = (error: RollgateError): string =>

@@ -22,6 +22,7 @@ import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 import { progressText } from './progress.js';
+import { routersOf } from '../plan/input.js';
 
 /*
  * A run is one operation on a cluster, such as an upgrade, and may be a stage of a pipeline of runs. `kindOf`
@@ -46,6 +47,9 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
     [
       ...(state.writes
         ? [line(capitalized(writesText(state.writes)), state.writes.lost > 0 ? 'bad' : 'plain')]
+        : []),
+      ...(state.writes && routersOf(state.spec.cluster).length > 0
+        ? [line('  The probe connects directly to the nodes. Clients of a proxy can wait longer.')]
         : []),
       ...state.faults.map((f) => line(`Injected fault: ${f.kind} during ${f.during} at ${f.at}`)),
     ],
@@ -400,7 +404,7 @@ function switchoverText(record: SwitchoverRecord, showShard: boolean): string {
 
 const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
   'by-command': 'by command',
-  'by-last-node': 'automatic after the last node is upgraded',
+  'by-last-node': 'takes effect when the last node is upgraded',
   lower: 'downgrade',
   cancel: 'canceling a downgrade',
 };

@@ -79,7 +79,8 @@ it('resumes an upgrade after every process is killed during the switchover, once
   expect((await run.rollgate('embedded stop')).stderr).toContain('RUN_ALREADY_RUNNING');
 
   const outageMs = Date.now() - killedAt;
-  await run.succeed('watch sample', run.secret);
+  const { stdout, stderr } = await run.succeed('watch sample', run.secret);
+  expect(stdout + stderr).toContain(join(run.directory, 'artifacts'));
   const { writes } = await run.expectUpgraded();
   expect(Math.max(...(writes?.unobserved ?? []).map((gap) => gap.ms))).toBeGreaterThan(outageMs);
 });
