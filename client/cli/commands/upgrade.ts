@@ -93,11 +93,14 @@ export async function planUpgrade(
   const plan = await invocation.client.plan(input.cluster, input.upgrade);
   invocation.data(plan, describePlan(plan, undefined, options));
   const risks = openRisks(plan, input);
-  const accept = [...input.upgrade.accept, ...risks];
+  // On a terminal, the upgrade prompts for each risk.
+  const accept = [...input.upgrade.accept, ...(invocation.context.ask ? [] : risks)];
   const command = upgradeCommandLine(file, { ...options, to: plan.target, accept });
   if (plan.kind === 'possible') invocation.log(`To start this upgrade, run: ${command}`);
   else if (risks.length > 0)
-    invocation.log(`To acknowledge the risks and start this upgrade, run: ${command}`);
+    invocation.log(
+      `All other checks passed. To acknowledge the risks and start this upgrade, run: ${command}`,
+    );
   return plan;
 }
 

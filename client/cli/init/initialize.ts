@@ -27,6 +27,7 @@ export async function initialize(
   const questions = createQuestions(invocation.context);
   const options = { ...given, adminUser: await chooseAdmin(questions, given) };
   const { file } = options;
+  questions.tell('Connecting to the cluster');
   // Import these lazily, because they load the database drivers.
   const { draftCluster, grantAccess, offerPgpass, SetupHosts } =
     await import('../../../discovery/setup/index.js');
@@ -69,7 +70,7 @@ export async function initialize(
     if (password !== undefined) await offerPgpass(setup, hosts.connected, cluster, password);
   }
 
-  questions.tell(`Planning the upgrade of ${name}`);
+  questions.tell(`\nSetup is complete. Planning the upgrade of ${name} (dry run)`);
   const { refusals } = await planUpgrade(invocation, file, { to });
   return refusals.every(({ acceptAs }) => acceptAs !== undefined) ? exitCodes.done : exitCodes.failed;
 }
