@@ -4,6 +4,7 @@ import type { WorkflowHandle } from '@temporalio/client';
 import { defaultPayloadConverter, rootCause } from '@temporalio/common';
 import proto, { type temporal } from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { DefaultLogger } from '@temporalio/worker';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { openRequestAuth } from '../../../embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
@@ -167,7 +168,7 @@ describe('an activity', () => {
     const attempt = (activityType: string, scheduledTimestampMs: number) =>
       new MockActivityEnvironment(
         { activityType, scheduledTimestampMs, workflowExecution: { workflowId: 'w', runId: 'r' } },
-        { interceptors: [auth.activityInterceptor] },
+        { interceptors: [auth.activityInterceptor], logger: new DefaultLogger('ERROR') },
       ).run((...args: unknown[]) => Promise.resolve(args), 'a', { validFor: 'activity echo', id: '1/r' });
     expect(await attempt('echo', 1)).toEqual({ resultOf: 'echo', value: ['a'] });
     await expect(attempt('echo', 2)).rejects.toThrow('rejected activity');
