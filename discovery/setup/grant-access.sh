@@ -12,6 +12,7 @@ if ! id "$login" >/dev/null 2>&1; then
   if [ "$action" = apply ]; then
     # Without PAM, sshd rejects a locked account. `*` matches no password but does not lock the account.
     useradd -m -s /bin/sh -p '*' "$login"
+    # shellcheck disable=SC2016 # The inner shell expands the argument.
     printf '%s\n' "$keys" |
       runuser -u "$login" -- /bin/sh -c 'umask 077; mkdir -p "$1" && cat >>"$1/authorized_keys"' - "$(home_of "$login")/.ssh"
   fi
