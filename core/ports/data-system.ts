@@ -22,6 +22,7 @@ import type { HostLookup, PortName } from './node/host.js';
 import type { LaunchSpec } from './node/lifecycle.js';
 import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
+import type { InPlaceFacet } from './in-place.js';
 import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
 import type { ConsumersFacet } from './consumers.js';
@@ -144,6 +145,8 @@ export interface DataSystem {
   readonly migration?: MigrationFacet;
   /** Creates the target cluster of a major upgrade from a physical standby of the source. */
   readonly standbyStart?: StandbyStart;
+  /** Performs a major upgrade on the existing hosts. */
+  readonly inPlace?: InPlaceFacet;
   /** Adds nodes and rebuilds replicas. */
   readonly growth?: GrowthFacet;
   /** Moves a node's data to new storage. */

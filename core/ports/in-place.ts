@@ -1,0 +1,89 @@
+import type { ClusterSpec } from '../spec.js';
+import type { NodeId, Obstacle } from '../view.js';
+import type { FollowUp } from './consumers.js';
+import type { EffectContext } from './context.js';
+
+/** How the data files get into the new data directory. */
+export type TransferMode = 'link' | 'clone' | 'copy';
+
+/** A major upgrade that converts the data files of a cluster on its existing hosts. */
+export interface InPlaceRequest {
+  /** The cluster before the upgrade. */
+  readonly cluster: ClusterSpec;
+  /** The target major version, such as `18`. */
+  readonly to: string;
+  /** By default, the system selects the fastest mode that permits a rollback. */
+  readonly mode?: TransferMode | undefined;
+  /** The number of parallel processes. */
+  readonly jobs?: number | undefined;
+}
+
+/** The decisions of the plan. */
+export interface InPlaceLayout {
+  /** The primary, which keeps its role. */
+  readonly primary: NodeId;
+  /** The selected transfer mode. */
+  readonly mode: TransferMode;
+  /** The replicas that are converted while writes are paused. All others are rebuilt later. */
+  readonly replicas: readonly NodeId[];
+  /** The replica that keeps the old version until finalization. */
+  readonly spare?: NodeId | undefined;
+}
+
+/** A planned in-place upgrade. */
+export interface InPlaceJob extends InPlaceRequest {
+  /** The decisions of the plan. */
+  readonly layout: InPlaceLayout;
+}
+
+/** The findings from which an in-place upgrade is planned. */
+export interface InPlaceView {
+  /** The running version. */
+  readonly from: string;
+  /** Undefined only if there are blockers. */
+  readonly layout?: InPlaceLayout | undefined;
+  /** The blockers and risks. */
+  readonly obstacles: readonly Obstacle[];
+  /** Information for the operator. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * Performs a major upgrade in place. The methods are listed in the order of a run. Each can be repeated after the
+ * crash of a worker or host, because the hosts record the progress.
+ */
+export interface InPlaceFacet {
+  /** Returns the cluster's definition after the upgrade. It depends only on the request. */
+  upgraded(request: InPlaceRequest): ClusterSpec;
+  /** Checks the cluster and its hosts. Read-only. */
+  inspect(request: InPlaceRequest, ctx: EffectContext): Promise<InPlaceView>;
+  /** Installs the new binaries and extensions alongside the old ones. */
+  install(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Upgrades a copy of the schema, and predicts the outage. */
+  trial(
+    job: InPlaceJob,
+    ctx: EffectContext,
+  ): Promise<{ readonly outageMs: number; readonly notes: readonly string[] }>;
+  /** Does all remaining work that needs no outage, and suspends automatic failover. Returns notes for the operator. */
+  prepare(job: InPlaceJob, ctx: EffectContext): Promise<readonly string[]>;
+  /** Stops the old version, converts the data, and verifies the result. No client can write afterward. */
+  convert(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Lets clients write to the new version. This is the point of no return. */
+  open(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Restores automatic failover, and rebuilds the replicas that were not converted, except the spare. */
+  restoreRedundancy(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Updates statistics and extensions, and verifies WAL archiving. Returns the tasks left to the operator. */
+  refresh(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
+  /** Rebuilds the spare and removes the old data. */
+  finalize(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /**
+   * Makes the old version accept writes again, and returns its primary. If clients may have written to the new
+   * version, it changes nothing and returns `opened`.
+   */
+  rollBack(
+    job: InPlaceJob,
+    ctx: EffectContext,
+  ): Promise<{ readonly kind: 'restored'; readonly primary: NodeId } | { readonly kind: 'opened' }>;
+  /** After `rollBack`, restores the other nodes and automatic failover, and removes the new version's data. */
+  discard(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+}
