@@ -42,6 +42,11 @@ export interface InPlaceView {
   readonly from: string;
   /** Undefined only if there are blockers. */
   readonly layout?: InPlaceLayout | undefined;
+  /**
+   * Set if an earlier run prepared this upgrade and neither finalized nor discarded it. `from` and `layout` are then
+   * those of that run, and the servers may be down. `opened` means that clients may have written to the new version.
+   */
+  readonly unfinished?: 'prepared' | 'opened' | undefined;
   /** The blockers and risks. */
   readonly obstacles: readonly Obstacle[];
   /** Information for the operator. */
