@@ -14,6 +14,22 @@ export const hostCodes: Codes = {
       "The user that owns the data directory cannot write to the directory in which rollgate stores the node's state files.",
     help: 'Set `host.record` to a directory that the owner of the data directory can write to, such as `/var/lib/etcd/.rollgate`. On a new host, first create the data directory with the correct owner.',
   },
+  HOST_MAJOR_PACKAGES: {
+    means:
+      'An in-place major upgrade cannot install the new server or the counterpart of an installed extension package, or the installation would affect the running server.',
+    help: 'Enable a repository that provides the packages, or list them under the new release in `spec.artifacts`. You can acknowledge a missing extension package; the trial upgrade then fails if a database needs it.',
+    accept: 'extension-package',
+  },
+  HOST_MAJOR_LAYOUT: {
+    means:
+      "An in-place major upgrade cannot create the new version's directories, or cannot make the node's service start the new version.",
+    help: 'Change the directory or unit that the message names. rollgate never removes an existing cluster of the new version, including one that a package created.',
+  },
+  HOST_MAJOR_CONFIGURATION: {
+    means:
+      'The new major version rejects the value of a setting, or a configuration file that both versions share would have to change.',
+    help: 'Change or remove the setting. rollgate adapts only the files in the data directory and in `/etc/postgresql/<version>/<cluster>`.',
+  },
   HOST_SERVICE: {
     means:
       'The server process is not managed by the service in `host.service`. It may have been started by another unit, in a container, or manually. rollgate cannot reliably stop or restart it.',

@@ -55,6 +55,16 @@ export const installCommand = (artifact: PackageArtifact): readonly string[] => 
   ...exactPackages(artifact),
 ];
 
+/** Installs additional packages. Unlike {@link installCommand}, it respects package holds. */
+export const addPackagesCommand = (packages: readonly string[]): readonly string[] => [
+  ...aptInstall,
+  '--no-install-recommends',
+  '-o',
+  'Dpkg::Options::=--force-confold',
+  ...waitForLock,
+  ...packages,
+];
+
 /** Downloads packages without installing them. */
 export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
   ...noninteractive,
@@ -160,14 +170,22 @@ export function rootCommands(
   return commands;
 }
 
+/** Returns one sudoers rule for each distinct command. */
+export function rootRules(login: string, commands: readonly RootCommand[]): string[] {
+  // Escape twice: first for sudo's wildcard matching, and then for the sudoers syntax.
+  const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
+  return [...new Map(commands.map((command) => [command.join(' '), command])).values()].map(
+    ([binary = '', ...args]) =>
+      `${login} ALL=(root) NOPASSWD: /usr/bin/${[binary, ...args.map(escaped)].join(' ')}`,
+  );
+}
+
 /** Generates the sudoers file for the SSH user `login`. See https://www.sudo.ws/docs/man/sudoers.man/. */
 export function sudoers(
   login: string,
   settings: Pick<InstalledHostSettings, 'service' | 'package' | 'user'>,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
 ): string {
-  // Escape twice: first for sudo's wildcard matching, and then for the sudoers syntax.
-  const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
   const { package: installer } = settings;
   // A run needs the following commands only in some cases, to download a version or to save the installed one
   // for a rollback. The sudoers file permits all of them.
@@ -193,10 +211,7 @@ export function sudoers(
     // Only the apt and dnf installers have a package `name`.
     ...('name' in installer ? [...staging, ...pinning] : perVersion),
   ];
-  const root = [...new Map(commands.map((command) => [command.join(' '), command])).values()].map(
-    ([binary = '', ...args]) =>
-      `${login} ALL=(root) NOPASSWD: /usr/bin/${[binary, ...args.map(escaped)].join(' ')}`,
-  );
+  const root = rootRules(login, commands);
   const warning = `# These rules can be equivalent to root access: package scripts run as root and may write to files that ${settings.user} controls.`;
   const asOwner = `${login} ALL=(${settings.user}) NOPASSWD: ALL`;
   const unportable = new Set(commands.flat().filter((word) => /[\\*?[\]\s]/.test(word)));

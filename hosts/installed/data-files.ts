@@ -26,8 +26,12 @@ const absentCode = 44;
 const noDirectoryCode = 43;
 
 /** Returns the paths of the state files, which are in `host.record` or else next to the data directory. */
-export function statePaths({ dataDir, record }: Pick<InstalledNode, 'dataDir' | 'record'>) {
-  const path = record === undefined ? dataDir : `${record}/${basename(dataDir)}`;
+export function statePaths({
+  dataDir,
+  record,
+  recordName,
+}: Pick<InstalledNode, 'dataDir' | 'record' | 'recordName'>) {
+  const path = record === undefined ? dataDir : `${record}/${recordName ?? basename(dataDir)}`;
   return {
     ...recordPaths(path),
     journal: `${path}.rollgate-journal`,

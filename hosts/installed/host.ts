@@ -20,6 +20,7 @@ import { inspectDataDirectory, makeDataDirectory, moveDataAside } from './data-d
 import { claimNode, lockFileOf, readDataFile, readHead, setDataFile } from './data-files.js';
 import { floatingObstacles } from './floating.js';
 import { printIdentity } from './identity.js';
+import { createMajors } from './major/majors.js';
 import { createNodeBinder, type InstalledNode } from './node.js';
 import { changeMode, readMode } from './mode.js';
 import { pacemakerObstacles } from './pacemaker.js';
@@ -193,6 +194,7 @@ export function createInstalledHost({
         cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => cancelWatchdog(run, name, ctx)),
       },
       network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
+      majors: createMajors(node, bind),
       // A scratch node is a temporary node on the worker, in which this node's backup is verified.
       scratch: {
         node: (name) => scratchNode(scratch, node, name),

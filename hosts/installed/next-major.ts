@@ -3,6 +3,10 @@ import type { InstalledHostSettings } from './settings.js';
 
 type HostSettings = Partial<InstalledHostSettings>;
 
+/** Replaces a major version in a name. Only a whole number matches, so 14 is not replaced in 114, 1.14 or 14.2. */
+export const withMajor = (name: string, from: number, to: number): string =>
+  name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
+
 /**
  * Proposes host settings for a target node of a major upgrade, by replacing the major version in a source
  * node's settings. The version appears in package names, units and paths, such as postgresql14-server,
@@ -14,9 +18,7 @@ export function hostForMajor(
   from: number,
   to: number,
 ): HostSettings {
-  // Only a whole number matches, so 14 is not replaced in 114, 1.14 or 14.2.
-  const replaceMajor = (name: string): string =>
-    name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
+  const replaceMajor = (name: string): string => withMajor(name, from, to);
   const { service, package: software, dataDir, record } = host;
   return {
     ...host,

@@ -36,6 +36,7 @@ export async function choosePermitted(
 export async function checkPermissions(
   host: InstalledNode,
   wanted: readonly RootCommand[],
+  rulesCommand = 'rollgate host-access',
 ): Promise<Obstacle[]> {
   const commands = await choosePermitted(host, wanted);
   const { node, user } = host;
@@ -76,14 +77,14 @@ export async function checkPermissions(
     const overflow = missing.length > maxListed ? `; and ${missing.length - maxListed} more` : '';
     return blocker(
       `${login} lacks sudo permission on the host of ${node} to run: ${missing.slice(0, maxListed).join('; ')}${overflow}`,
-      'Install the output of "rollgate host-access" as /etc/sudoers.d/rollgate on the host.',
+      `Install the output of "${rulesCommand}" as /etc/sudoers.d/rollgate on the host.`,
     );
   }
   const prompting = listing === undefined ? [] : await findPasswordPrompts(host, listing, commands);
   if (prompting.length > 0) {
     return blocker(
       `sudo on the host of ${node} would prompt ${login} for a password to run: ${prompting.join('; ')}`,
-      'Install the output of "rollgate host-access" in /etc/sudoers.d under a file name that sorts last, because sudo applies the last matching rule.',
+      `Install the output of "${rulesCommand}" in /etc/sudoers.d under a file name that sorts last, because sudo applies the last matching rule.`,
     );
   }
   if (!lines.includes('unwritable-state-dir')) return [];

@@ -82,5 +82,12 @@ export const InstalledHostSettings = z.strictObject({
   record: AbsolutePath.optional().describe(
     "Directory for rollgate's state files for this node. It must be writable by host.user. Default: the parent of the data directory.",
   ),
+  recordName: z
+    .string()
+    .regex(/^[^/]+$/, 'a file name')
+    .optional()
+    .describe(
+      'Prefix of the state files in host.record. An in-place major upgrade sets it if the name of the data directory changes. Default: the name of the data directory.',
+    ),
 });
 export type InstalledHostSettings = z.infer<typeof InstalledHostSettings>;

@@ -5,6 +5,7 @@ import type { NodeExec } from './exec.js';
 import type { NodeFiles } from './files.js';
 import type { NodeLifecycle } from './lifecycle.js';
 import type { NodeLock } from './lock.js';
+import type { NodeMajors } from './majors.js';
 import type { NodeNetwork } from './network.js';
 import type { NodeCopies, NodeScratch } from './scratch.js';
 import type { NodeSoftware } from './software.js';
@@ -39,6 +40,8 @@ export interface NodePorts {
   readonly scratch?: NodeScratch;
   /** Copies and moves data directories on one host. */
   readonly copies?: NodeCopies;
+  /** Installs a second major version and switches the service to it. */
+  readonly majors?: NodeMajors;
 }
 
 export type PortName = keyof NodePorts;
@@ -63,6 +66,7 @@ const portNames = [
   'network',
   'scratch',
   'copies',
+  'majors',
 ] as const;
 
 /** The methods of every placeholder for a missing port throw an error. */

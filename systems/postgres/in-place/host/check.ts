@@ -1,0 +1,127 @@
+import { dirname } from 'node:path';
+import type { EffectContext, NodeId, Obstacle } from '../../../../core/index.js';
+import type { InPlaceRequest, InPlaceView } from '../../../../core/ports/in-place.js';
+import { loadScript } from '../../../../shell/load-script.js';
+import { taggedValues } from '../../../../shell/output.js';
+import { filterFailing, runChecked } from '../../clone/host-context.js';
+import { inspectConfiguration } from './configuration.js';
+import type { HostDeps } from './definition.js';
+import { bindNode, describeNode, type UpgradeNode } from './locate.js';
+
+const pathsScript = loadScript(import.meta.url, './check-paths.sh');
+
+type Findings = Pick<InPlaceView, 'obstacles' | 'notes'>;
+
+/** Checks that every host can install the new version and switch to it. Read-only. */
+export async function checkHosts(
+  deps: HostDeps,
+  request: InPlaceRequest,
+  ctx: EffectContext,
+): Promise<Findings> {
+  const findings = await Promise.all(
+    request.cluster.nodes.map(({ id }) => checkHost(deps, request, id, ctx)),
+  );
+  return {
+    obstacles: findings.flatMap(({ obstacles }) => obstacles),
+    notes: [...new Set(findings.flatMap(({ notes }) => notes))],
+  };
+}
+
+async function checkHost(
+  deps: HostDeps,
+  request: InPlaceRequest,
+  id: NodeId,
+  ctx: EffectContext,
+): Promise<Findings> {
+  const bound = bindNode(deps, request, id, ctx);
+  const { host } = bound.old;
+  // A host that has services but cannot switch them throws here, and the error names the missing port.
+  const needsPort = host.has('majors') || host.lifecycle.usesServiceConfig === true;
+  const obstacles = needsPort ? [...(await host.majors.check(bound.change, ctx))] : [];
+  if (obstacles.some(({ cause }) => cause === 'installer')) return { obstacles, notes: [] };
+  const node = { ...bound, ...(await describeNode(bound)) };
+  obstacles.push(...(await layoutObstacles(node)));
+  const { oldData, newData, newBin } = node.paths;
+  const notes =
+    oldData === newData
+      ? []
+      : [
+          `The data directory changes from ${oldData} to ${newData}. Update the backup and monitoring tools that refer to it.`,
+        ];
+  // Without the new binaries, the configuration is checked after their installation.
+  if ((await filterFailing(node.old, 'test -x "$item"', [`${newBin}/postgres`])).length > 0)
+    return { obstacles, notes };
+  const configuration = await inspectConfiguration(node);
+  return { obstacles: [...obstacles, ...configuration.obstacles], notes: [...notes, ...configuration.notes] };
+}
+
+/** Checks that the directories of the new version are unused, and that both version directories are intact. */
+export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
+  const { old, paths, change, startMode } = node;
+  const configDirs = [paths.oldConfigFile, paths.newConfigFile].map((file) =>
+    startMode ? dirname(file) : '',
+  );
+  const output = await runChecked(old, 'check the directories of the new version', {
+    script: pathsScript,
+    args: [node.stateDir, paths.oldData, paths.retiredData, paths.stagedData, ...configDirs, change.to],
+  });
+  const problems: Record<string, readonly [string, string]> = {
+    occupied: [
+      'already exists, and the upgrade needs that path',
+      startMode
+        ? `Run "pg_lsclusters" on the host. If the package created an unused cluster, remove it with "pg_dropcluster --stop ${change.to} NAME". Otherwise, move the directory.`
+        : 'Move the directory, or remove it if it is unused.',
+    ],
+    unwritable: [
+      'is not writable by the owner of the data, and the upgrade creates files there',
+      'Give the owner of the data directory write permission on that directory.',
+    ],
+    'mount-point': [
+      'is a mount point, so it cannot be exchanged for the new data directory',
+      'Move the data into a subdirectory of the volume, and update host.dataDir.',
+    ],
+    'other-volume': [
+      `would not be on the volume of ${paths.oldData}`,
+      'Make its parent directory a symbolic link to a directory on that volume, or mount a new volume there.',
+    ],
+  };
+  const obstacles = Object.entries(problems).flatMap(([cause, [problem, remedy]]) =>
+    [...new Set(taggedValues(output, cause))].map((path) => ({
+      code: 'HOST_MAJOR_LAYOUT',
+      node: old.id,
+      cause,
+      subject: path,
+      message: `${path} on ${old.id} ${problem}`,
+      remedy,
+    })),
+  );
+  return [...obstacles, ...(await releaseObstacles(node))];
+}
+
+async function releaseObstacles({ old, change, releases, launches }: UpgradeNode): Promise<Obstacle[]> {
+  const obstacles: Obstacle[] = [];
+  for (const version of releases ? [releases.old, releases.new] : []) {
+    const { state } = await old.host.software.verify(
+      version,
+      change.artifacts[version],
+      old.ctx,
+      launches.old,
+    );
+    if (state.kind === 'ok') continue;
+    const reasons = {
+      undeclared: 'it is not declared',
+      absent: 'its directory does not exist',
+      differs: 'its directory has a different digest',
+    };
+    const reason = 'reason' in state ? state.reason : 'seen' in state ? state.seen : reasons[state.kind];
+    obstacles.push({
+      code: 'HOST_MAJOR_PACKAGES',
+      node: old.id,
+      cause: 'directory',
+      message: `version ${version} is not available on ${old.id}: ${reason}`,
+      remedy:
+        'Put the installation directories of the running and the new release on each host, and list both in spec.artifacts.',
+    });
+  }
+  return obstacles;
+}

@@ -1,0 +1,8 @@
+/* The host side of an in-place upgrade: paths, software, configuration, and the version that the service starts. */
+
+export { checkHosts } from './check.js';
+export { checkConfiguration, copyConfiguration } from './configuration.js';
+export { type HostDeps, upgradedCluster } from './definition.js';
+export { installNewVersion } from './install.js';
+export { locateNode, type UpgradeNode } from './locate.js';
+export { discardHost, isSwitched, startAtBoot, switchToNew, switchToOld } from './switch.js';

@@ -1,0 +1,52 @@
+import { type EffectContext, RollgateError } from '../../../../core/index.js';
+import type { InPlaceRequest } from '../../../../core/ports/in-place.js';
+import { loadScript } from '../../../../shell/load-script.js';
+import { changeHost, runChecked } from '../../clone/host-context.js';
+import { layoutObstacles } from './check.js';
+import { checkConfiguration } from './configuration.js';
+import type { HostDeps } from './definition.js';
+import { bindNode, describeNode, readRecord } from './locate.js';
+
+const recordScript = loadScript(import.meta.url, './record.sh');
+
+/** Installs the same release of the new version on every host, and checks that it accepts the configuration. */
+export async function installNewVersion(
+  deps: HostDeps,
+  request: InPlaceRequest,
+  ctx: EffectContext,
+): Promise<void> {
+  const { nodes } = request.cluster;
+  const installations = nodes.map(({ id }) => installOn(deps, request, id, ctx));
+  // A rollback must not start while another host is still installing.
+  await Promise.allSettled(installations);
+  const versions = await Promise.all(installations);
+  if (versions.every((version) => version === versions[0] && version.split('.')[0] === request.to)) return;
+  throw new RollgateError(
+    'HOST_INSTALL_FAILED',
+    `the hosts must have the same release of PostgreSQL ${request.to}, but ${nodes.map(({ id }, i) => `${id} has ${versions[i] ?? ''}`).join(', ')}`,
+    'Give all hosts the same repositories and retry, or declare the release in spec.artifacts and start a new run.',
+  );
+}
+
+/** Returns the version of the new binaries. */
+async function installOn(...input: Parameters<typeof bindNode>): Promise<string> {
+  const bound = bindNode(...input);
+  const { old, change, stateDir } = bound;
+  if (old.host.has('majors')) await old.host.majors.install(change, old.ctx);
+  let record = await readRecord(bound);
+  if (record?.runId !== old.ctx.runId) {
+    record = await describeNode(bound);
+    const [blocker] = await layoutObstacles({ ...bound, ...record });
+    if (blocker) throw new RollgateError('HOST_INSTALL_FAILED', blocker.message, blocker.remedy);
+    await changeHost(old, 'record the paths of the upgrade', {
+      script: recordScript,
+      args: [stateDir, JSON.stringify(record), record.paths.stagedData],
+    });
+  }
+  const output = await runChecked(old, 'run the new binaries', {
+    script: '"$1/pg_upgrade" --version >/dev/null && "$1/postgres" --version',
+    args: [record.paths.newBin],
+  });
+  await checkConfiguration({ ...bound, ...record });
+  return /\d+(\.\d+)?/.exec(output)?.[0] ?? output;
+}
