@@ -25,6 +25,7 @@ const requiredMethods: { readonly [P in PortName]: readonly (keyof NodeHost[P])[
   watchdog: ['arm', 'cancel'],
   network: ['enableQuickack'],
   scratch: ['node', 'fetchBinaries'],
+  majors: ['upgraded', 'home', 'check', 'install', 'select', 'enable', 'reload'],
   copies: ['copyTo', 'moveTo', 'removeScratch'],
 };
 

@@ -24,7 +24,7 @@ export async function installNewVersion(
   throw new RollgateError(
     'HOST_INSTALL_FAILED',
     `the hosts must have the same release of PostgreSQL ${request.to}, but ${nodes.map(({ id }, i) => `${id} has ${versions[i] ?? ''}`).join(', ')}`,
-    'Give all hosts the same repositories and retry, or declare the release in spec.artifacts and start a new run.',
+    'Install the same release on all hosts and retry, or declare the release in spec.artifacts and start a new run.',
   );
 }
 
@@ -32,9 +32,9 @@ export async function installNewVersion(
 async function installOn(...input: Parameters<typeof bindNode>): Promise<string> {
   const bound = bindNode(...input);
   const { old, change, stateDir } = bound;
-  if (old.host.has('majors')) await old.host.majors.install(change, old.ctx);
   let record = await readRecord(bound);
   if (record?.runId !== old.ctx.runId) {
+    if (old.host.has('majors')) await old.host.majors.install(change, old.ctx);
     record = await describeNode(bound);
     const [blocker] = await layoutObstacles({ ...bound, ...record });
     if (blocker) throw new RollgateError('HOST_INSTALL_FAILED', blocker.message, blocker.remedy);

@@ -1,9 +1,16 @@
-# Sets the mode in Debian's start.conf and preserves its comments. Called by switch.ts with pairs of a configuration
-# directory and a mode. See pg_createcluster(1).
+# Selects the cluster that starts at boot in Debian's layout, for switch.ts. `mode` is the original mode in the old
+# cluster's start.conf. See pg_createcluster(1).
 . ../../clone/state.sh
+version=$2 mode=$3 old_config=$4 new_config=$5
+set_mode() {
+  [ "$mode" = auto ] && [ -e "$1" ] || return 0
+  write_state "${1%/*}/start.conf" "$(read_state "${1%/*}/start.conf" | sed '/^[[:space:]]*[a-z]/d'; echo "$2")"
+}
 umask 022
-shift
-while [ $# -gt 0 ]; do
-  if [ -d "$1" ]; then write_state "$1/start.conf" "$(read_state "$1/start.conf" | sed '/^[[:space:]]*[a-z]/d'; echo "$2")"; fi
-  shift 2
-done
+# Disable before enabling, so that a crash cannot leave both enabled.
+if [ "$version" != new ] && [ -e "${new_config%/*}/.rollgate-created" ]; then set_mode "$new_config" manual; fi
+if [ "$version" = old ]; then set_mode "$old_config" auto; else set_mode "$old_config" manual; fi
+[ "$version" = new ] || exit 0
+set_mode "$new_config" auto
+# Debian's `psql` and `pg_dump` wrappers would otherwise select the old cluster, which has the same port.
+if [ -e "$old_config" ]; then mv "$old_config" "$old_config.rollgate-old" && flush "${old_config%/*}"; fi

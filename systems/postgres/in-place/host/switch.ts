@@ -37,7 +37,6 @@ async function switchTo(node: UpgradeNode, version: 'old' | 'new'): Promise<void
       version,
       kind,
       node.stateDir,
-      paths.from,
       paths.oldData,
       paths.retiredData,
       paths.stagedData,
@@ -54,11 +53,8 @@ async function switchTo(node: UpgradeNode, version: 'old' | 'new'): Promise<void
 export async function startAtBoot(node: UpgradeNode, version: 'old' | 'none' | 'new'): Promise<void> {
   const { old, paths, change, startMode, wasEnabled } = node;
   if (!old.host.has('majors')) return;
-  if (startMode === 'auto') {
-    const directories = { old: dirname(paths.oldConfigFile), new: dirname(paths.newConfigFile) };
-    // Disable before enabling, so that a crash cannot leave both enabled.
-    const order = version === 'old' ? (['new', 'old'] as const) : (['old', 'new'] as const);
-    const args = order.flatMap((each) => [directories[each], each === version ? 'auto' : 'manual']);
+  if (startMode !== undefined) {
+    const args = [version, startMode, paths.oldConfigFile, paths.newConfigFile];
     await changeHost(old, 'update start.conf', { script: startModeScript, args });
   }
   if (wasEnabled) await old.host.majors.enable(change, version, old.ctx);
