@@ -29,6 +29,8 @@ export interface Clients {
    * none.
    */
   sendTo(primary: NodeId): Promise<number | undefined>;
+  /** Keeps renewing a pause that an earlier attempt started. */
+  keepRenewing(): void;
   /** Stops renewing the pause, so that the router resumes the clients when it expires. */
   stopRenewing(): void;
 }
@@ -55,7 +57,12 @@ export function createClientControl(router: Router, cluster: ClusterSpec, ctx: E
     );
   };
   const stopRenewing = (): void => clearInterval(timer);
+  const keepRenewing = (): void => {
+    stopRenewing();
+    timer = setInterval(renew, renewEveryMs);
+  };
   return {
+    keepRenewing,
     stopRenewing,
     canPause: router.hold !== undefined,
     areRoutedTo: (node) => routedTo === node || !router.release,
@@ -76,8 +83,7 @@ export function createClientControl(router: Router, cluster: ClusterSpec, ctx: E
       const startedAt = performance.now();
       await router.hold(cluster, nodeSpec(cluster, primary), ctx);
       pausedAt ??= startedAt;
-      stopRenewing();
-      timer = setInterval(renew, renewEveryMs);
+      keepRenewing();
     },
     async sendTo(primary) {
       stopRenewing();

@@ -204,7 +204,15 @@ export interface ActivityDependencies {
 }
 
 type Facet =
-  'backup' | 'consumers' | 'membership' | 'formation' | 'migration' | 'standbyStart' | 'growth' | 'storage';
+  | 'backup'
+  | 'consumers'
+  | 'membership'
+  | 'formation'
+  | 'migration'
+  | 'standbyStart'
+  | 'growth'
+  | 'storage'
+  | 'inPlace';
 
 /**
  * Returns a facet (an optional capability of a system) that the plan relies on.

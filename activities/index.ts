@@ -8,6 +8,7 @@ import { createProbeStallActivities } from './probe-stalls.js';
 import { createReadingActivities } from './reading.js';
 import { createStorageActivities } from './storage.js';
 import { createWindowActivities } from './windows.js';
+import { createInPlaceActivities } from './in-place/index.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
@@ -24,6 +25,7 @@ export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createFormationChanging(deps),
   ...createGrowthActivities(deps),
   ...createStorageActivities(deps),
+  ...createInPlaceActivities(deps),
   ...createMigrationReading(deps),
   ...createMigrationChanging(deps),
 });

@@ -3,6 +3,7 @@ import { whyUnreachable } from '../core/gates/checks.js';
 import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';
+import { isOldPrimaryUp } from './in-place/old-primary.js';
 
 /*
  * Prevents a step from starting after its maintenance window has closed. A step that has already made a
@@ -54,6 +55,7 @@ const unchangedChecks: UnchangedChecks = {
   // Writes resume automatically after a cut (a consistent snapshot), and the run releases its remaining
   // resources.
   makeCut: () => Promise.resolve(true),
+  cutOverInPlace: isOldPrimaryUp,
 };
 
 /**

@@ -13,9 +13,10 @@ export async function checkRouting(
   cluster: ClusterSpec,
   ctx: EffectContext,
   migrates = false,
+  outageMs?: number,
 ): Promise<readonly Obstacle[]> {
   try {
-    return (await router(cluster).obstacles?.(cluster, ctx, migrates)) ?? [];
+    return (await router(cluster).obstacles?.(cluster, ctx, migrates, outageMs)) ?? [];
   } catch (error) {
     ctx.signal.throwIfAborted();
     return [asObstacle(error)];

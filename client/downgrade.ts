@@ -1,6 +1,7 @@
 import { RollgateError, type RunState } from '../core/index.js';
 import { kindOf } from '../core/kinds/registry.js';
 import type { ClusterSpec, RollingUpgradeSpec } from '../core/spec.js';
+import { whyIrreversible } from '../core/kinds/in-place-upgrade/kind.js';
 
 /*
  * `rollgate rollback` uses this module if the latest run (an operation on a cluster, executed as a Temporal
@@ -18,6 +19,12 @@ export function buildDowngrade(state: RunState): {
   readonly cluster: ClusterSpec;
   readonly upgrade: RollingUpgradeSpec;
 } {
+  if (state.kind === 'InPlaceUpgrade')
+    throw cannotRollBack(
+      whyIrreversible(state) ??
+        'the latest run on this cluster (in-place major upgrade) has already finished',
+      'To recover an unfinished upgrade, start it again with the original cluster file. See docs/systems/postgres-in-place.md.',
+    );
   if (state.kind === 'StorageChange' || state.kind === 'ClusterGrowth' || state.kind === 'StorageMigration') {
     throw cannotRollBack(
       `the latest run on this cluster (${kindOf(state).title}) has already finished`,

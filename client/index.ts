@@ -11,6 +11,7 @@ export type {
   StartInput,
   StartMigrationInput,
   StartPipelineInput,
+  StartInPlaceUpgradeInput,
   StartStorageChangeInput,
   StartSwitchInput,
 } from './run-start.js';
@@ -29,6 +30,7 @@ export type { WorkerSeen } from './session.js';
 export {
   checkFormation,
   checkGrowth,
+  checkInPlaceUpgrade,
   checkMigration,
   checkPipeline,
   checkStorageChange,
@@ -64,6 +66,7 @@ export {
   ClusterSpec,
   PipelineSpec,
   ReleaseTrainSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   RollingUpgradeSpec,

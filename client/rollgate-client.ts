@@ -44,6 +44,7 @@ import {
   type StartInput,
   type StartMigrationInput,
   type StartPipelineInput,
+  type StartInPlaceUpgradeInput,
   type StartStorageChangeInput,
   type StartSwitchInput,
   submitRun,
@@ -157,6 +158,18 @@ export interface RollgateClient {
    * as {@link RollgateClient.start}.
    */
   startStorageChange(input: StartStorageChangeInput): Promise<RunHandle>;
+  /** Plans an in-place major upgrade without changing the cluster. */
+  planInPlaceUpgrade(input: StartInPlaceUpgradeInput): Promise<Plan>;
+  /**
+   * Starts an in-place major upgrade. Afterward, `plan.inPlace.upgraded` in the run's state is the cluster's new
+   * definition.
+   *
+   * @example
+   * ```ts
+   * const run = await client.startInPlaceUpgrade(checkInPlaceUpgrade(await loadSpecs(['major.yaml'])));
+   * ```
+   */
+  startInPlaceUpgrade(input: StartInPlaceUpgradeInput): Promise<RunHandle>;
   /**
    * Plans all stages of a pipeline. Failed checks and errors are reported as for
    * {@link RollgateClient.plan}.
@@ -399,6 +412,9 @@ export function createClientWith(
     startMigration: (input) => start(runStartOf(input)),
     startGrowth: (input) => start(runStartOf(input)),
     startStorageChange: (input) => start(runStartOf(input)),
+    startInPlaceUpgrade: (input) => start(runStartOf(input)),
+    planInPlaceUpgrade: (input) =>
+      request('planInPlaceUpgrade', `plan the in-place upgrade to ${input.inPlace.to}`, input),
     planGrowth: (input) => request('planGrowth', 'plan adding or rebuilding nodes', input),
     planStorageChange: (input) => request('planStorageChange', 'plan the storage change', input),
 

@@ -78,6 +78,7 @@ export const errorCatalogue = {
   CUT_REFUSED: { exit: 1, retryable: true },
   CUT_LOST: { exit: 1, retryable: false },
   FENCE_LATE: { exit: 1, retryable: false },
+  PAUSE_TOO_LONG: { exit: 1, retryable: false },
   PROBE_FAILED: { exit: 1, retryable: true },
   STUCK: { exit: 1, retryable: false },
   INTERNAL: { exit: 1, retryable: false },

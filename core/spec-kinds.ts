@@ -4,6 +4,7 @@ import {
   ClusterSpec,
   PipelineSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -22,6 +23,7 @@ export const kinds = {
   ClusterGrowth: ClusterGrowthSpec,
   StorageChange: StorageChangeSpec,
   StorageMigration: StorageMigrationSpec,
+  InPlaceUpgrade: InPlaceUpgradeSpec,
   Pipeline: PipelineSpec,
   ReleaseTrain: ReleaseTrainSpec,
 } as const;

@@ -603,6 +603,12 @@ const TimeOfDay = z.string().regex(timePatterns.minute, 'a UTC time of day, such
  */
 export const StorageMigrationSpec = z.strictObject({
   name: Name,
+  method: z
+    .literal('blue-green')
+    .optional()
+    .describe(
+      '`blue-green` replicates to a second cluster. `pg-upgrade` upgrades in place and has different keys. Default: blue-green.',
+    ),
   source: Name.describe('The `metadata.name` of the source cluster, which currently serves traffic.'),
   destination: Name.describe(
     'The `metadata.name` of the target cluster. The target must be initialized, empty and running the new version. With `copy.from: standby`, do not initialize the target: its data directories must be empty.',
@@ -705,6 +711,62 @@ export const StorageMigrationSpec = z.strictObject({
  * bytes.
  */
 export type StorageMigrationSpec = z.infer<typeof StorageMigrationSpec>;
+
+/**
+ * The Zod schema for a MajorUpgrade with `method: pg-upgrade`. The input is one object with `name` and the keys from
+ * the `spec` section of the document.
+ */
+export const InPlaceUpgradeSpec = z.strictObject({
+  name: Name,
+  method: z
+    .literal('pg-upgrade')
+    .describe('Upgrades the cluster on its existing hosts, with a short outage.'),
+  cluster: Name.describe('The `metadata.name` of the Cluster document.'),
+  to: z
+    .string()
+    .regex(/^[1-9]\d*$/, 'a major version such as "18"')
+    .describe('The target major version, such as "18".'),
+  transferMode: z
+    .enum(['link', 'clone', 'copy'])
+    .optional()
+    .describe(
+      'How `pg_upgrade` transfers the data files. Default: the fastest mode that permits a rollback.',
+    ),
+  jobs: parallelism
+    .optional()
+    .describe('The number of parallel `pg_upgrade` processes. Default: selected automatically.'),
+  cutover: z
+    .strictObject({
+      approval: z
+        .boolean()
+        .default(true)
+        .describe(
+          'Whether to require approval after the trial has predicted the write pause. Default: true.',
+        ),
+      maxWritePause: Duration.refine((ms) => ms > 0 && ms <= 86_400_000, 'a duration between 1ms and 24h')
+        .default(60_000)
+        .describe(
+          'The run rolls back if the predicted or actual write pause exceeds this limit. The rollback takes additional time. Default: 1m.',
+        ),
+    })
+    .prefault({})
+    .describe('Settings for the cutover, which stops and converts the cluster.'),
+  approveFinalize: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Whether to require approval before the `finalize` step, which deletes the data of the previous version. Default: true.',
+    ),
+  ...runFields,
+  onFailure: z
+    .literal('rollback')
+    .default('rollback')
+    .describe(
+      'A failure always causes a rollback until the new version accepts writes. Later failures wait for an operator.',
+    ),
+});
+/** A parsed MajorUpgrade document with `method: pg-upgrade`. Defaults are applied, and durations are in milliseconds. */
+export type InPlaceUpgradeSpec = z.infer<typeof InPlaceUpgradeSpec>;
 
 /** The settings of a node drain. They come from command-line options and defaults instead of a document. */
 export const NodeDrainSpec = z.strictObject({

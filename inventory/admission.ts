@@ -34,9 +34,16 @@ export function createAdmission(pinned: Definitions, readInventory: ReadInventor
     async admitCluster(value, path, use) {
       if (!isClusterShaped(value)) throw unexpectedInput(path, 'the value is not a cluster');
       const hasName = ({ name }: ClusterSpec): boolean => name === value.name;
-      const trusted = pinned.clusters.find(hasName) ?? (await current()).clusters.find(hasName);
+      const differenceFrom = (definition: ClusterSpec): string | undefined =>
+        firstDifference(value, expectedCluster(value, definition, pinned.entries, use), '');
+      // An in-place upgrade pins a second definition, which only steps can use.
+      const [original, ...derived] = pinned.clusters.filter(hasName);
+      const trusted =
+        derived.find((definition) => use === 'step' && differenceFrom(definition) === undefined) ??
+        original ??
+        (await current()).clusters.find(hasName);
       if (!trusted) throw unknownCluster(value.name);
-      const difference = firstDifference(value, expectedCluster(value, trusted, pinned.entries, use), '');
+      const difference = differenceFrom(trusted);
       if (difference !== undefined) throw differentCluster(value.name, difference.slice(1));
       if (!clusters.includes(trusted)) clusters.push(trusted);
     },

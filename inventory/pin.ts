@@ -18,13 +18,14 @@ export function sealPin(
   firstRunId: string,
   pinned: Definitions,
   used: Definitions,
-  { artifacts = {} }: Pick<Plan, 'artifacts'>,
+  { artifacts = {}, inPlace }: Pick<Plan, 'artifacts' | 'inPlace'>,
 ): string {
   const found = Object.entries(artifacts).map(([version, artifact]) =>
     artifactEntry(used.clusters[0]?.name ?? '', version, artifact),
   );
   return sealer.seal(purposeOf(firstRunId), {
-    clusters: [...new Set([...pinned.clusters, ...used.clusters])],
+    // After an in-place upgrade, the run uses the definition that the worker derived from the trusted one.
+    clusters: [...new Set([...pinned.clusters, ...used.clusters]), ...(inPlace ? [inPlace.upgraded] : [])],
     entries: [
       ...pinned.entries,
       ...used.entries,

@@ -11,6 +11,7 @@ import {
 import { withStructuredFields } from './legacy-events.js';
 import { gapOfSwitchover, measurementOf, summarizeMigration, summarizeWrites } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
+import { writePauseOf } from '../core/kinds/in-place-upgrade/kind.js';
 
 /**
  * Builds `summary.json` from the state of a finished or running run. The text and HTML reports are rendered
@@ -67,6 +68,7 @@ export function summarize(state: RunState): Summary {
     backups: state.backups,
     ...summarizeFormation(state),
     migration: summarizeMigration(state, asOf),
+    writePause: 'inPlace' in state ? writePauseOf(state) : undefined,
     gates: state.gates,
     // These results come from the probe, a test client that writes throughout the run.
     measurement: measurementOf(state),

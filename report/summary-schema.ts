@@ -603,6 +603,14 @@ export const Summary = z.strictObject({
   leftUndone: z
     .array(z.strictObject({ what: z.string(), command: z.string(), error: z.string() }))
     .describe('Undo actions that failed, each with a command for manual cleanup.'),
+  writePause: z
+    .strictObject({
+      limitMs: z.number(),
+      predictedMs: z.number().optional(),
+      measuredMs: z.number().optional(),
+    })
+    .optional()
+    .describe('In-place major upgrade only. The allowed, predicted and measured write pause at the cutover.'),
   followUps: z
     .array(z.strictObject({ what: z.string(), command: z.string() }))
     .readonly()

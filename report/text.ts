@@ -37,6 +37,7 @@ import type { Summary } from './summary-schema.js';
 import { textTable } from './table.js';
 import { windowLines } from './window-waits.js';
 import { formatSender, requestsOf } from './requests.js';
+import { describeWritePause } from '../core/kinds/in-place-upgrade/kind.js';
 
 const labelWidth = 11;
 const shardColumns = ['Shard', 'Acknowledged', 'Lost', 'Unknown', 'Longest write gap', 'Longest read gap'];
@@ -90,6 +91,7 @@ export function renderText(summary: Summary): string {
     labeled('Upgrade', migrationLines(summary)),
     labeled('Validation', validationLines(summary)),
     labeled('Cutover', cutoverLines(summary)),
+    labeled('Pause', summary.writePause ? [describeWritePause(summary.writePause)] : []),
     labeled('Evidence', evidence),
     labeled('Switchover', switchovers),
     labeled('Level', versionSwitchLines(summary)),

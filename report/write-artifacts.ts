@@ -10,6 +10,8 @@ import { renderPipelineText } from './pipeline-text.js';
 import { isStage, summarizePipeline } from './summarize-pipeline.js';
 import { summarize } from './summarize.js';
 import { renderText } from './text.js';
+import { changedCluster } from '../core/kinds/in-place-upgrade/cluster-changes.js';
+import { renderClusterFile } from './cluster-file.js';
 
 /**
  * Writes `summary.json`, `summary.txt` and `report.html` to `<directory>/<run ID>/`. Each file is replaced
@@ -69,10 +71,12 @@ function renderFiles(state: RunState): Readonly<Record<string, string>> {
     };
   }
   const summary = summarize(state);
+  const upgraded = changedCluster(state);
   return {
     'summary.json': json(summary),
     'summary.txt': renderText(summary),
     'report.html': renderHtml(summary, state),
+    ...(upgraded && { 'cluster.yaml': renderClusterFile(upgraded) }),
   };
 }
 

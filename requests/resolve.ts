@@ -15,7 +15,8 @@ import { kindName } from '../spec/former-spellings.js';
 import {
   checkFormation,
   checkGrowth,
-  checkMigration,
+  checkInPlaceUpgrade,
+  checkMajorUpgrade,
   checkPipeline,
   checkStorageChange,
   checkSwitch,
@@ -27,6 +28,7 @@ import { notInRequest, parseRequestSpecs } from '../spec/parse-specs.js';
 import { drainRun, pipelineRun, type RunStart, runStartOf, workflowStartOf } from '../temporal/runs.js';
 import { packTrain, trainStartOf } from '../temporal/train-payload.js';
 import { invalidRequest, parseFields, readRequest, type RequestParts, toSource } from './read-request.js';
+import { majorUpgrades } from '../spec/choose.js';
 
 export interface ResolveContext {
   readonly plugins: Plugins;
@@ -45,7 +47,8 @@ const selectors = {
   }),
   ClusterGrowth: checkGrowth,
   StorageChange: checkStorageChange,
-  StorageMigration: checkMigration,
+  StorageMigration: checkMajorUpgrade,
+  InPlaceUpgrade: checkInPlaceUpgrade,
   Pipeline: checkPipeline,
 };
 
@@ -91,7 +94,9 @@ function loadDocuments(
   const wanted = options.name ?? (spec && defaultName(spec));
   const inline = spec ? [toSource({ apiVersion, kind, metadata: { name: wanted }, spec }, 'input')] : [];
   const specs = parseRequestSpecs([...sources, ...inline], plugins, inventory);
-  const names = [...specs[documentKinds[kind].collection].keys()];
+  const documents =
+    kind === 'StorageMigration' ? majorUpgrades(specs) : specs[documentKinds[kind].collection];
+  const names = [...documents.keys()];
   const [name, ...others] = names.filter((candidate) => wanted === undefined || candidate === wanted);
   if (name === undefined)
     throw invalidRequest(

@@ -6,6 +6,7 @@ import type {
   Kind,
   PipelineSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -236,3 +237,27 @@ export const checkTrain = (specs: Specs, name?: string): TrainSpecs => ({
   train: selectDocument('ReleaseTrain', specs.trains, name),
   clusters: [...specs.clusters.values()],
 });
+
+/**
+ * Selects a MajorUpgrade document with `method: pg-upgrade`, and its cluster. You can omit `name` if there is only one
+ * such document.
+ *
+ * @throws `USAGE` if the document or its cluster is missing, or if the selection is ambiguous.
+ */
+export function checkInPlaceUpgrade(
+  specs: Specs,
+  name?: string,
+): { cluster: ClusterSpec; inPlace: InPlaceUpgradeSpec } {
+  const { cluster, document } = selectRun(specs, 'InPlaceUpgrade', specs.inPlaceUpgrades, name);
+  return { cluster, inPlace: document };
+}
+
+/** Returns the MajorUpgrade documents of both methods. */
+export const majorUpgrades = ({ migrations, inPlaceUpgrades }: Specs) =>
+  new Map<string, StorageMigrationSpec | InPlaceUpgradeSpec>([...migrations, ...inPlaceUpgrades]);
+
+/** Selects a MajorUpgrade document of either method, and its clusters. */
+export function checkMajorUpgrade(specs: Specs, name?: string) {
+  const document = selectDocument('StorageMigration', majorUpgrades(specs), name);
+  return (document.method === 'pg-upgrade' ? checkInPlaceUpgrade : checkMigration)(specs, document.name);
+}

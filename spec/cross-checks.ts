@@ -203,12 +203,13 @@ interface StageDocuments {
   readonly upgrades: ReadonlyMap<string, RollingUpgradeSpec>;
   readonly switches: ReadonlyMap<string, VersionSwitchSpec>;
   readonly migrations: ReadonlyMap<string, StorageMigrationSpec>;
+  readonly inPlaceUpgrades: ReadonlyMap<string, unknown>;
 }
 
 /** Checks that each stage names one document for the current cluster. A major upgrade makes its target current. */
 export function stageMistakes(
   { cluster: start, stages }: PipelineSpec,
-  { upgrades, switches, migrations }: StageDocuments,
+  { upgrades, switches, migrations, inPlaceUpgrades }: StageDocuments,
 ): Mistake[] {
   const byKind = Object.entries({
     RollingUpgrade: upgrades,
@@ -248,6 +249,11 @@ export function stageMistakes(
           `RollingUpgrade "${name}" uses strategy ${upgrade.strategy}, but pipelines support only in-place upgrades`,
           'Run the upgrade outside the pipeline, or use "strategy: in-place".',
         );
+    } else if (inPlaceUpgrades.has(name)) {
+      report(
+        `MajorUpgrade "${name}" uses method pg-upgrade, which pipelines do not support`,
+        'Run the upgrade outside the pipeline.',
+      );
     } else {
       const names = byKind.flatMap(([, documents]) => [...documents.keys()]);
       report(

@@ -8,6 +8,7 @@ import type {
   PipelineSpec,
   ReleaseTrainSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -48,6 +49,8 @@ export interface Specs {
   readonly storageChanges: Map<string, StorageChangeSpec>;
   /** The MajorUpgrade documents. */
   readonly migrations: Map<string, StorageMigrationSpec>;
+  /** The MajorUpgrade documents with `method: pg-upgrade`, which `migrations` does not include. */
+  readonly inPlaceUpgrades: Map<string, InPlaceUpgradeSpec>;
   /** The Pipeline documents. */
   readonly pipelines: Map<string, PipelineSpec>;
   /** The ReleaseTrain documents. */
@@ -120,6 +123,12 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     clusters: ['source', 'destination'],
     option: '--major-upgrade',
     example: 'postgres/migration.yaml',
+  },
+  InPlaceUpgrade: {
+    collection: 'inPlaceUpgrades',
+    clusters: ['cluster'],
+    option: '--major-upgrade',
+    example: 'postgres/in-place.yaml',
   },
   Pipeline: {
     collection: 'pipelines',

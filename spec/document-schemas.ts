@@ -13,6 +13,7 @@ import {
   PipelineSpec,
   ReleaseTrainSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -123,6 +124,11 @@ const runSchemas = {
     'StorageMigration',
     'Performs a blue/green major upgrade: replicates a live source cluster to a target cluster on the new version, then cuts over.',
     StorageMigrationSpec.omit({ name: true }),
+  ),
+  InPlaceUpgrade: documentSchema(
+    'InPlaceUpgrade',
+    'Performs an in-place major upgrade: stops the cluster and converts its data files with pg_upgrade.',
+    InPlaceUpgradeSpec.omit({ name: true }),
   ),
   Pipeline: documentSchema(
     'Pipeline',

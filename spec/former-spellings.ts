@@ -11,9 +11,19 @@ type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 const majorUpgrade = { current: 'MajorUpgrade', stored: 'StorageMigration' } as const;
 
+/** A MajorUpgrade with `method: pg-upgrade` has its own schema, and is stored as this kind. */
+const inPlaceKind = 'InPlaceUpgrade';
+
+/** A misspelled or missing method selects the schema that fits the other keys, so that only the method is reported. */
+const isInPlace = (spec: unknown): boolean =>
+  isMap(spec) && (spec['method'] === 'pg-upgrade' || ('to' in spec && !('destination' in spec)));
+
+/** Returns a unique name for the schema of a stored kind. */
+export const schemaName = (kind: string): string => (kind === inPlaceKind ? kind : kindName(kind));
+
 /** Returns the name of a document kind for text output. */
 export const kindName = (kind: string): string =>
-  kind === majorUpgrade.stored ? majorUpgrade.current : kind;
+  kind === majorUpgrade.stored || kind === inPlaceKind ? majorUpgrade.current : kind;
 
 /** Returns the stored name of a document kind, given either spelling. */
 export const storedKind = (kind: string): string =>
@@ -102,7 +112,8 @@ interface Conflict {
 export function withStoredSpellings(document: unknown): { value: unknown; conflicts: Conflict[] } {
   const conflicts: Conflict[] = [];
   if (!isMap(document) || typeof document['kind'] !== 'string') return { value: document, conflicts };
-  const kind = storedKind(document['kind']);
+  const named = storedKind(document['kind']);
+  const kind = named === majorUpgrade.stored && isInPlace(document['spec']) ? inPlaceKind : named;
   let value: unknown = { ...document, kind };
   for (const path of runSettings) {
     value = replaceAt(value, [...path, 'approvals', 'before', '*'], (step) =>
@@ -153,7 +164,8 @@ export function addSpellings(schema: JsonSchema): void {
   const kindSchema = childOf(schema, 'kind');
   const kind = kindSchema?.const;
   if (!kindSchema || typeof kind !== 'string') return;
-  if (kindName(kind) !== kind) {
+  if (kind === inPlaceKind) kindSchema.const = kindName(kind);
+  else if (kindName(kind) !== kind) {
     delete kindSchema.const;
     kindSchema.anyOf = [{ const: kindName(kind) }, { const: kind, ...deprecatedFor(kindName(kind)) }];
   }

@@ -4,6 +4,8 @@ export {
   checkCluster,
   checkFormation,
   checkGrowth,
+  checkInPlaceUpgrade,
+  checkMajorUpgrade,
   checkMigration,
   checkPipeline,
   checkStorageChange,

@@ -80,6 +80,7 @@ function collectSpecs(
     storageChanges: new Map(),
     formations: new Map(),
     migrations: new Map(),
+    inPlaceUpgrades: new Map(),
     pipelines: new Map(),
     trains: new Map(),
   };
@@ -179,7 +180,7 @@ function readKind(document: SourceDocument): Kind | SpecProblem[] {
     return [problemAt(document, ['apiVersion'], { message, remedy: `Set "apiVersion: ${apiVersion}".` })];
   }
   const kind = valueAt(value, ['kind']);
-  const known = Object.keys(kinds).map(kindName);
+  const known = [...new Set(Object.keys(kinds).map(kindName))];
   if (typeof kind === 'string' && isKind(kind)) return kind;
   const suggestion =
     typeof kind === 'string' ? nearestWord(kind, [...known, ...Object.keys(kinds)]) : undefined;
@@ -207,7 +208,7 @@ function registerName(
 ): SpecProblem[] {
   const name = valueAt(document.value, ['metadata', 'name']);
   if (typeof name !== 'string') return [];
-  const key = `${kind} ${name}`;
+  const key = `${kindName(kind)} ${name}`;
   const location = problemAt(document, ['metadata', 'name'], { message: '', remedy: '' });
   const first = definitions.get(key);
   if (!first) {

@@ -4,7 +4,7 @@ import { DrainRequest, RequestOptions } from '../core/api/spec.js';
 import { publicTrainControls, publicWorkflows } from '../core/api/workflow-types.js';
 import { controlActions } from '../core/index.js';
 import { noPlugins, type Plugins } from '../registry/plugins.js';
-import { kindName } from './former-spellings.js';
+import { schemaName } from './former-spellings.js';
 import { inputSchema, type JsonSchema } from './json-schema.js';
 import * as messages from './workflow-messages.js';
 
@@ -56,7 +56,7 @@ export function workflowSchema(plugins: Plugins = noPlugins): JsonSchema {
   };
 }
 
-const inputName = (operation: Operation): string => `${kindName(operation)}Input`;
+const inputName = (operation: Operation): string => `${schemaName(operation)}Input`;
 
 function interfaceOf(type: string, operation: Operation): JsonSchema {
   const input = ref(inputName(operation));

@@ -12,6 +12,7 @@ import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
 import * as migration from './major-upgrade/procedure.js';
 import { launch } from './launch/launcher.js';
+import { inPlaceUpgrade as upgradeInPlace } from './in-place-upgrade/in-place-upgrade.js';
 
 /*
  * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.
@@ -19,6 +20,7 @@ import { launch } from './launch/launcher.js';
 
 export const clusterFormation = runEntry('ClusterFormation', form);
 export const clusterGrowth = runEntry('ClusterGrowth', grow);
+export const inPlaceUpgrade = runEntry('InPlaceUpgrade', upgradeInPlace);
 /** This type is always a launcher, because clients recognize the run by the type `storageMigration`. */
 export const majorUpgrade = (input: unknown): Promise<unknown> =>
   CancellationScope.nonCancellable(() => launch('StorageMigration', input));
@@ -33,8 +35,9 @@ export const versionSwitch = runEntry('VersionSwitch', switchLevel);
 
 export const planFormation = planEntry('ClusterFormation', plans.planFormation);
 export const planGrowth = planEntry('ClusterGrowth', plans.planGrowth);
-export const planMajorUpgrade = planEntry('StorageMigration', plans.planMigration);
-export const planMigration = planEntry('StorageMigration', plans.planMigration);
+export const planInPlaceUpgrade = planEntry('InPlaceUpgrade', plans.planInPlaceUpgrade);
+export const planMajorUpgrade = planEntry('StorageMigration', plans.planMajorUpgrade);
+export const planMigration = planEntry('StorageMigration', plans.planMajorUpgrade);
 export const planPipeline = planEntry('Pipeline', plans.planPipeline);
 export const planRollingUpgrade = planEntry('RollingUpgrade', plans.planRollingUpgrade);
 export const planStorageChange = planEntry('StorageChange', plans.planStorageChange);

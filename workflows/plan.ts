@@ -5,6 +5,7 @@ import type {
   MigrationInput,
   PipelineInput,
   RunInput,
+  InPlaceInput,
   StorageInput,
   SwitchInput,
 } from '../core/run/input.js';
@@ -61,12 +62,22 @@ export const planPipeline = ({ cluster, stages }: PipelineInput) =>
     ...runIdentity(),
   });
 
-export const planMigration = ({ cluster: source, destination, migration }: MigrationInput) =>
+const planMigration = ({ cluster: source, destination, migration }: MigrationInput) =>
   actToPlan('makeMigrationPlan', `Plan the major upgrade from ${source.name} to ${destination.name}`, {
     pair: { source, destination },
     migration,
     ...runIdentity(),
   });
+
+export const planInPlaceUpgrade = ({ cluster, inPlace }: InPlaceInput) =>
+  actToPlan('makeInPlacePlan', `Plan the in-place upgrade of ${cluster.name}`, {
+    cluster,
+    inPlace,
+    ...runIdentity(),
+  });
+
+export const planMajorUpgrade = (input: MigrationInput | InPlaceInput) =>
+  'inPlace' in input ? planInPlaceUpgrade(input) : planMigration(input);
 
 /** Observes the nodes and their hosts for `rollgate doctor`. */
 export const inspectCluster = ({ cluster }: { cluster: ClusterSpec }) =>

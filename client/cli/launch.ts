@@ -17,7 +17,7 @@ import { activeRun } from '../follow-run.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
 import type { StartFormationInput, StartPipelineInput } from '../run-start.js';
-import { storedStep } from '../../spec/former-spellings.js';
+import { kindName, storedStep } from '../../spec/former-spellings.js';
 import { checkCluster, loadSpecs } from '../../spec/index.js';
 import type { Invocation } from './cli.js';
 import { fileArguments, type FollowOptions, type FileOptions, verboseOption } from './options.js';
@@ -58,7 +58,7 @@ export const addConfirmOptions = (command: Command): Command =>
 export const loadCluster = async (invocation: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
   checkCluster(
     await loadSpecs([file], invocation.plugins),
-    `Pass a file with exactly one Cluster, or write a ${kind} document that specifies the cluster and run it with "rollgate start".`,
+    `Pass a file with exactly one Cluster, or write a ${kindName(kind)} document that specifies the cluster and run it with "rollgate start".`,
   );
 
 /**
@@ -70,12 +70,13 @@ export const loadCluster = async (invocation: Invocation, file: string, kind: Ki
 type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
 export type Launchable = Operation | StartPipelineInput;
 
-function requestPlan(client: RollgateClient, input: Operation): Promise<Plan> {
+export function requestPlan(client: RollgateClient, input: Operation): Promise<Plan> {
   if ('upgrade' in input) return client.plan(input.cluster, input.upgrade);
   if ('formation' in input) return client.planFormation(input.cluster, input.formation, input.stages);
   if ('migration' in input) return client.planMigration(input);
   if ('growth' in input) return client.planGrowth(input);
   if ('storageChange' in input) return client.planStorageChange(input);
+  if ('inPlace' in input) return client.planInPlaceUpgrade(input);
   return client.planSwitch(input);
 }
 
@@ -86,6 +87,7 @@ function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
   if ('migration' in input) return client.startMigration(input);
   if ('growth' in input) return client.startGrowth(input);
   if ('storageChange' in input) return client.startStorageChange(input);
+  if ('inPlace' in input) return client.startInPlaceUpgrade(input);
   return client.startSwitch(input);
 }
 

@@ -66,6 +66,11 @@ export const planCodes: Codes = {
     help: 'For a custom service, implement all eight storage operations of the adapter protocol, and choose a storage engine that the adapter supports. Finalize or roll back any unfinished change. Alternatively, rebuild each node on the new storage with `rollgate grow FILE --rebuild NODE`.',
     see: 'docs/change-storage.md',
   },
+  IN_PLACE_UNSUPPORTED: {
+    means: 'The system does not support in-place major upgrades.',
+    help: 'Omit `--method` to use a rolling upgrade.',
+    see: 'docs/systems/postgres-in-place.md',
+  },
   VERSIONS_MIXED: {
     means:
       'The nodes run different versions, and this operation would require a switchover between those versions.',

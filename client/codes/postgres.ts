@@ -229,7 +229,7 @@ export const postgresCodes: Codes = {
   },
   MAJOR_NEEDS_MIGRATION: {
     means: 'The target version belongs to a different major version, which a rolling upgrade cannot install.',
-    help: 'Use a major upgrade (`kind: MajorUpgrade`), which replicates the data to a second cluster.',
+    help: 'Add `--method pg-upgrade` to upgrade in place with a short outage, or use a blue/green upgrade (`kind: MajorUpgrade`), which replicates the data to a second cluster.',
     see: 'docs/systems/postgres-major.md',
   },
 };

@@ -350,6 +350,12 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
       'The cutover was canceled because writes could not be stopped and replicated within `cutover.maxWritePause`. A write transaction ran for too long, or replication lag was too high. The active cluster is still accepting writes.',
     help: 'Run `rollgate retry CLUSTER` when write traffic is lower. If the error recurs, increase `cutover.maxWritePause`.',
   },
+  PAUSE_TOO_LONG: {
+    means:
+      'The predicted or actual write pause of an in-place major upgrade exceeded `cutover.maxWritePause`, so the run rolls back.',
+    help: 'Raise the limit with `--max-write-pause`, or use a blue/green upgrade.',
+    see: 'docs/systems/postgres-in-place.md',
+  },
   PROBE_FAILED: {
     means:
       'No probe write was acknowledged within 30 seconds, or the probe journal is incomplete. rollgate cannot determine whether any writes were lost.',

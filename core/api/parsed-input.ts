@@ -109,6 +109,11 @@ const inputs = {
     feedFor: number,
     acceptance: flag,
   }),
+  InPlaceUpgrade: run('InPlaceUpgrade', {
+    to: text,
+    cutover: object({ approval: flag, maxWritePause: number }),
+    approveFinalize: flag,
+  }),
   NodeDrain: run('NodeDrain', { node: text }),
   Pipeline: object({
     cluster,

@@ -47,6 +47,8 @@ export interface Workflows {
   readonly rollingUpgrade: (input: InputOf<'RollingUpgrade'>) => Promise<RunSummary>;
   /** Performs a blue/green major upgrade. */
   readonly majorUpgrade: (input: InputOf<'StorageMigration'>) => Promise<RunSummary>;
+  /** Upgrades a cluster to a new major version on its existing hosts. */
+  readonly inPlaceUpgrade: (input: InputOf<'InPlaceUpgrade'>) => Promise<RunSummary>;
   /** Changes the feature level of a cluster. */
   readonly versionSwitch: (input: InputOf<'VersionSwitch'>) => Promise<RunSummary>;
   /** Adds nodes or rebuilds replicas. */
@@ -63,6 +65,7 @@ export interface Workflows {
   readonly releaseTrain: (input: InputOf<'ReleaseTrain'>) => Promise<TrainSummary>;
   readonly planRollingUpgrade: (input: InputOf<'RollingUpgrade'>) => Promise<Plan>;
   readonly planMajorUpgrade: (input: InputOf<'StorageMigration'>) => Promise<Plan>;
+  readonly planInPlaceUpgrade: (input: InputOf<'InPlaceUpgrade'>) => Promise<Plan>;
   readonly planVersionSwitch: (input: InputOf<'VersionSwitch'>) => Promise<Plan>;
   readonly planGrowth: (input: InputOf<'ClusterGrowth'>) => Promise<Plan>;
   readonly planStorageChange: (input: InputOf<'StorageChange'>) => Promise<Plan>;

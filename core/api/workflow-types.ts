@@ -6,6 +6,7 @@ import type { Workflows } from './requests.js';
 export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
   rollingUpgrade: 'RollingUpgrade',
   majorUpgrade: 'StorageMigration',
+  inPlaceUpgrade: 'InPlaceUpgrade',
   versionSwitch: 'VersionSwitch',
   clusterGrowth: 'ClusterGrowth',
   storageChange: 'StorageChange',
@@ -15,6 +16,7 @@ export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
   releaseTrain: 'ReleaseTrain',
   planRollingUpgrade: 'RollingUpgrade',
   planMajorUpgrade: 'StorageMigration',
+  planInPlaceUpgrade: 'InPlaceUpgrade',
   planVersionSwitch: 'VersionSwitch',
   planGrowth: 'ClusterGrowth',
   planStorageChange: 'StorageChange',

@@ -83,7 +83,11 @@ const afterSwitchovers = ({ switchovers }: RunState): Trigger[] =>
 /** A cutover that has been rolled back no longer needs its checks. */
 function afterCutover(state: RunState): Trigger[] {
   const cutover = state.steps.findLast(({ id }) => /^cutover(\/\d+)?$/.test(id));
-  if (!cutover || migrationIn(state)?.authority !== 'destination') return [];
+  const hasCutOver =
+    state.kind === 'InPlaceUpgrade'
+      ? state.inPlace.stage === 'opened'
+      : migrationIn(state)?.authority === 'destination';
+  if (!cutover || !hasCutOver) return [];
   return [{ id: cutover.id, when: 'after-switchover', text: 'after the cutover' }];
 }
 

@@ -30,6 +30,8 @@ export interface RunKind<S extends RunState> {
    * R-SAGA 6 in test/RULES.md.
    */
   undo(state: S): string | undefined;
+  /** Returns whether the run has passed its point of no return, so that the status does not suggest a rollback. */
+  isIrreversible?(state: S): boolean;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
   /** Returns additional status lines. */

@@ -7,6 +7,7 @@ import { rollingUpgrade } from './rolling-upgrade/kind.js';
 import { storageChange } from './storage-change/kind.js';
 import { storageMigration } from './major-upgrade/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
+import { inPlaceUpgrade } from './in-place-upgrade/kind.js';
 
 /** The descriptor of each kind of run. The compiler requires an entry for every member of `RunState`. */
 export const runKinds = {
@@ -17,6 +18,7 @@ export const runKinds = {
   NodeDrain: nodeDrain,
   ClusterGrowth: clusterGrowth,
   StorageChange: storageChange,
+  InPlaceUpgrade: inPlaceUpgrade,
 } as const satisfies { [S in RunState as S['kind']]: RunKind<S> };
 
 /** Returns the descriptor for a run. */

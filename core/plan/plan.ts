@@ -2,6 +2,7 @@ import type { GrowthPreflight } from '../ports/growth.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { SpecialReplica, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
+import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';
 
 /*
  * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and
@@ -103,6 +104,8 @@ export interface PlanNode {
   readonly joins?: 'add' | 'rebuild' | 'no';
   /** In a storage change, the node's current storage. */
   readonly storage?: string;
+  /** In an in-place major upgrade, how the node reaches the new version. */
+  readonly conversion?: string;
   /** Set for a special-purpose replica, which is never promoted. */
   readonly aside?: SpecialReplica;
 }
@@ -171,6 +174,8 @@ export interface Plan {
    * the nodes whose cutover was interrupted.
    */
   readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };
+  /** The decisions of an in-place major upgrade. */
+  readonly inPlace?: InPlacePlan;
   /**
    * The first irreversible step, if any. In a cluster formation, this includes a step that can be undone only
    * by restoring a backup.

@@ -25,8 +25,14 @@ export interface Router {
    *
    * @param migrates Whether the run is a major upgrade. In that case, `cluster` contains the nodes of both
    * the source and target clusters.
+   * @param outageMs How long clients may be paused, if the run stops all nodes.
    */
-  obstacles?(cluster: ClusterSpec, ctx: EffectContext, migrates?: boolean): Promise<readonly Obstacle[]>;
+  obstacles?(
+    cluster: ClusterSpec,
+    ctx: EffectContext,
+    migrates?: boolean,
+    outageMs?: number,
+  ): Promise<readonly Obstacle[]>;
   /**
    * Pauses all writing clients between transactions for a switchover. The clients must resume automatically
    * after the timeout in the routing settings, even if no worker is running. Omit this method if the proxy

@@ -48,6 +48,7 @@ import type { NodeChangingActivities, NodeReadingActivities } from './node-activ
 import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { MigrationFacet } from '../ports/migration.js';
+import type { InPlaceChangingActivities, InPlaceReadingActivities } from './in-place-activities.js';
 
 /*
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
@@ -193,7 +194,7 @@ export type WatchedWriters =
   | { readonly kind: 'unwatched' };
 
 /** Activities that change nothing. */
-export interface ReadingActivities extends NodeReadingActivities {
+export interface ReadingActivities extends NodeReadingActivities, InPlaceReadingActivities {
   /**
    * Observes the cluster. With `hosts`, the result includes blockers from hosts, proxies and dependent
    * services.
@@ -283,7 +284,7 @@ export interface ReadingActivities extends NodeReadingActivities {
  * Activities that make changes. Each checks the state, acts only if necessary, and verifies the result. A
  * test ensures that a crash scenario covers every entry of {@link changingActivities}.
  */
-export interface ChangingActivities extends NodeChangingActivities {
+export interface ChangingActivities extends NodeChangingActivities, InPlaceChangingActivities {
   /** Locks the nodes against other runs, including runs that use a different cluster name. */
   holdData(input: Target & LockScope): Promise<readonly SkippedNode[] | undefined>;
   /**
@@ -468,6 +469,15 @@ export const changingActivities = Object.keys({
   feedStorage: true,
   cutOverStorage: true,
   dropStorage: true,
+  installInPlace: true,
+  tryInPlace: true,
+  prepareInPlace: true,
+  cutOverInPlace: true,
+  reconcileInPlace: true,
+  restoreRedundancy: true,
+  refreshInPlace: true,
+  finalizeInPlace: true,
+  discardInPlace: true,
 } satisfies Record<keyof ChangingActivities, true>) as (keyof ChangingActivities)[];
 
 /** The arguments that all activities of a major upgrade share. */

@@ -141,6 +141,8 @@ export const workflowTypes = {
   storageChange: 'storageChange',
   planGrowth: 'planGrowth',
   planStorageChange: 'planStorageChange',
+  inPlaceUpgrade: 'inPlaceUpgrade',
+  planInPlaceUpgrade: 'planInPlaceUpgrade',
   planPipeline: 'planPipeline',
   plan: 'planRollingUpgrade',
   planSwitch: 'planVersionSwitch',

@@ -5,6 +5,7 @@ import type {
   FormationRunSpec,
   GrowthRunSpec,
   MigrationRunSpec,
+  InPlaceRunSpec,
   StorageRunSpec,
   SwitchRunSpec,
   UpgradeRunSpec,
@@ -17,6 +18,7 @@ import type {
   RunState,
   StageRunState,
   StageSpec,
+  InPlaceRunState,
   StorageRunState,
   SwitchRunState,
   UpgradeRunState,
@@ -61,6 +63,8 @@ export type DrainInput = DrainRunSpec & CommonInput<DrainRunState>;
 export type GrowthInput = GrowthRunSpec & CommonInput<GrowthRunState>;
 
 export type StorageInput = StorageRunSpec & CommonInput<StorageRunState>;
+
+export type InPlaceInput = InPlaceRunSpec & CommonInput<InPlaceRunState>;
 
 /** The input of a pipeline, which executes several runs (stages) in one workflow. */
 export interface PipelineInput extends CommonInput<StageRunState> {

@@ -128,6 +128,9 @@ export const dataActivities: readonly string[] = [
   'compareStorage',
   'followSource',
   'addReplicas',
+  'restoreRedundancy',
+  'finalizeInPlace',
+  'discardInPlace',
   'copyRanges',
   'hashRanges',
 ];

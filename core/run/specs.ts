@@ -5,6 +5,7 @@ import type {
   FormationStage,
   NodeDrainSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -58,4 +59,12 @@ export interface GrowthRunSpec {
 export interface StorageRunSpec {
   readonly cluster: ClusterSpec;
   readonly storageChange: StorageChangeSpec;
+}
+
+/** An in-place major upgrade converts a cluster's data files on its existing hosts. */
+export interface InPlaceRunSpec {
+  /** The cluster before the upgrade. */
+  readonly cluster: ClusterSpec;
+  /** The parsed MajorUpgrade document. */
+  readonly inPlace: InPlaceUpgradeSpec;
 }

@@ -15,6 +15,7 @@ import type {
   FormationRunSpec,
   GrowthRunSpec,
   MigrationRunSpec,
+  InPlaceRunSpec,
   StorageRunSpec,
   SwitchRunSpec,
   UpgradeRunSpec,
@@ -24,6 +25,7 @@ import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { HookState } from '../hooks/state.js';
 import type { PolicyState, Verification } from '../policy/state.js';
 import type { DataProgress } from './progress.js';
+import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -464,6 +466,13 @@ export interface StorageRunState extends RunRecord {
   acceptedAt?: string;
 }
 
+/** The state of an in-place major upgrade. */
+export interface InPlaceRunState extends RunRecord {
+  readonly kind: 'InPlaceUpgrade';
+  readonly spec: InPlaceRunSpec;
+  readonly inPlace: InPlaceState;
+}
+
 /** The complete state of a run, as one serializable object that is passed through continue-as-new. */
 export type RunState =
   | UpgradeRunState
@@ -472,6 +481,7 @@ export type RunState =
   | MigrationRunState
   | DrainRunState
   | GrowthRunState
+  | InPlaceRunState
   | StorageRunState;
 
 /** The state of a run that a pipeline can have as a stage. */

@@ -167,7 +167,8 @@ function stallLines(state: RunState): ViewLine[] {
   ];
 }
 
-const canRollBack = (state: RunState): boolean => state.direction !== 'back' && !isPastNoReturn(state);
+const canRollBack = (state: RunState): boolean =>
+  state.direction !== 'back' && !isPastNoReturn(state) && kindOf(state).isIrreversible?.(state) !== true;
 
 function unblockLines(state: RunState, settingOverride: Stall['relief']): ViewLine[] {
   const intro = settingOverride

@@ -33,6 +33,8 @@ export interface Grant {
   readonly firstStep?: string;
   readonly nodes: readonly Pick<PlanNode, 'id' | 'role' | 'from' | 'to' | 'joins'>[];
   readonly levels?: { readonly from: string; readonly to: string };
+  /** The settings and decisions that the approvals of an in-place upgrade apply to. */
+  readonly inPlace?: { readonly document: object; readonly layout: object };
   readonly risks: readonly string[];
   readonly gated: readonly GatedStep[];
   /** All names of the key that signed the start, and the time in the signed text. */

@@ -28,6 +28,7 @@ const documentKeys: Readonly<Record<string, string>> = {
   makeGrowthPlan: 'growth',
   makeStoragePlan: 'storageChange',
   makeMigrationPlan: 'migration',
+  makeInPlacePlan: 'inPlace',
 } satisfies Record<Planner, string>;
 
 /** Returns the documents that an activity plans, if any. Other keys of the input must not influence the grant. */
@@ -144,5 +145,7 @@ const planFacts = (plan: Plan, spec: RunSpec): Omit<Grant, 'run' | 'cluster' | '
   firstStep: plan.steps[0]?.id,
   nodes: plan.nodes.map(({ id, role, from, to, joins }) => ({ id, role, from, to, joins })),
   levels: plan.levels,
+  inPlace:
+    'inPlace' in spec && plan.inPlace ? { document: spec.inPlace, layout: plan.inPlace.layout } : undefined,
   risks: documentOf(spec).accept,
 });

@@ -1,8 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { CheckedActivities } from '../../activities/effect.js';
 import type { ApprovalPoint } from '../../core/policy/spec.js';
 import type { BackupWorkerActivities, ReconcileInput } from '../../core/run/activities.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { Grant, GrantKind } from './grant.js';
+import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
 
 /** What an activity needs in addition to a grant and the approval of `start`. */
 export interface Requirements {
@@ -65,6 +67,14 @@ const joining = ({ joining: { node } }: JoiningNode, grant?: Grant): Requirement
   kinds: ['ClusterGrowth'],
   unplanned: (plannedNode(grant, node)?.joins ?? 'no') === 'no' ? `adding or rebuilding ${node}` : undefined,
 });
+
+const inPlace =
+  (requirements: Requirements = {}) =>
+  ({ inPlace: document, layout }: InPlaceTarget, grant?: Grant): Requirements => ({
+    ...requirements,
+    kinds: ['InPlaceUpgrade'],
+    unplanned: isDeepStrictEqual({ document, layout }, grant?.inPlace) ? undefined : 'these upgrade settings',
+  });
 
 const rules: Rules = {
   holdData: 'exempt',
@@ -151,6 +161,16 @@ const rules: Rules = {
   checkIndexes: major,
   gatherStatistics: major,
   addReplicas: major,
+
+  installInPlace: inPlace(),
+  tryInPlace: inPlace(),
+  prepareInPlace: inPlace({ approval: 'cutover', open: 'since-approval' }),
+  cutOverInPlace: inPlace({ approval: 'cutover', open: 'recently' }),
+  reconcileInPlace: inPlace(),
+  restoreRedundancy: inPlace(),
+  refreshInPlace: inPlace(),
+  finalizeInPlace: inPlace({ approval: 'finalize' }),
+  discardInPlace: inPlace(),
 };
 
 /** Activities that change nothing are exempt. Whether a call is exempt never depends on `grant`. */

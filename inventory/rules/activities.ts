@@ -32,6 +32,7 @@ export const planActivities = [
   'makeGrowthPlan',
   'makeStoragePlan',
   'makeMigrationPlan',
+  'makeInPlacePlan',
 ] as const;
 
 const runActivities = [
@@ -41,6 +42,7 @@ const runActivities = [
   'auditFence',
   'awaitGates',
   'awaitStall',
+  'checkInPlace',
   'compareCopies',
   'compareDefinitions',
   'findAbandonedConsumers',

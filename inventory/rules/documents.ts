@@ -56,6 +56,8 @@ export const document = fields<DocumentIn<RunSpec>>({
   leader: word,
   version: word,
   strategy: word,
+  method: word,
+  transferMode: word,
   install: word,
   onFailure: word,
 
@@ -77,6 +79,7 @@ export const document = fields<DocumentIn<RunSpec>>({
   burnIn: number,
   catchUp: number,
   feedFor: number,
+  jobs: number,
   learnerLag: number,
   maxLag: number,
   maxRate: number,
@@ -84,6 +87,7 @@ export const document = fields<DocumentIn<RunSpec>>({
 
   approval: flag,
   acceptance: flag,
+  approveFinalize: flag,
   downgrade: flag,
   restart: flag,
   synchronous: flag,
@@ -111,4 +115,5 @@ export const runSpecRules: Readonly<Record<KeysOf<RunSpec> | 'pair', Rule>> = {
   drain: document,
   growth: document,
   storageChange: document,
+  inPlace: document,
 };

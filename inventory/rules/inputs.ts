@@ -21,6 +21,7 @@ import {
   word,
 } from './rule.js';
 import { issuedBy, ownNode, ownRunId, ownState } from './run-values.js';
+import type { InPlaceLayout } from '../../core/ports/in-place.js';
 
 const words = nested(word);
 const labels = nested(label);
@@ -93,6 +94,7 @@ export const inputRules = {
     begun: words,
     version: word,
   }),
+  layout: fields<InPlaceLayout>({ primary: word, mode: word, replicas: listOf(word), spare: word }),
   ranges: listOf(fields<TableRange>({ table: text, from: number, below: number })),
   fence: fields<SideFenceEvidence>({
     side: word,

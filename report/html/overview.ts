@@ -17,6 +17,7 @@ import type { MigrationSummary, Summary } from '../summary-schema.js';
 import { bold } from '../table.js';
 import { windowLines } from '../window-waits.js';
 import { callout, type Content, html, type Markup, ms, time } from './markup.js';
+import { describeWritePause } from '../../core/kinds/in-place-upgrade/kind.js';
 
 /*
  * The top of a run's HTML report: the heading, alarms, notices and tiles with key figures. The pipeline and
@@ -62,7 +63,7 @@ const linearizableLabels = { linearizable: 'yes', violated: 'no', unchecked: 'no
 const linearizableTones = { linearizable: 'good', violated: 'bad', unchecked: '' } as const;
 
 export function figures(summary: Summary): Markup {
-  const { writes, run, switchovers, migration } = summary;
+  const { writes, run, switchovers, migration, writePause } = summary;
   const gaps = switchovers.flatMap((s) => s.writeGapMs ?? []);
   const pauses = switchovers.flatMap((s) => s.clientsWaitedMs ?? []);
   return keyFigures([
@@ -71,6 +72,12 @@ export function figures(summary: Summary): Markup {
     !writes && tile('Writes', '—', whyNotMeasured(summary.measurement)),
     !writes && gaps.length > 0 && tile('Switchover write gap', ms(Math.max(...gaps)), ''),
     migration && migrationTiles(migration, writes?.longestGapMs),
+    writePause &&
+      tile(
+        'Cutover write pause',
+        ms(writePause.measuredMs ?? null),
+        describeWritePause({ ...writePause, measuredMs: undefined }),
+      ),
     durationTile(run, summary.asOf),
   ]);
 }
@@ -254,4 +261,9 @@ export function unobservedBox({ writes }: Summary): Markup | undefined {
   );
   const text = `The write probe was not running for ${periods.join('; ')}. This report does not include write gaps that occurred while the probe was stopped.`;
   return callout('notice', 'Measurements are incomplete', text);
+}
+
+export function followUpsBox({ followUps = [] }: Summary): Markup | undefined {
+  const tasks = followUps.map(({ what, command }) => html`${what}: <code>${command}</code>`);
+  return tasks.length === 0 ? undefined : callout('notice', 'To do', ...tasks);
 }

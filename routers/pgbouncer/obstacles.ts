@@ -13,6 +13,8 @@ import type { PgbouncerSettings } from './settings.js';
 interface InspectionOptions {
   /** Clients will be redirected to another cluster. */
   readonly isMajorUpgrade?: boolean | undefined;
+  /** How long clients may be paused, if the run stops all nodes. */
+  readonly outageMs?: number | undefined;
   /** The address of the node in `routing.beside`. */
   readonly colocatedAddress?: string | undefined;
 }
@@ -62,6 +64,7 @@ export function pgbouncerObstacles(
   const inspection: Inspection = { ...options, settings, nodes, config, aliases, rows, add };
   checkEntries(inspection);
   checkInstance(inspection);
+  checkWaitTimeout(inspection);
   checkConfigFiles(inspection, output);
   for (const [node = '', ...reason] of rows('login')) {
     add(
@@ -177,7 +180,7 @@ function checkPoolMode({ settings, config, rows, add }: Inspection, entry: strin
 }
 
 function checkInstance(inspection: Inspection): void {
-  const { settings, nodes, config, aliases, colocatedAddress, isMajorUpgrade, rows, add } = inspection;
+  const { settings, nodes, aliases, colocatedAddress, isMajorUpgrade, rows, add } = inspection;
   if (settings.beside !== undefined && colocatedAddress === undefined) {
     add(
       'ROUTER_LACKS_NAME',
@@ -206,6 +209,9 @@ function checkInstance(inspection: Inspection): void {
       'router-entries-left-out',
     );
   }
+}
+
+function checkWaitTimeout({ settings, config, outageMs = 0, add }: Inspection): void {
   const waitTimeoutMs = Number(config.get('query_wait_timeout') ?? 0) * 1000;
   const pauseLimitMs = settings.hold.limit;
   if (waitTimeoutMs > 0 && waitTimeoutMs <= pauseLimitMs) {
@@ -213,6 +219,13 @@ function checkInstance(inspection: Inspection): void {
       'ROUTER_IMPATIENT',
       `query_wait_timeout is ${waitTimeoutMs} ms, so clients that are paused for up to ${pauseLimitMs} ms would receive errors`,
       'Raise query_wait_timeout, or lower routing.hold.limit.',
+    );
+  } else if (waitTimeoutMs > 0 && waitTimeoutMs < outageMs) {
+    add(
+      'ROUTER_IMPATIENT',
+      `query_wait_timeout is ${waitTimeoutMs} ms, but the cutover and its rollback can pause clients for ${outageMs} ms`,
+      'Raise query_wait_timeout, or lower the limit with --max-write-pause or cutover.maxWritePause.',
+      'router-wait-timeout',
     );
   }
 }

@@ -103,11 +103,11 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('not-managed'),
 
-    async obstacles(cluster, ctx, isMajorUpgrade) {
+    async obstacles(cluster, ctx, isMajorUpgrade, outageMs) {
       const args = [settings.reads.join(' '), watchdogName(cluster)];
       const output = await query(scripts.inspect, cluster, args, ctx);
       const nodes = cluster.nodes.map(addressOf);
-      const options = { isMajorUpgrade, colocatedAddress: colocatedAddress(cluster) };
+      const options = { isMajorUpgrade, outageMs, colocatedAddress: colocatedAddress(cluster) };
       const obstacles = pgbouncerObstacles(name, settings, nodes, output, options);
       return [...obstacles, ...(await host.checkWatchdogSupport(ctx))];
     },

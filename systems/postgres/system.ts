@@ -166,7 +166,7 @@ export const versionRules: VersionRules = {
     reason:
       'major versions have different storage formats, so physical replication does not work between them',
     remedy:
-      'Use a MajorUpgrade to change the major version. A RollingUpgrade changes only the minor version.',
+      'To upgrade in place with a short outage, run `rollgate upgrade FILE --to MAJOR --method pg-upgrade`. To replicate to a second cluster, use a blue/green MajorUpgrade.',
     source: 'https://www.postgresql.org/docs/current/upgrading.html',
   },
   asOf: { day: '2026-02-26', notes: 'https://www.postgresql.org/docs/release/' },

@@ -5,21 +5,21 @@ import { loadPlugins } from '../../../registry/plugins.js';
 import { adapterSchema, jsonSchema, workflowSchema } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
-import { kindName, storedKind } from '../../../spec/former-spellings.js';
+import { schemaName, storedKind } from '../../../spec/former-spellings.js';
 
 /*
  * Implements `rollgate schema` and `rollgate digest`, which help to write configuration files and do not need
  * Temporal.
  */
 
-const schemaNames = [...Object.keys(kinds).map(kindName), 'adapter', 'workflows'];
+const schemaNames = [...Object.keys(kinds).map(schemaName), 'adapter', 'workflows'];
 
 /**
  * Accepts either name of a renamed document kind, and returns the internal (stored) name that keys the
  * schemas. For example, users see `MajorUpgrade`, whose stored name is `StorageMigration`.
  */
 function parseSchemaName(name: string): string {
-  if (schemaNames.includes(kindName(name))) return storedKind(name);
+  if (schemaNames.includes(schemaName(name))) return storedKind(name);
   throw new InvalidArgumentError(`Allowed choices are ${schemaNames.join(', ')}.`);
 }
 

@@ -1,10 +1,10 @@
 import { Command } from 'commander';
-import type { ZodType } from 'zod';
 import { RollgateError } from '../../../core/errors.js';
 import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
-import { growthMistakes, type Mistake, storageMistakes } from '../../../spec/cross-checks.js';
+import { growthMistakes, storageMistakes } from '../../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
+import { documentFromFlags } from '../document-from-flags.js';
 
 /*
  * Implements `rollgate grow` and `rollgate change-storage`. Each builds the document for its run from flags,
@@ -94,32 +94,4 @@ function requireNodes({ name, nodes }: ClusterSpec, requested: readonly string[]
       `cluster ${name} has no node named ${unknown.join(' or ')} (nodes: ${ids.join(', ')})`,
       unknown.some((id) => id.includes(',')) ? 'Separate node IDs with spaces, not commas.' : remedy,
     );
-}
-
-/**
- * Builds and validates a document. Errors name the flag of each key, such as `--max-rate` for `maxRate`.
- * @throws `USAGE` if a value is invalid.
- */
-function documentFromFlags<D>(
-  schema: ZodType<D>,
-  findMistakes: (document: D) => Iterable<Mistake>,
-  cluster: ClusterSpec,
-  fields: { readonly name: string },
-  { accept, approveBefore: before }: ConfirmOptions,
-): D {
-  const help = `Run "rollgate ${fields.name} --help" to list the options.`;
-  const parsed = schema.safeParse(
-    { ...fields, cluster: cluster.name, accept, approvals: { before } },
-    { reportInput: true },
-  );
-  if (!parsed.success) {
-    const messages = parsed.error.issues.map(({ path, input, message }) => {
-      const flag = String(path.at(-1)).replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
-      return `invalid value ${JSON.stringify(input)} for --${flag}: expected ${message}`;
-    });
-    throw new RollgateError('USAGE', messages.join('; '), help);
-  }
-  const [mistake] = findMistakes(parsed.data);
-  if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
-  return parsed.data;
 }

@@ -5,11 +5,13 @@ import {
   type MajorUpgradeSelection,
   selectedMajorUpgrade,
 } from '../../../spec/former-spellings.js';
-import { checkMigration, loadSpecs } from '../../../spec/index.js';
+import { checkMajorUpgrade, checkMigration, loadSpecs } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, confirmAndLaunch } from '../launch.js';
 import { addMajorUpgradeOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
+import { kindOfSpec } from '../../../core/kinds/registry.js';
+import { documentOf } from '../../../core/run/documents.js';
 
 /*
  * Implements `rollgate major` and its subcommands. In released and stored names, `migration` is the major
@@ -44,14 +46,19 @@ function upgradeCommand(cli: Cli): Command {
     cli.gracefulAction(
       async (invocation, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
         const specs = await loadSpecs(files, invocation.plugins);
-        const input = checkMigration(specs, selectedMajorUpgrade(options));
-        const { accept, approvals } = input.migration;
-        const migration = {
-          ...input.migration,
+        const input = checkMajorUpgrade(specs, selectedMajorUpgrade(options));
+        const { accept, approvals } = documentOf(input);
+        const document = {
+          ...documentOf(input),
           accept: union(accept, options.accept),
           approvals: { ...approvals, before: union(approvals.before, options.approveBefore) },
         };
-        return confirmAndLaunch(invocation, { ...input, migration }, 'Start this major upgrade?', options);
+        return confirmAndLaunch(
+          invocation,
+          { ...input, [kindOfSpec(input).document]: document },
+          'Start this major upgrade?',
+          options,
+        );
       },
     ),
   );

@@ -9,7 +9,7 @@ import {
 import type { Specs } from '../../../spec/index.js';
 import {
   checkGrowth,
-  checkMigration,
+  checkMajorUpgrade,
   checkPipeline,
   checkStorageChange,
   checkSwitch,
@@ -28,6 +28,7 @@ import { reportTrainStarted } from '../train/watch.js';
 import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
 import { signStart } from '../../signing.js';
 import { addUpgradeOptions, planUpgrade, targetOption, type UpgradeOptions } from './upgrade.js';
+import { requireNoInPlaceFlags } from './in-place.js';
 
 /*
  * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
@@ -99,6 +100,7 @@ export function planCommand(cli: Cli): Command {
         const files = allFiles(paths, options);
         if (to !== undefined)
           return exitCodeOfPlan(await planUpgrade(invocation, onlyFile(files), { ...options, to }));
+        requireNoInPlaceFlags(options);
         if (options.accept ?? options.approveBefore ?? options.downgrade ?? options.restart) {
           throw new RollgateError(
             'USAGE',
@@ -168,7 +170,7 @@ const addDocumentOptions = (command: Command): Command =>
  * documents can be its stages.
  *
  * Each `check…` function returns the named or only document of one kind, together with its clusters.
- * `checkTarget` selects a RollingUpgrade, and `checkMigration` a MajorUpgrade.
+ * `checkTarget` selects a RollingUpgrade.
  * @throws `USAGE` if the selection is ambiguous.
  */
 async function selectInput(
@@ -179,7 +181,7 @@ async function selectInput(
   const specs = await loadSpecs(files, invocation.plugins);
   const majorUpgrade = selectedMajorUpgrade(flags);
   if (flags.pipeline !== undefined) return checkPipeline(specs, flags.pipeline);
-  if (majorUpgrade !== undefined) return checkMigration(specs, majorUpgrade);
+  if (majorUpgrade !== undefined) return checkMajorUpgrade(specs, majorUpgrade);
   if (flags.switch !== undefined) return checkSwitch(specs, flags.switch);
   if (flags.upgrade !== undefined) return checkTarget(specs, flags.upgrade);
   if (flags.growth !== undefined) return checkGrowth(specs, flags.growth);
@@ -192,7 +194,7 @@ async function selectInput(
   if (specs.storageChanges.size > 0) return checkStorageChange(specs);
   if (specs.pipelines.size > 0) return checkPipeline(specs);
   // docs/reference/files.md guarantees that a MajorUpgrade takes precedence over a RollingUpgrade.
-  if (specs.migrations.size > 0) return checkMigration(specs);
+  if (specs.migrations.size + specs.inPlaceUpgrades.size > 0) return checkMajorUpgrade(specs);
   if (specs.switches.size === 0) return checkTarget(specs);
   if (specs.upgrades.size === 0) return checkSwitch(specs);
   throw new RollgateError(

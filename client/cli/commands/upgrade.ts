@@ -7,12 +7,26 @@ import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../registry/settings.js';
 import type { StartInput } from '../../run-start.js';
 import type { Cli, Invocation } from '../cli.js';
-import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
+import {
+  addConfirmOptions,
+  type ConfirmOptions,
+  requestPlan,
+  loadCluster,
+  confirmAndLaunch,
+} from '../launch.js';
 import { openRisks } from '../risks.js';
 import { shellQuote } from '../shell-quote.js';
+import {
+  addInPlaceOptions,
+  inPlaceFlags,
+  type InPlaceOptions,
+  loadInPlaceUpgrade,
+  requireNoInPlaceFlags,
+  upgradeInPlace,
+} from './in-place.js';
+import { documentOf } from '../../../core/run/documents.js';
 
-export interface UpgradeOptions extends ConfirmOptions {
-  readonly to: string;
+export interface UpgradeOptions extends InPlaceOptions {
   readonly downgrade?: boolean;
   readonly restart?: boolean;
 }
@@ -21,13 +35,15 @@ export interface UpgradeOptions extends ConfirmOptions {
 export function upgradeCommand(cli: Cli): Command {
   const command = new Command('upgrade')
     .description(
-      'Upgrade a cluster one node at a time (rolling upgrade).\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. For a PostgreSQL major upgrade, use "rollgate major upgrade".',
+      'Upgrade a cluster one node at a time (rolling upgrade).\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. For a PostgreSQL major upgrade, add --method pg-upgrade (in place) or use "rollgate major upgrade" (blue/green).',
     )
     .argument('<file>', 'Cluster file')
     .addOption(targetOption().makeOptionMandatory());
   return addConfirmOptions(addUpgradeOptions(command)).action(
     cli.gracefulAction(async (invocation, file: string, options: UpgradeOptions) =>
-      confirmAndUpgrade(invocation, await loadUpgrade(invocation, file, options), options),
+      options.method
+        ? upgradeInPlace(invocation, file, options)
+        : confirmAndUpgrade(invocation, await loadUpgrade(invocation, file, options), options),
     ),
   );
 }
@@ -39,7 +55,7 @@ export const targetOption = (): Option =>
   );
 
 export const addUpgradeOptions = (command: Command): Command =>
-  command
+  addInPlaceOptions(command)
     .option(
       '--downgrade',
       'Allow a target version older than the running version, if the system supports the downgrade',
@@ -53,8 +69,10 @@ export const addUpgradeOptions = (command: Command): Command =>
 async function loadUpgrade(
   invocation: Invocation,
   file: string,
-  { to, accept = [], approveBefore: before = [], downgrade, restart }: UpgradeOptions,
+  options: UpgradeOptions,
 ): Promise<StartInput> {
+  requireNoInPlaceFlags(options);
+  const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
   const cluster = await loadCluster(invocation, file, 'RollingUpgrade');
   const isLatest = to === latestTarget;
   if (isLatest && downgrade === true) {
@@ -89,12 +107,12 @@ export async function planUpgrade(
   file: string,
   options: UpgradeOptions,
 ): Promise<Plan> {
-  const input = await loadUpgrade(invocation, file, options);
-  const plan = await invocation.client.plan(input.cluster, input.upgrade);
+  const input = await (options.method ? loadInPlaceUpgrade : loadUpgrade)(invocation, file, options);
+  const plan = await requestPlan(invocation.client, input);
   invocation.data(plan, describePlan(plan, undefined, options));
   const risks = openRisks(plan, input);
   // On a terminal, the upgrade prompts for each risk.
-  const accept = [...input.upgrade.accept, ...(invocation.context.ask ? [] : risks)];
+  const accept = [...documentOf(input).accept, ...(invocation.context.ask ? [] : risks)];
   const command = upgradeCommandLine(file, { ...options, to: plan.target, accept });
   if (plan.kind === 'possible') invocation.log(`To start this upgrade, run: ${command}`);
   else if (risks.length > 0)
@@ -107,6 +125,7 @@ export async function planUpgrade(
 const upgradeCommandLine = (file: string, options: UpgradeOptions): string =>
   [
     `rollgate upgrade ${shellQuote(file)} --to ${options.to}`,
+    ...inPlaceFlags(options),
     ...(options.downgrade === true ? ['--downgrade'] : []),
     ...(options.restart === true ? ['--restart'] : []),
     ...(options.accept ?? []).map((name) => `--accept ${shellQuote(name)}`),

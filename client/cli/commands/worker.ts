@@ -84,8 +84,9 @@ export function doctorCommand(cli: Cli): Command {
 }
 
 function acknowledgedRisks(specs: Specs, cluster: ClusterSpec): string[] {
-  const { upgrades, switches, formations, growths, storageChanges, migrations, trains } = specs;
-  const runs = [upgrades, switches, formations, growths, storageChanges];
+  const { upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, migrations, trains } =
+    specs;
+  const runs = [upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades];
   return [
     ...runs.flatMap((documents) =>
       [...documents.values()].flatMap((run) => (run.cluster === cluster.name ? run.accept : [])),

@@ -72,6 +72,8 @@ export function fakeClient(methods: Partial<RollgateClient>): RollgateClient {
     startFormation: unexpected('startFormation'),
     planGrowth: unexpected('planGrowth'),
     startGrowth: unexpected('startGrowth'),
+    planInPlaceUpgrade: unexpected('planInPlaceUpgrade'),
+    startInPlaceUpgrade: unexpected('startInPlaceUpgrade'),
     planStorageChange: unexpected('planStorageChange'),
     startStorageChange: unexpected('startStorageChange'),
     planPipeline: unexpected('planPipeline'),

@@ -1,0 +1,69 @@
+import { RollgateError } from '../../core/errors.js';
+import { planInPlaceUpgrade } from '../../core/kinds/in-place-upgrade/plan.js';
+import type { Plan } from '../../core/plan/plan.js';
+import type { EffectContext } from '../../core/ports/context.js';
+import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
+import type { InPlaceRunSpec } from '../../core/run/specs.js';
+import { withCalendars } from '../../core/schedule/plan-schedule.js';
+import type { Obstacle } from '../../core/view.js';
+import type { ActivityDependencies } from '../effect.js';
+import { gatherFacts } from '../plan-facts.js';
+import { requireNoBlockers } from '../preflight.js';
+import { systemForPlan } from '../required-ports.js';
+import { checkRouting } from '../routing-obstacles.js';
+import { facetOf, requestOf } from './job.js';
+
+/** A rollback starts when the pause reaches its limit, so clients must be able to wait this much longer. */
+const rollbackAllowanceMs = 30_000;
+
+const checkPause = (deps: ActivityDependencies, { cluster, inPlace }: InPlaceRunSpec, ctx: EffectContext) =>
+  checkRouting(deps, cluster, ctx, false, inPlace.cutover.maxWritePause + rollbackAllowanceMs);
+
+export async function makeInPlacePlan(
+  deps: ActivityDependencies,
+  input: InPlaceRunSpec,
+  ctx: EffectContext,
+): Promise<Plan> {
+  const { cluster, inPlace } = input;
+  const system = systemForPlan(deps, cluster);
+  const request = requestOf(input);
+  // The observed blockers are those of a rolling upgrade. `inspect` reports the ones that also apply here.
+  const view = { ...(await system.observe(cluster, ctx)), obstacles: [] };
+  const [facts, inspection, obstacles] = await Promise.all([
+    gatherFacts(deps, cluster, view, /* versions to install */ undefined, ctx, /* savesBackup */ false),
+    system.inPlace?.inspect(request, ctx),
+    checkPause(deps, input, ctx),
+  ]);
+  const plan = planInPlaceUpgrade({
+    facts,
+    inPlace,
+    inspection,
+    upgraded: inspection?.layout && system.inPlace?.upgraded(request),
+    pause: { isSupported: deps.router(cluster).hold !== undefined, obstacles },
+  });
+  return withCalendars(plan, [inPlace, cluster], Date.now());
+}
+
+/** Throws if a blocker or an unacknowledged risk has appeared since the plan, or if the primary has changed. */
+export function checkInPlace(
+  deps: ActivityDependencies,
+  input: InPlaceTarget,
+  ctx: EffectContext,
+): Promise<void> {
+  const findBlockers = async (): Promise<Obstacle[]> => {
+    const [{ layout, obstacles }, routing] = await Promise.all([
+      facetOf(deps, input).inspect(requestOf(input), ctx),
+      checkPause(deps, input, ctx),
+    ]);
+    if (layout && layout.primary !== input.layout.primary)
+      throw new RollgateError(
+        'PRIMARY_MOVED',
+        `the primary is ${layout.primary}, but the upgrade was planned for ${input.layout.primary}`,
+        'Start the upgrade again.',
+      );
+    return [...obstacles, ...routing].flatMap(({ acceptAs, ...blocker }) =>
+      acceptAs !== undefined && input.inPlace.accept.includes(acceptAs) ? [] : blocker,
+    );
+  };
+  return requireNoBlockers(findBlockers, ctx);
+}

@@ -1,0 +1,130 @@
+import { Context } from '@temporalio/activity';
+import { RollgateError } from '../../core/errors.js';
+import { duration } from '../../core/format.js';
+import type { EffectContext } from '../../core/ports/context.js';
+import type { InPlaceFacet } from '../../core/ports/in-place.js';
+import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
+import { type Clients, createClientControl } from '../clients.js';
+import { type ActivityDependencies, sleep, toFailure } from '../effect.js';
+import { facetOf, jobOf } from './job.js';
+import { isOldPrimaryUp } from './old-primary.js';
+
+/*
+ * One activity covers the whole outage, so that the pause includes no round trip to Temporal.
+ *
+ * If the worker crashes, the pause is no longer renewed and the proxy's watchdog fires. The watchdog resumes the
+ * clients only on a node that accepts writes, so they stay paused while the cluster is down. A retry therefore
+ * pauses them again only if the old primary is still up.
+ */
+
+/** The heartbeat details, from which a retry learns how long the clients have waited. */
+interface Details {
+  /** The start of the pause, on Temporal's clock. */
+  readonly pausedAt?: number;
+}
+
+export async function cutOver(
+  deps: ActivityDependencies,
+  input: InPlaceTarget,
+  ctx: EffectContext,
+): Promise<{ pausedMs: number }> {
+  const [facet, job] = [facetOf(deps, input), jobOf(input)];
+  const now = (): number => Date.now() - (ctx.clockAheadMs ?? 0);
+  let { pausedAt } = (ctx.resumed ?? {}) as Details;
+  const context: EffectContext = {
+    ...ctx,
+    heartbeat: (details) => ctx.heartbeat(Object.assign({}, details, { pausedAt })),
+  };
+  const clients = createClientControl(deps.router(input.cluster), input.cluster, context);
+  try {
+    if (Context.current().info.attempt === 1 || (await isOldPrimaryUp(deps, input, context))) {
+      const tookMs = await pauseClients(deps, clients, input, context);
+      pausedAt ??= now() - tookMs;
+    } else {
+      clients.keepRenewing();
+      pausedAt ??= Context.current().info.scheduledTimestampMs;
+    }
+    context.heartbeat();
+    await convertInTime(facet, input, now() - pausedAt, context);
+    ctx.signal.throwIfAborted();
+    await facet.open(job, context);
+    await clients.sendTo(job.layout.primary);
+    return { pausedMs: now() - pausedAt };
+  } catch (error) {
+    // Report a cancellation as such, regardless of the error that it caused.
+    ctx.signal.throwIfAborted();
+    throw error;
+  } finally {
+    clients.stopRenewing();
+  }
+}
+
+/** Retries until `timeouts.drain`, and returns the duration of the successful attempt. */
+async function pauseClients(
+  { secrets }: ActivityDependencies,
+  clients: Clients,
+  { layout, inPlace }: InPlaceTarget,
+  ctx: EffectContext,
+): Promise<number> {
+  const deadline = Date.now() + inPlace.timeouts.drain;
+  // The delay doubles, because every attempt delays all clients.
+  for (let delayMs = 1000; ; delayMs *= 2) {
+    const startedAt = Date.now();
+    try {
+      await clients.hold(layout.primary);
+      return Date.now() - startedAt;
+    } catch (error) {
+      if (!(error instanceof RollgateError)) throw error;
+      if (Date.now() + delayMs >= deadline) throw toFailure(error, secrets, { final: true });
+    }
+    await sleep(delayMs, ctx.signal);
+  }
+}
+
+/** A conversion that succeeds after the limit is kept, because a rollback would only extend the pause. */
+async function convertInTime(
+  facet: InPlaceFacet,
+  input: InPlaceTarget,
+  elapsedMs: number,
+  ctx: EffectContext,
+): Promise<void> {
+  const { maxWritePause } = input.inPlace.cutover;
+  const tooLong = new RollgateError(
+    'PAUSE_TOO_LONG',
+    `the conversion did not finish within the maximum write pause of ${duration(maxWritePause)}`,
+    'Check that the workers and hosts were available, or raise the limit with --max-write-pause or cutover.maxWritePause.',
+  );
+  if (elapsedMs >= maxWritePause) throw tooLong;
+  const timeout = AbortSignal.timeout(Math.ceil(maxWritePause - elapsedMs));
+  try {
+    await facet.convert(jobOf(input), { ...ctx, signal: AbortSignal.any([ctx.signal, timeout]) });
+  } catch (error) {
+    throw timeout.aborted ? tooLong : error;
+  }
+}
+
+export async function reconcile(
+  deps: ActivityDependencies,
+  input: InPlaceTarget,
+  ctx: EffectContext,
+): ReturnType<InPlaceFacet['rollBack']> {
+  const [facet, job] = [facetOf(deps, input), jobOf(input)];
+  const clients = createClientControl(deps.router(input.cluster), input.cluster, ctx);
+  clients.keepRenewing();
+  try {
+    const result = await facet.rollBack(job, ctx);
+    if (result.kind === 'restored') {
+      await clients.sendTo(result.primary);
+      return result;
+    }
+    await facet.open(job, ctx);
+    // If an earlier run opened the new version, a failover may have happened since.
+    const upgraded = facet.upgraded(job);
+    const { groups } = await deps.system(upgraded).observe(upgraded, ctx);
+    const primaries = groups.flatMap((g) => g.primaries).filter((id) => id !== job.layout.spare);
+    await clients.sendTo(primaries[0] ?? job.layout.primary);
+    return result;
+  } finally {
+    clients.stopRenewing();
+  }
+}

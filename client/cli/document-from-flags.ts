@@ -1,0 +1,33 @@
+import type { ZodType } from 'zod';
+import { RollgateError } from '../../core/errors.js';
+import type { ClusterSpec } from '../../core/spec.js';
+import type { Mistake } from '../../spec/cross-checks.js';
+import type { ConfirmOptions } from './launch.js';
+
+/**
+ * Builds and validates a document. Errors name the flag of each key, such as `--max-rate` for `maxRate`.
+ * @throws `USAGE` if a value is invalid.
+ */
+export function documentFromFlags<D>(
+  schema: ZodType<D>,
+  findMistakes: (document: D) => Iterable<Mistake>,
+  cluster: ClusterSpec,
+  fields: { readonly name: string },
+  { accept, approveBefore: before }: ConfirmOptions,
+): D {
+  const help = `Run "rollgate ${fields.name} --help" to list the options.`;
+  const parsed = schema.safeParse(
+    { ...fields, cluster: cluster.name, accept, approvals: { before } },
+    { reportInput: true },
+  );
+  if (!parsed.success) {
+    const messages = parsed.error.issues.map(({ path, input, message }) => {
+      const flag = String(path.at(-1)).replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
+      return `invalid value ${JSON.stringify(input)} for --${flag}: expected ${message}`;
+    });
+    throw new RollgateError('USAGE', messages.join('; '), help);
+  }
+  const [mistake] = findMistakes(parsed.data);
+  if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
+  return parsed.data;
+}

@@ -1,0 +1,23 @@
+import type { InPlaceRunState, RunState } from '../../run/state.js';
+import type { ClusterSpec } from '../../spec.js';
+
+/** Returns the cluster's new definition if the run has changed it. */
+export const changedCluster = (state: RunState): ClusterSpec | undefined =>
+  state.kind === 'InPlaceUpgrade' && clusterChanges(state).length > 0
+    ? state.plan?.inPlace?.upgraded
+    : undefined;
+
+/** Lists the keys of the cluster file that the run has outdated, each with its new value. */
+export const clusterChanges = ({ inPlace, spec, plan }: InPlaceRunState): string[] =>
+  inPlace.stage === 'opened' ? differences(spec.cluster, plan?.inPlace?.upgraded, 'spec') : [];
+
+const isCollection = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null;
+
+function differences(before: unknown, after: unknown, path: string): string[] {
+  if (!isCollection(before) || !isCollection(after))
+    return before === after ? [] : [`${path}: ${after === undefined ? '(remove)' : JSON.stringify(after)}`];
+  return Object.keys({ ...before, ...after }).flatMap((key) =>
+    differences(before[key], after[key], Array.isArray(after) ? `${path}[${key}]` : `${path}.${key}`),
+  );
+}

@@ -1,0 +1,90 @@
+import { duration, formatMs } from '../../format.js';
+import { workflowTypes } from '../../run/control.js';
+import type { InPlaceRunState } from '../../run/state.js';
+import { awaitedApproval } from '../../run/status.js';
+import { line } from '../../run/view-block.js';
+import { commonColumns, type RunKind } from '../kind.js';
+import { clusterChanges } from './cluster-changes.js';
+
+/** Explains why the run cannot roll back, or returns `undefined` if it can. */
+export function whyIrreversible({ inPlace, spec, plan, steps }: InPlaceRunState): string | undefined {
+  if (inPlace.stage !== 'opened') return undefined;
+  const reason = `version ${spec.inPlace.to} has accepted writes that the previous version cannot read`;
+  const spare = plan?.inPlace?.layout.spare;
+  return spare === undefined || steps.some((s) => s.id === 'accept' && s.result === 'done')
+    ? `${reason}; to return to the previous version, restore a backup`
+    : `${reason}; until the finalize step, the spare replica ${spare} keeps the previous version with the data as of the cutover, and promoting it manually would lose all later writes`;
+}
+
+interface WritePause {
+  readonly limitMs: number;
+  readonly predictedMs?: number;
+  readonly measuredMs?: number;
+}
+
+export const writePauseOf = ({ inPlace, spec }: InPlaceRunState): WritePause => ({
+  limitMs: spec.inPlace.cutover.maxWritePause,
+  predictedMs: inPlace.predictedMs,
+  measuredMs: inPlace.pausedMs,
+});
+
+export const describeWritePause = ({ limitMs, predictedMs, measuredMs }: WritePause): string =>
+  [
+    ...(measuredMs === undefined ? [] : [`measured ${formatMs(measuredMs)}`]),
+    ...(predictedMs === undefined ? [] : [`predicted ${formatMs(predictedMs)}`]),
+    `limit ${duration(limitMs)}`,
+  ].join(', ');
+
+const pauseText = (state: InPlaceRunState): string =>
+  `Write pause: ${describeWritePause(writePauseOf(state))}`;
+
+/** Describes in-place major upgrades for plans, status output and reports. */
+export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
+  title: 'in-place major upgrade',
+  workflow: workflowTypes.inPlaceUpgrade,
+  document: 'inPlace',
+  target: ({ inPlace }) => inPlace.to,
+  formatTarget: (target) => `in-place upgrade to ${target}`,
+  start: ({ inPlace: { name, to } }) => ({
+    target: to,
+    aim: `in-place upgrade to ${to}`,
+    memo: { inPlace: name, to },
+  }),
+  plan: {
+    heading: ['In-place major upgrade of', ' to'],
+    done: 'all nodes already run this major version',
+    columns: [
+      ...commonColumns,
+      ['role', (n) => n.role],
+      ['version', (n) => n.from],
+      ['upgrade', (n) => n.conversion ?? ''],
+    ],
+    matches: (nodes) => nodes.some((n) => n.conversion !== undefined),
+  },
+  aim: ({ direction, spec }) =>
+    `${direction === 'forward' ? '' : 'rollback of the '}in-place upgrade to ${spec.inPlace.to}`,
+  undo(state) {
+    const reason = whyIrreversible(state);
+    return reason === undefined
+      ? 'returns to the previous version without losing writes; point of no return: the end of the cutover'
+      : `not possible, because ${reason}`;
+  },
+  isIrreversible: ({ inPlace }) => inPlace.stage === 'opened',
+  details(state) {
+    const changes = clusterChanges(state);
+    return [
+      line(pauseText(state)),
+      ...(state.followUps ?? []).map(({ what, command }) => line(`To do: ${what}: ${command}`, 'attention')),
+      ...(changes.length > 0 ? [line('Changes to the cluster file:')] : []),
+      ...changes.map((change) => line(`  ${change}`)),
+    ];
+  },
+  approval(state) {
+    const step = awaitedApproval(state)?.step;
+    if (step === 'cutover')
+      return `${pauseText(state)}. Approving stops the cluster, and a rollback is impossible once writes resume on the new version. Rejecting rolls back the run.`;
+    return step === 'accept'
+      ? 'Approving permanently deletes the data of the previous version. Take a new base backup first.'
+      : undefined;
+  },
+};

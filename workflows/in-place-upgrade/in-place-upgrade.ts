@@ -1,0 +1,149 @@
+import { whyIrreversible } from '../../core/kinds/in-place-upgrade/kind.js';
+import type { InPlaceInput } from '../../core/run/input.js';
+import type { InPlaceRunState, RunState } from '../../core/run/state.js';
+import { currentFailure } from '../../core/run/status.js';
+import { actToPlan } from '../engine/activities.js';
+import {
+  attempt,
+  attemptApproved,
+  attemptInWindow,
+  awaitStepApproval,
+  type StepResult,
+} from '../engine/attempt.js';
+import { installControls } from '../engine/controls.js';
+import { finish } from '../engine/finish.js';
+import { loop } from '../engine/loop.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, attemptPrepare, ensurePlan, initialProgress, needsPrepare } from '../engine/prepare.js';
+import { startRollback } from '../engine/record.js';
+import { createRun, newState, type Procedure } from '../engine/run.js';
+import { lockNodes } from '../engine/safeguards.js';
+import { withWriteMonitor } from '../engine/writers.js';
+import { cutOver, discard, reconcile } from './cutover.js';
+import { type InPlaceRun, isStepDone, retarget, trackUpgrade } from './in-place-run.js';
+import { finalize, install, refresh, restoreRedundancy, trial, verify } from './steps.js';
+
+/*
+ * `state.inPlace.stage` determines the next step, and what happens if that step fails:
+ *
+ *   stage              steps                                        after a failure
+ *   unchanged, staged  prepare, install, trial, cutover             automatic rollback (discard)
+ *   undecided          recover                                      wait for an operator
+ *   opened             restore-redundancy, refresh, accept, finish  wait for an operator
+ *
+ * The cutover normally leaves `undecided` itself. The recover step runs only if it could not, or if an earlier run
+ * left the upgrade unfinished.
+ */
+
+/** Upgrades a cluster to a new major version on its existing hosts, with one outage. */
+export async function inPlaceUpgrade(input: InPlaceInput): Promise<RunState> {
+  const spec = { cluster: input.cluster, inPlace: input.inPlace };
+  const state: InPlaceRunState = input.state ?? {
+    ...newState<InPlaceRunState>(spec),
+    inPlace: { stage: 'unchanged' },
+  };
+  const run = createRun(state, procedure, (next) => ({ ...spec, state: next }));
+  retarget(run);
+  installControls(run);
+  const ending = await ensurePlan(run, () => planRun(run, input.expectPlan));
+  await finish(run, ending ?? (await loop(run, 'migrating', iterate)));
+  return workflowResult(state);
+}
+
+async function planRun(run: InPlaceRun, expectedHash: string | undefined): Promise<void> {
+  const { state } = run;
+  const plan = await actToPlan('makeInPlacePlan', `Plan the in-place upgrade of ${state.run.cluster}`, {
+    ...run.target,
+    ...state.spec,
+  });
+  state.nodes = plan.nodes.map((n) => initialProgress(n, plan.kind === 'done'));
+  acceptPlan(run, plan, expectedHash, 'plan');
+  if (!plan.inPlace?.unfinished) return;
+  state.inPlace.stage = 'undecided';
+  trackUpgrade(run);
+}
+
+function iterate(run: InPlaceRun): Promise<StepResult | 'complete'> {
+  const { state } = run;
+  const { stage } = state.inPlace;
+  retarget(run);
+  if (stage === 'undecided')
+    return attemptApproved(run, 'recover', 'Restore a writable primary', undefined, () => recover(run));
+  const isCutoverNext = state.direction === 'forward' && stage !== 'opened' && isStepDone(run, 'trial');
+  // The monitor restarts with each step, because the cluster's definition and identities change. It would report
+  // the cutover as a fault.
+  if (!isCutoverNext) return withWriteMonitor(run, () => attemptOnlineStep(run));
+  state.stall = undefined;
+  return attemptInWindow(run, 'cutover', 'Stop and convert the cluster', undefined, () => cutOver(run));
+}
+
+async function recover(run: InPlaceRun): Promise<void> {
+  // A run that performed the cutover already has its locks, and one of its hosts may be down.
+  if (!isStepDone(run, 'prepare')) await lockNodes(run);
+  if ((await reconcile(run)) === 'restored') procedure.rollBack(run, 'failure');
+}
+
+type Step = readonly [id: string, title: string, body: (run: InPlaceRun) => Promise<void>];
+
+function remainingSteps(run: InPlaceRun): readonly Step[] {
+  const { inPlace, direction } = run.state;
+  if (direction === 'back')
+    return inPlace.stage === 'staged' ? [['discard', 'Remove the data of the new version', discard]] : [];
+  const steps: readonly Step[] =
+    inPlace.stage === 'opened'
+      ? [
+          ['restore-redundancy', 'Restore redundancy', restoreRedundancy],
+          ['refresh', 'Update statistics and extensions', refresh],
+          ['accept', 'Delete the data of the previous version', finalize],
+        ]
+      : [
+          ['install', 'Install the new version', install],
+          ['trial', 'Upgrade a copy of the schema', trial],
+        ];
+  return steps.filter(([id]) => !isStepDone(run, id) && !(id === 'refresh' && inPlace.skipsRefresh));
+}
+
+function attemptOnlineStep(run: InPlaceRun): Promise<StepResult | 'complete'> {
+  if (needsPrepare(run)) return attemptPrepare(run);
+  const [next] = remainingSteps(run);
+  if (next) {
+    const [id, title, body] = next;
+    return attemptApproved(run, id, title, undefined, () => body(run));
+  }
+  return attempt(run, 'finish', 'Finish', undefined, async () => {
+    await awaitStepApproval(run, 'finish', 'Finish');
+    await verify(run);
+    return 'complete';
+  });
+}
+
+const lacksRedundancy = (run: InPlaceRun): boolean =>
+  run.state.inPlace.stage === 'opened' && !isStepDone(run, 'restore-redundancy');
+
+const procedure: Procedure<InPlaceRunState> = {
+  rollBack: (run) => startRollback(run, 'Rolling back to the previous version'),
+  needsOperator: ({ state }) =>
+    state.direction === 'back' || ['undecided', 'opened'].includes(state.inPlace.stage),
+  isHalfDone: (run) => run.state.inPlace.stage === 'undecided' || lacksRedundancy(run),
+  whyRejected: ({ state }, request) => (request === 'rollback' ? whyIrreversible(state) : undefined),
+  skip: {
+    whyRejected: ({ state }) =>
+      currentFailure(state)?.step === 'refresh'
+        ? undefined
+        : 'only a check or the refresh step can be skipped',
+    apply({ state }) {
+      state.inPlace.skipsRefresh = true;
+      const task = {
+        what: 'The refresh step was skipped',
+        command: 'update statistics and extensions, verify WAL archiving, and take a new base backup',
+      };
+      state.followUps = [task, ...(state.followUps ?? [])];
+    },
+  },
+  // An abort rolls back if it can. Otherwise, it keeps the old data but restores automatic failover.
+  async restoreNodes(run) {
+    if (run.state.inPlace.stage === 'undecided') await reconcile(run);
+    if (run.state.inPlace.stage === 'staged') await discard(run);
+    if (lacksRedundancy(run)) await restoreRedundancy(run);
+  },
+};

@@ -1,0 +1,86 @@
+import { duration, formatMs } from '../../core/format.js';
+import { isOfMajor } from '../../core/kinds/in-place-upgrade/state.js';
+import { act, actLong } from '../engine/activities.js';
+import { failStep } from '../engine/failure.js';
+import { verifyFinalState } from '../engine/finish.js';
+import { pinIdentities } from '../engine/identities.js';
+import { withProgress } from '../engine/progress.js';
+import { addEvent, recordView, setNodeStatus } from '../engine/record.js';
+import { checkInterrupt, interruptible } from '../engine/run.js';
+import { forgetChange } from '../engine/saga.js';
+import { awaitHealthy, type InPlaceRun, inputOf, trackUpgrade, upgradeChangeId } from './in-place-run.js';
+
+/* The steps of an in-place major upgrade during which the cluster accepts writes. */
+
+export async function install(run: InPlaceRun): Promise<void> {
+  trackUpgrade(run);
+  run.state.inPlace.stage = 'staged';
+  addEvent(run, 'migration', `Installing version ${run.state.spec.inPlace.to} on each host`);
+  await actLong('installInPlace', 'Install the new version', inputOf(run));
+}
+
+export async function trial(run: InPlaceRun): Promise<void> {
+  const { maxWritePause } = run.state.spec.inPlace.cutover;
+  addEvent(run, 'migration', 'Upgrading a copy of the schema');
+  const { outageMs, notes } = await interruptible(run, () =>
+    actLong('tryInPlace', 'Upgrade a copy of the schema', inputOf(run)),
+  );
+  run.state.inPlace.predictedMs = Math.round(outageMs);
+  for (const note of notes) addEvent(run, 'migration', note);
+  addEvent(run, 'migration', `The trial predicts a write pause of ${formatMs(outageMs)}`);
+  if (outageMs > maxWritePause)
+    failStep(
+      'PAUSE_TOO_LONG',
+      `the predicted write pause of ${formatMs(outageMs)} exceeds the limit of ${duration(maxWritePause)}`,
+      'Raise the limit with --max-write-pause or cutover.maxWritePause, or use a blue/green upgrade.',
+    );
+}
+
+export async function restoreRedundancy(run: InPlaceRun): Promise<void> {
+  addEvent(run, 'migration', 'Restoring the replicas and automatic failover');
+  await withProgress(
+    run,
+    actLong('restoreRedundancy', 'Restore the replicas and automatic failover', inputOf(run)),
+  );
+  await pinIdentities(run, run.target.cluster);
+  for (const { id } of run.target.cluster.nodes) setNodeStatus(run, id, 'complete');
+}
+
+export async function refresh(run: InPlaceRun): Promise<void> {
+  const { state } = run;
+  addEvent(run, 'migration', 'Updating statistics and extensions');
+  const tasks = await interruptible(run, () =>
+    actLong('refreshInPlace', 'Update statistics and extensions', inputOf(run)),
+  );
+  recordView(run, await act('observeCluster', 'Check the cluster status', run.target));
+  state.followUps = [...tasks, ...(state.followUps ?? [])];
+  for (const { what, command } of tasks) addEvent(run, 'migration', `${what}: ${command}`);
+}
+
+export async function finalize(run: InPlaceRun): Promise<void> {
+  await verify(run);
+  checkInterrupt(run);
+  addEvent(run, 'migration', 'Deleting the data of the previous version');
+  await withProgress(
+    run,
+    actLong('finalizeInPlace', 'Delete the data of the previous version', inputOf(run)),
+  );
+  forgetChange(run, upgradeChangeId);
+  for (const { id } of run.state.nodes) setNodeStatus(run, id, 'complete');
+}
+
+/** Verifies that the targeted nodes are healthy, and run the original version or any release of the new major version. */
+export async function verify(run: InPlaceRun): Promise<void> {
+  const { state, target } = run;
+  if (state.inPlace.stage !== 'opened') return verifyFinalState(run, {}, undefined);
+  await awaitHealthy(run);
+  const versions = state.nodes.map(
+    ({ id, version = '', to }) => [id, isOfMajor(version, to) ? version : to] as const,
+  );
+  await verifyFinalState(
+    run,
+    Object.fromEntries(versions),
+    undefined,
+    target.cluster.nodes.map((n) => n.id),
+  );
+}
