@@ -20,6 +20,8 @@ interface Draft {
   readonly spec: Readonly<Record<string, unknown>>;
   /** The target version, or `latest`. */
   readonly to: string;
+  /** The new major version, if the target requires an in-place upgrade. */
+  readonly major: string | undefined;
   readonly password: string | undefined;
 }
 
@@ -79,9 +81,15 @@ export async function draftCluster(
       ...(routing.length > 0 && { routing }),
     },
     to: release?.to ?? options.to,
+    major: isNewerMajor(cluster, options.to) ? options.to : undefined,
     password,
   };
 }
+
+const isNewerMajor = ({ system, nodes }: DiscoveredCluster, to: string): boolean =>
+  system === 'postgres' &&
+  /^\d+$/.test(to) &&
+  nodes.some(({ version = to }) => Number.parseInt(version, 10) < Number(to));
 
 async function askName({ questions }: SetupContext, detected: string): Promise<string> {
   for (;;) {

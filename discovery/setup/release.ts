@@ -37,7 +37,8 @@ export async function chooseRelease(
     );
   }
   // Only the last part of a location is searched, because an IP address resembles a version.
-  const to = options.to === 'latest' ? extractVersion(answer.split('/').findLast(Boolean) ?? '') : options.to;
+  const named = extractVersion(answer.split('/').findLast(Boolean) ?? '');
+  const to = options.to === 'latest' || named?.split('.')[0] === options.to ? named : options.to;
   if (to === undefined || !VersionText.safeParse(to).success)
     throw new RollgateError(
       'USAGE',

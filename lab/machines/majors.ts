@@ -24,6 +24,15 @@ export const installMajor = (major: number): string => `
   grep -q ${homeOf(major)} /etc/fstab || echo '/srv/disk/${major} ${homeOf(major)} none bind' >> /etc/fstab
   mountpoint -q ${homeOf(major)} || mount ${homeOf(major)}`;
 
+/** Like `installMajor`, but all versions share the volume, as the hard links of an in-place upgrade require. */
+export const installOnSharedVolume = (major: number): string => `
+  apt-get update >/dev/null 2>&1; apt-get install -y postgresql-${major} >/dev/null
+  if ! mountpoint -q /var/lib/postgresql; then
+    cp -a /var/lib/postgresql /srv/disk/
+    echo '/srv/disk/postgresql /var/lib/postgresql none bind' >> /etc/fstab; mount /var/lib/postgresql
+  fi
+  install -d -o postgres -g postgres ${homeOf(major)}`;
+
 /** Returns a script that undoes `installMajor`, so that other tests can reuse the test machine. */
 export const removeMajor = (major: number): string => `
   umount -l ${homeOf(major)}; sed -i '\\,${homeOf(major)},d' /etc/fstab

@@ -1,7 +1,8 @@
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import type { z } from 'zod';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { routeRule, sudoers } from '../../../hosts/installed/access.js';
+import { majorSudoers } from '../../../hosts/installed/major/commands.js';
 import { hostSettings, routingSettings } from '../../../registry/settings.js';
 import { PostgresSettings } from '../../../systems/postgres/settings.js';
 import { loadSpecs } from '../../../spec/index.js';
@@ -33,6 +34,28 @@ interface HostAccess {
   readonly once: Set<string>;
 }
 
+interface HostAccessOptions extends FileOptions {
+  readonly login: string;
+  readonly to?: string;
+  readonly package?: readonly string[];
+}
+
+/** An in-place major upgrade, with the extension packages that it installs. */
+interface MajorAccess {
+  readonly to: string;
+  readonly extensions: readonly string[];
+}
+
+function parseMajor(text: string): string {
+  if (/^[1-9]\d*$/.test(text)) return text;
+  throw new InvalidArgumentError('Expected a major version such as 18.');
+}
+
+function parsePackage(name: string, others: readonly string[] = []): readonly string[] {
+  if (/^[A-Za-z0-9][\w+.-]*\w$/.test(name)) return [...others, name];
+  throw new InvalidArgumentError('Expected a package name such as postgresql-18-cron.');
+}
+
 export function hostAccessCommand(cli: Cli): Command {
   return new Command('host-access')
     .description(
@@ -40,12 +63,34 @@ export function hostAccessCommand(cli: Cli): Command {
     )
     .addOption(fileOption('the Cluster document').makeOptionMandatory())
     .option('--login <user>', 'SSH user for hosts that do not specify one in the cluster file', 'rollgate')
+    .option(
+      '--to <major>',
+      'Add the rules for an in-place upgrade to this PostgreSQL major version',
+      parseMajor,
+    )
+    .option(
+      '--package <name>',
+      'With --to, an extension package of the new version; repeatable',
+      parsePackage,
+    )
     .action(
-      cli.action(async (invocation, options: FileOptions & { readonly login: string }) => {
+      cli.action(async (invocation, options: HostAccessOptions) => {
+        const { to, package: extensions = [] } = options;
+        if (to === undefined && extensions.length > 0)
+          throw new RollgateError(
+            'USAGE',
+            '--package requires --to',
+            'Add the major version, such as --to 18.',
+          );
+        const major = to === undefined ? undefined : { to, extensions };
         // Maps the text of each sudoers file to the nodes and proxies that need it.
         const files = new Map<string, Pick<HostAccess, 'nodes' | 'routers' | 'once'>>();
         const { clusters } = await loadSpecs(options.file, invocation.plugins);
-        for (const { nodes, routers, lines, once } of collectAccess([...clusters.values()], options.login)) {
+        for (const { nodes, routers, lines, once } of collectAccess(
+          [...clusters.values()],
+          options.login,
+          major,
+        )) {
           const text = [...lines].map((line) => `${line}\n`).join('');
           const group = files.get(text) ?? { nodes: [], routers: [], once: new Set() };
           group.nodes.push(...nodes);
@@ -81,7 +126,11 @@ export function hostAccessCommand(cli: Cli): Command {
 }
 
 /** Collects the required permissions by host, because a proxy can share a host with a node. */
-export function collectAccess(clusters: readonly ClusterSpec[], login: string): HostAccess[] {
+export function collectAccess(
+  clusters: readonly ClusterSpec[],
+  login: string,
+  major?: MajorAccess,
+): HostAccess[] {
   const byHost = new Map<string, HostAccess>();
   const add = (machine: HostConnection, rulesFor: (sshUser: string) => string): HostAccess => {
     const key = JSON.stringify(machine);
@@ -98,7 +147,7 @@ export function collectAccess(clusters: readonly ClusterSpec[], login: string): 
     byHost.set(key, access);
     return access;
   };
-  for (const { nodes, artifacts, routing, settings } of clusters) {
+  for (const { nodes, artifacts, routing, settings, system } of clusters) {
     const { manager, patroni } = PostgresSettings.safeParse(settings).data ?? {};
     // With this setting, a switchover briefly enables TCP quickack on the host's network routes to speed up
     // Patroni's requests to etcd. `routeRule` permits the `ip` command that changes the routes.
@@ -109,6 +158,10 @@ export function collectAccess(clusters: readonly ClusterSpec[], login: string): 
       const { data: host } = hostSettings.installed.safeParse(node.host);
       if (!host) continue;
       add(host.machine, (sshUser) => sudoers(sshUser, host, artifacts)).nodes.push(node.id);
+      if (major && system === 'postgres') {
+        const change = { to: major.to, artifacts, isSupervised: manager === 'patroni' };
+        add(host.machine, (sshUser) => majorSudoers(sshUser, host, change, major.extensions));
+      }
       if (enablesQuickAck) add(host.machine, routeRule);
     }
     for (const router of [routing].flat()) {

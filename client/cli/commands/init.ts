@@ -13,7 +13,12 @@ export function initCommand(cli: Cli): Command {
     .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL or etcd client URL of any node')
     .option('--admin-user <user>', 'SSH user that can run any command with sudo, or root')
     .option('--login <user>', 'SSH user for upgrades; created if it is missing (default: the admin user)')
-    .option('--to <version>', 'Target version of the plan', parseTarget, 'latest')
+    .option(
+      '--to <version>',
+      'Target version of the plan; a newer PostgreSQL major version, such as 18, selects an in-place upgrade',
+      parseTarget,
+      'latest',
+    )
     .option(
       '--release <location>',
       'For standalone binaries, the URL of the release archive or its directory on the hosts',
