@@ -177,3 +177,16 @@ it('R-PLAN-2: the plan names a new dependency, and the version can be installed 
   await host(node).software.install('17.11', artifact, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.11');
 });
+
+it('installs a new major version and its extensions without restarting the old server', async () => {
+  const change = { to: '18', artifacts: {}, isSupervised: true };
+  const { majors } = host(node);
+  expect(await majors.check(change, ctx)).toMatchObject([{ code: 'HOST_MAJOR_PACKAGES', cause: 'server' }]);
+  redHat.publishWithDependency('18.4', 'liburing');
+  await runOnHost('dnf', 'clean', 'all');
+  expect(await majors.check(change, ctx)).toEqual([]);
+  await majors.install(change, ctx);
+  const packages = ['postgresql17-server', 'postgresql18-server', 'postgresql18-contrib'];
+  expect(await runOnHost('rpm', '-q', '--qf', '%{VERSION} ', ...packages)).toBe('17.5 18.4 18.4 ');
+  expect(existsSync(join(redHat.root, 'restarted'))).toBe(false);
+});

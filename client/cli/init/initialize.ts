@@ -29,13 +29,13 @@ export async function initialize(
   const { file } = options;
   questions.tell('Connecting to the cluster');
   // Import these lazily, because they load the database drivers.
-  const { draftCluster, grantAccess, offerPgpass, SetupHosts } =
+  const { draftCluster, findExtensionPackages, grantAccess, offerPgpass, SetupHosts } =
     await import('../../../discovery/setup/index.js');
   const ctx = { signal, heartbeat: () => undefined, runId: 'init' };
   const setup = { options, tls: tlsFiles(options), env, questions, ctx };
   const hosts = new SetupHosts(setup);
   const passwords = new Map<string, string>();
-  const { name, spec, to, password } = await draftCluster(
+  const { name, spec, to, major, password } = await draftCluster(
     setup,
     hosts,
     address,
@@ -61,17 +61,26 @@ export async function initialize(
     questions.tell(`Saved the password in ${path} (unencrypted, mode 0600). ${file} refers to that file.`);
   }
 
+  const inPlace =
+    major === undefined
+      ? undefined
+      : { to: major, extensions: await findExtensionPackages(setup, hosts.connected, cluster, major) };
   if (options.adminUser === undefined) {
+    const flags = inPlace ? [` --to ${inPlace.to}`, ...inPlace.extensions].join(' --package ') : '';
     questions.tell(
-      `No sudo rules are installed without --admin-user. To print them, run: rollgate host-access ${fileArguments({ file: [file] })}`,
+      `No sudo rules are installed without --admin-user. To print them, run: rollgate host-access ${fileArguments({ file: [file] })}${flags}`,
     );
   } else {
-    await grantAccess(setup, hosts.connected, cluster, (login) => collectAccess([cluster], login));
+    await grantAccess(setup, hosts.connected, cluster, (login) => collectAccess([cluster], login, inPlace));
     if (password !== undefined) await offerPgpass(setup, hosts.connected, cluster, password);
   }
 
   questions.tell(`\nSetup is complete. Planning the upgrade of ${name} (dry run)`);
-  const { refusals } = await planUpgrade(invocation, file, { to });
+  const { refusals } = await planUpgrade(
+    invocation,
+    file,
+    inPlace ? { to: inPlace.to, method: 'pg-upgrade' } : { to },
+  );
   return refusals.every(({ acceptAs }) => acceptAs !== undefined) ? exitCodes.done : exitCodes.failed;
 }
 

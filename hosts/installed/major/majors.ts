@@ -14,8 +14,7 @@ import { adaptUnits, changeUnits, unitObstacles, verifyNewUnit } from './units.j
 export function createMajors(node: NodeSpec, bind: (ctx: EffectContext) => InstalledNode): NodeMajors {
   const settings = () => parseHostSettings(InstalledHostSettings, node);
   return {
-    // Parsing adds defaults to `machine`, which do not belong in the new cluster file.
-    upgraded: (change) => ({ ...upgradedSettings(settings(), change), machine: node.host['machine'] }),
+    upgraded: (change) => upgradedSettings(settings(), change),
     home(change) {
       const { package: installer } = upgradedSettings(settings(), change);
       const path = homeOf(installer);

@@ -12,7 +12,8 @@ import type { StubHost } from './stub-host.js';
  * https://yum.postgresql.org
  */
 const spec = `
-Name: postgresql17
+%define major %(echo %{exact} | cut -d . -f 1)
+Name: postgresql%{major}
 Version: %{exact}
 Release: 1PGDG.rhel9
 Summary: For tests
@@ -33,21 +34,23 @@ Requires: %{name}-server%{?_isa} = %{version}-%{release}
 %{?needs:Requires: %{needs}}
 %description contrib
 %install
-mkdir -p %{buildroot}/usr/pgsql-17/bin
-for one in psql libpq postgres contrib; do echo %{version} >%{buildroot}/usr/pgsql-17/bin/$one; done
-mkdir -p %{buildroot}/etc/pam.d && touch %{buildroot}/etc/pam.d/postgresql17
+mkdir -p %{buildroot}/usr/pgsql-%{major}/bin
+for one in psql libpq postgres contrib; do echo %{version} >%{buildroot}/usr/pgsql-%{major}/bin/$one; done
+mkdir -p %{buildroot}/etc/pam.d && touch %{buildroot}/etc/pam.d/%{name}
+install -D /dev/null %{buildroot}/usr/pgsql-%{major}/share/extension/hstore.control
 %postun server -p <lua>
 io.open("/restarted", "a"):write("postgresql-17\\n")
 while io.open("/busy") do posix.sleep(1) end
 %files
-/usr/pgsql-17/bin/psql
+/usr/pgsql-%{major}/bin/psql
 %files libs
-/usr/pgsql-17/bin/libpq
+/usr/pgsql-%{major}/bin/libpq
 %files server
-/usr/pgsql-17/bin/postgres
-%config(noreplace) /etc/pam.d/postgresql17
+/usr/pgsql-%{major}/bin/postgres
+%config(noreplace) /etc/pam.d/%{name}
 %files contrib
-/usr/pgsql-17/bin/contrib
+/usr/pgsql-%{major}/bin/contrib
+/usr/pgsql-%{major}/share/extension/hstore.control
 `;
 
 export interface RedHat {
