@@ -48,6 +48,7 @@ export function chainRouters(routers: readonly Router[]): Router {
     ...(routers.some((r) => r.release) && { release }),
     ...(routers.some((r) => r.prepareRelease) && { prepareRelease }),
     ...(pausable.length > 0 && {
+      holdReads: (cluster, ctx) => awaitAll(pausable.map(async (r) => r.holdReads?.(cluster, ctx))),
       prolong: (cluster, ctx) => awaitAll(pausable.map(async (r) => r.prolong?.(cluster, ctx))),
       async hold(cluster, primary, ctx) {
         try {

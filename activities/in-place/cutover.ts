@@ -40,13 +40,15 @@ export async function cutOver(
     if (Context.current().info.attempt === 1 || (await isOldPrimaryUp(deps, input, context))) {
       const tookMs = await pauseClients(deps, clients, input, context);
       pausedAt ??= now() - tookMs;
+      await deps.router(input.cluster).holdReads?.(input.cluster, context);
     } else {
       clients.keepRenewing();
       pausedAt ??= Context.current().info.scheduledTimestampMs;
     }
-    context.heartbeat();
+    context.heartbeat({ step: 'convert' });
     await convertInTime(facet, input, now() - pausedAt, context);
     ctx.signal.throwIfAborted();
+    context.heartbeat({ step: 'open' });
     await facet.open(job, context);
     await clients.sendTo(job.layout.primary);
     return { pausedMs: now() - pausedAt };

@@ -44,6 +44,11 @@ export interface Router {
    */
   hold?(cluster: ClusterSpec, primary: NodeSpec, ctx: EffectContext): Promise<void>;
   /**
+   * After `hold`, also pauses the reading clients, because all nodes are about to stop. The proxy must resume them
+   * automatically after the writing clients.
+   */
+  holdReads?(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
+  /**
    * Returns the clients that are currently paused, whether or not rollgate paused them. rollgate calls this
    * method every second throughout a run. If the method is omitted, rollgate does not query the proxy for
    * paused clients.

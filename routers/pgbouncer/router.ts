@@ -116,6 +116,24 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       if (colocatedNodeId === undefined || colocatedNodeId === primary.id) await pauseClients(cluster, ctx);
     },
 
+    async holdReads(cluster, ctx) {
+      if (settings.reads.length === 0) return;
+      const entries = settings.reads.join(' ');
+      const watchdog = {
+        name: `${watchdogName(cluster)}-reads`,
+        afterMs: pauseTimeoutMs + maxPauseMs,
+        script: scripts.resumeReads,
+        args: [...commonArgs(cluster), entries],
+      };
+      // A watchdog that has fired is still managing the pause of an earlier attempt.
+      if (await host.armWatchdog(watchdog, ctx))
+        await query(
+          scripts.pauseReads,
+          cluster,
+          [entries, String(pauseTimeoutMs / 1000), watchdog.name],
+          ctx,
+        );
+    },
     async waiting(cluster, ctx) {
       const paused = await query(scripts.listPaused, cluster, [], ctx);
       if (paused === '') return [];

@@ -8,6 +8,8 @@ import type { PgbouncerSettings } from './settings.js';
 
 export const scripts = {
   pause: loadScript(import.meta.url, './pause.sh'),
+  pauseReads: loadScript(import.meta.url, './pause-reads.sh'),
+  resumeReads: loadScript(import.meta.url, './resume-reads.sh'),
   release: loadScript(import.meta.url, './release.sh'),
   watchdog: loadScript(import.meta.url, './watchdog.sh'),
   listPaused: loadScript(import.meta.url, './list-paused.sh'),

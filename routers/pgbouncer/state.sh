@@ -16,6 +16,8 @@ expects_pause=no
 # Makes later refreshes also find paused entries that PgBouncer hides because they are idle.
 expect_paused_entries() { expects_pause=yes; }
 expect_resumed_entries() { expects_pause=no; }
+# Makes later refreshes track the given entries instead of the write entries.
+manage_only() { WRITE_ENTRIES=$1 managed_entries=$1; }
 mark_unresponsive() { unresponsive_sockets="$unresponsive_sockets $1"; }
 paused_entries() { echo "$entry_states" | awk '$3 != 0 { print $1 }'; }
 is_declared() { list_contains "$declared_entries" "$1"; }

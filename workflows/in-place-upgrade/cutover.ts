@@ -8,15 +8,8 @@ import { addEvent, recordError, setNodeStatus } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import {
-  awaitHealthy,
-  type InPlaceRun,
-  inputOf,
-  planOf,
-  retarget,
-  trackUpgrade,
-  upgradeChangeId,
-} from './in-place-run.js';
+import { awaitHealthy, type InPlaceRun, inputOf, planOf, retarget, upgradeChangeId } from './in-place-run.js';
+import { install } from './steps.js';
 
 /** The retries are frequent because clients are waiting, and they outlast the reboot of a host. */
 const actDuringOutage = callerWith({
@@ -32,7 +25,6 @@ const actDuringOutage = callerWith({
 export async function cutOver(run: InPlaceRun): Promise<void> {
   await awaitHealthy(run);
   await interruptible(run, () => act('checkInPlace', 'Repeat the preflight checks', inputOf(run)));
-  trackUpgrade(run);
   run.state.inPlace.stage = 'undecided';
   try {
     await prepareAndConvert(run);
@@ -41,7 +33,10 @@ export async function cutOver(run: InPlaceRun): Promise<void> {
       recordError(run, 'The cutover did not finish', error);
     if ((await reconcile(run)) === 'opened') return;
     // Automatic failover must not stay suspended until the next maintenance window.
-    if (error instanceof Deferred) await discard(run);
+    if (error instanceof Deferred) {
+      await discard(run);
+      await install(run);
+    }
     throw error;
   }
 }

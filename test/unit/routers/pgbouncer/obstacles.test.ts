@@ -12,7 +12,7 @@ const nodes = ['db-1:5432', 'db-2:5432'];
 
 /** Returns the blocker codes for two healthy processes, with `lines` overriding their default output. */
 const codes = (...lines: readonly string[]) => blockers(lines).map((o) => o.code);
-const blockers = (lines: readonly string[], isMajorUpgrade = false) => {
+const blockers = (lines: readonly string[], isMajorUpgrade = false, outageMs?: number) => {
   const instead = new Set(lines.map((line) => line.split(' ').slice(0, 2).join(' ')));
   const usual = [
     'entry app db-1:5432 0 -',
@@ -24,6 +24,7 @@ const blockers = (lines: readonly string[], isMajorUpgrade = false) => {
   ].filter((line) => !instead.has(line.split(' ').slice(0, 2).join(' ')));
   return pgbouncerObstacles('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), {
     isMajorUpgrade,
+    outageMs,
   });
 };
 
@@ -150,4 +151,12 @@ test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any add
   expect(found('db-2:5432')).toEqual(['ROUTER_ENTRY']);
   expect(found('db-1:5432', { colocatedAddress: undefined })).toEqual(['ROUTER_LACKS_NAME']);
   expect(found('db-1:5432', { isMajorUpgrade: true })).toEqual(['ROUTER_BETWEEN']);
+});
+
+test('reports a risk if query_wait_timeout is shorter than a planned outage', () => {
+  expect(blockers([], false, 120_001)).toMatchObject([
+    { code: 'ROUTER_IMPATIENT', acceptAs: 'router-wait-timeout' },
+  ]);
+  expect(blockers([], false, 120_000)).toEqual([]);
+  expect(blockers(['config query_wait_timeout 0'], false, 120_001)).toEqual([]);
 });

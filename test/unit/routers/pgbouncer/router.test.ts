@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -382,4 +382,24 @@ test('R-ROUTE-2: a colocated pooler stays paused while both clusters are fenced'
   stub.stand('pg_isready');
   await expect(release?.(cluster, next, ctx)).rejects.toThrow();
   expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+});
+
+test('R-ROUTE-2: read entries stay paused until writes resume and their load balancer responds', async () => {
+  for (const name of ['p1', 'p2']) serve(name, 'app = host=db-1 port=5432\nread = host=balancer port=5001');
+  stub.stand('sleep', 'touch "$desk/slept.$1"; exec /bin/sleep 0.05');
+  const exists = (path: string): boolean => existsSync(join(stub.directory, path));
+  const arePaused = () => ['p1', 'p2'].map((name) => exists(`${name}/paused.read`));
+  const { hold, holdReads } = router({ writes: ['app'], reads: ['read'] });
+  await hold?.(cluster, old, ctx);
+  await holdReads?.(cluster, ctx);
+  const files = readdirSync(join(stub.directory, 'home'), { recursive: true, encoding: 'utf8' });
+  const watchdog = `home/${files.find((file) => file.endsWith('-reads')) ?? ''}`;
+  stub.write(watchdog, '0\n');
+  await until('the watchdog waits for the writes', () => Promise.resolve(exists('slept.0.5')));
+  for (const name of ['p1', 'p2']) rmSync(join(stub.directory, name, 'paused.app'));
+  await until('the watchdog waits for the load balancer', () => Promise.resolve(exists('slept.0.3')));
+  expect(arePaused()).toEqual([true, true]);
+  stub.write('nodes/balancer', 't\n');
+  await until('the watchdog has finished', () => Promise.resolve(!exists(`${watchdog}.runs`)));
+  expect(arePaused()).toEqual([false, false]);
 });
