@@ -45,10 +45,10 @@ export async function cutOver(
       clients.keepRenewing();
       pausedAt ??= Context.current().info.scheduledTimestampMs;
     }
-    context.heartbeat({ step: 'convert' });
+    context.heartbeat({ kind: 'convert' });
     await convertInTime(facet, input, now() - pausedAt, context);
     ctx.signal.throwIfAborted();
-    context.heartbeat({ step: 'open' });
+    context.heartbeat({ kind: 'open' });
     await facet.open(job, context);
     await clients.sendTo(job.layout.primary);
     return { pausedMs: now() - pausedAt };

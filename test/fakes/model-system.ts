@@ -91,6 +91,7 @@ export function modelSystem(model: Model): DataSystem {
       ? levelFacets(model, model.levels)
       : { switchover: model.transfers ? modelTransferFacet(model) : fencing(model) }),
     ...roleFacets(model),
+    inPlace: model.inPlace,
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),
     ...(model.disks.areFixed ? {} : { growth: modelGrowthFacet(model), storage: modelStorageFacet(model) }),

@@ -42,6 +42,7 @@ import { newMembers, spareNode, type ModelMembers } from './model-members.js';
 import { isDetached, type ModelAttaching, type ModelLeading, newLeading } from './model-roles.js';
 import { modelSystem } from './model-system.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { InPlaceFacet } from '../../core/ports/in-place.js';
 
 export interface ModelNode {
   id: string;
@@ -140,6 +141,7 @@ export class Model {
   linearizability: Linearizability | undefined;
   readonly modes = new Map<string, ModeRecord>();
   readonly disks: ModelDisks = newDisks();
+  inPlace: InPlaceFacet | undefined;
   /** The `routing` section of the cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
   /** Whether the router reports all nodes as not managed. */

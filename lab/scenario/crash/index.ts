@@ -8,12 +8,14 @@ import { postgresCrashes } from './postgres.js';
 import { shelfCrashes } from './shelf.js';
 import { shelfNodeCrashes } from './shelf-nodes.js';
 import type { CrashScenario } from './scenario.js';
+import { postgresInPlaceCrashes } from './postgres-in-place.js';
 
 /** All crash scenarios (see `scenario.ts`) that run on local processes, by name. */
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...postgresCrashes(),
   ...postgresStorageCrashes(),
   ...postgresGrowthCrashes(),
+  ...postgresInPlaceCrashes(),
   ...etcdCrashes(),
   ...etcdGrowthCrashes(),
   ...migrationCrashes(),

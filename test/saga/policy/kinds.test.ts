@@ -7,6 +7,7 @@ import { migrationDependencies, MigrationModel } from '../../fakes/model-migrati
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { startGuarded, type WorkflowType } from '../../support/policy/guarded-run.js';
 import { createKey } from '../../support/policy/keys.js';
+import { InPlaceModel } from '../../fakes/model-in-place.js';
 
 const bob = createKey('bob');
 const policy: spec.ClusterSpec['policy'] = {
@@ -96,6 +97,20 @@ const startStorage = () =>
       acceptance: false,
     }),
   });
+const startInPlace = () =>
+  start(
+    'inPlaceUpgrade',
+    {
+      inPlace: spec.InPlaceUpgradeSpec.parse({
+        ...common,
+        method: 'pg-upgrade',
+        to: '2',
+        cutover: { approval: false },
+        approveFinalize: false,
+      }),
+    },
+    new InPlaceModel(),
+  );
 const startGrowth = (fields: object = {}) =>
   start(
     'clusterGrowth',
@@ -151,6 +166,7 @@ it.each<[string, () => Promise<Run>, string[]]>([
   ],
   ['cluster growth', startGrowth, ['settlePrimary']],
   ['a storage change', startStorage, ['settlePrimary', 'dropStorage']],
+  ['an in-place upgrade', startInPlace, ['prepareInPlace', 'cutOverInPlace', 'finalizeInPlace']],
   ['a major upgrade', startMajor, ['fenceSide', 'openSide', 'acceptMigration']],
   [
     'a drain of the primary',
@@ -184,6 +200,7 @@ it.each<[string, () => Promise<Run>, string]>([
   ],
   ['cluster growth', () => startGrowth(lastStep), 'finish'],
   ['a storage change', startStorage, 'accept'],
+  ['an in-place upgrade', startInPlace, 'cutover'],
   ['a major upgrade', startMajor, 'accept'],
 ])('rolls back %s without a signature', async (_, begin, step) => {
   const run = await begin();
@@ -265,4 +282,11 @@ it('skips a failed node only with a signature', async () => {
   await expect(run.send('skip')).rejects.toMatchObject({ cause: { type: 'CONTROL_REFUSED' } });
   await run.sendSigned('skip');
   expect((await approveAll(run)).skipped).toEqual(['b']);
+});
+
+it('denies an in-place upgrade whose layout differs from the plan', async () => {
+  const run = await startInPlace();
+  await approveAll(run);
+  const layout = { primary: 'c', mode: 'link', replicas: ['b'], spare: 'a' };
+  expect(await denied(run, { layout })).toContain('finalizeInPlace');
 });

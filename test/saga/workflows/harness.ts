@@ -27,6 +27,7 @@ import {
   NodeDrainSpec,
   PipelineSpec,
   RollingUpgradeSpec,
+  InPlaceUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
@@ -69,6 +70,7 @@ export interface Harness {
   grow(model: Model, growth: Record<string, unknown>): Promise<TestRun>;
   /** Starts a storage change, by default without approvals. */
   changeStorage(model: Model, storageChange?: Record<string, unknown>): Promise<TestRun>;
+  upgradeInPlace(model: Model, inPlace?: Record<string, unknown>): Promise<TestRun>;
   /** Starts a run that drains a node and waits for `rejoin`. */
   drain(model: Model, node: string, drain?: Record<string, unknown>): Promise<TestRun>;
   /** Starts a migration from the model's source to its target, by default without approvals. */
@@ -128,6 +130,7 @@ type WorkflowType =
   | 'nodeDrain'
   | 'clusterGrowth'
   | 'storageChange'
+  | 'inPlaceUpgrade'
   | 'rollingUpgrade'
   | 'versionSwitch'
   | 'clusterFormation'
@@ -352,6 +355,21 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         ...fields,
       });
       return start('storageChange', cluster, { cluster, storageChange });
+    },
+    upgradeInPlace: async (model, fields = {}) => {
+      const cluster = clusterOf(model);
+      const inPlace = InPlaceUpgradeSpec.parse({
+        name: 'i',
+        method: 'pg-upgrade',
+        cluster: cluster.name,
+        to: '2',
+        poll: '10ms',
+        cutover: { approval: false },
+        approveFinalize: false,
+        ...longTimeouts,
+        ...fields,
+      });
+      return start('inPlaceUpgrade', cluster, { cluster, inPlace });
     },
     drain: async (model, node, drain = {}) => {
       const cluster = clusterOf(model);

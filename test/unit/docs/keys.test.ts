@@ -36,6 +36,7 @@ function leafKeys(schema: Schema, parent: Key): Key[] {
     ...parent.variants,
     [`${prefix}kind`]: currentValue(properties['kind']),
     [`${prefix}system`]: currentValue(properties['system']),
+    [`${prefix}method`]: currentValue(properties['method']),
   };
   // `routing` is one entry or a list of entries, and both forms have the same keys.
   const itemPath = parent.path === 'spec.routing' ? parent.path : `${parent.path}[]`;
@@ -60,6 +61,7 @@ const variantHeadings: Readonly<Record<string, string>> = {
   installed: 'Installed hosts',
   local: 'Local hosts',
   none: 'Routing',
+  'pg-upgrade': 'In-place MajorUpgrade',
   pgbouncer: 'PgBouncer',
   haproxy: 'HAProxy',
   command: 'Custom routing commands',
@@ -74,6 +76,7 @@ function expectedLocation({ path, variants }: Key): [heading: string, path: stri
   if (path.startsWith('spec.settings.')) return under('spec.system');
   if (path.startsWith('spec.routing.')) return under('spec.routing.kind');
   if (path.startsWith('spec.nodes[].host.')) return under('spec.nodes[].host.kind', 'spec.nodes[].');
+  if (variants['spec.method'] === 'pg-upgrade') return under('spec.method');
   return path.startsWith('spec.') ? under('kind') : ['Document structure', path];
 }
 

@@ -44,7 +44,9 @@ describe('R-SPEC-2: the JSON Schema for editors', () => {
       const kind = typeof o === 'object' ? o.properties?.kind : undefined;
       return typeof kind === 'object' ? (kind.anyOf?.at(-1) ?? kind).const : undefined;
     });
-    expect(constants).toEqual(Object.keys(kinds));
+    expect(constants).toEqual(
+      Object.keys(kinds).map((kind) => kind.replace('InPlaceUpgrade', 'MajorUpgrade')),
+    );
   });
 
   test('accepts the examples and rejects invalid documents', () => {

@@ -1,0 +1,98 @@
+import { awaitedApproval } from '../../../core/index.js';
+import { InPlaceUpgradeSpec } from '../../../core/spec.js';
+import { createSampleCluster } from '../../postgres/cluster.js';
+import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
+import { inspectNodes } from '../leftovers.js';
+import { runOn, type ScenarioSteps } from '../run.js';
+import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
+
+/** Returns the crash scenarios (see `scenario.ts`) for an in-place upgrade of three nodes from PostgreSQL 14 to 18. */
+export const postgresInPlaceCrashes = (): Record<
+  'in-place' | 'in-place-back' | 'in-place-resumed',
+  CrashScenario
+> => ({
+  'in-place': scenario({
+    title: 'an in-place upgrade from PostgreSQL 14 to 18',
+    activities: [
+      'installInPlace',
+      'tryInPlace',
+      'prepareInPlace',
+      'cutOverInPlace',
+      'restoreRedundancy',
+      'refreshInPlace',
+      'finalizeInPlace',
+    ],
+    outcome: 'completed',
+  }),
+  'in-place-back': scenario(
+    {
+      title: 'an in-place upgrade that is rolled back during the outage',
+      activities: ['reconcileInPlace', 'discardInPlace'],
+      outcome: 'rolled-back',
+    },
+    async (context) => {
+      await context.until('the cutover starts', (s) => s.step === 'cutover');
+      await until('a node has stopped', () =>
+        inspectNodes(context.sample).then(
+          () => false,
+          () => true,
+        ),
+      );
+      await context.handle.rollback({ by: 'the test' });
+    },
+  ),
+  'in-place-resumed': scenario(
+    {
+      title: 'an in-place upgrade that is aborted after the cutover, and finalized by the next run',
+      activities: ['reconcileInPlace'],
+      outcome: 'completed',
+    },
+    async (context) => {
+      await context.until('finalization needs approval', (s) => awaitedApproval(s) !== undefined);
+      await context.handle.abort({ by: 'the test' });
+      await context.handle.result();
+      await context.startAgain();
+      await finalize(context);
+    },
+  ),
+});
+
+const finalize: NonNullable<ScenarioSteps['during']> = async (context) => {
+  const { plan } = await context.until(
+    'finalization needs approval',
+    (s) => awaitedApproval(s) !== undefined,
+  );
+  await context.handle.approve({ by: 'the test', planHash: plan?.hash });
+};
+
+const scenario = (end: CrashExpectation, during = finalize): CrashScenario =>
+  crashScenario<SampleCluster>(end, {
+    run: (steps) =>
+      runOn(
+        {
+          make: (where) => createSampleCluster({ ...where, version: '14.23', artifacts: ['18.4'] }),
+          start: (client, cluster) =>
+            client.startInPlaceUpgrade({
+              cluster,
+              inPlace: InPlaceUpgradeSpec.parse({
+                name: 'u',
+                method: 'pg-upgrade',
+                cluster: cluster.name,
+                to: '18',
+                cutover: { approval: false, maxWritePause: '10m' },
+                probe: { writers: 2, interval: '100ms' },
+              }),
+            }),
+        },
+        { ...steps, during, inventory: true },
+      ),
+    async judge(expect, { sample }) {
+      const nodes = await inspectNodes(sample);
+      expect('primaries', nodes.filter((n) => n.primary).length, 1);
+      for (const { id, version, ours, idleSlots, synchronousStandbyNames } of nodes) {
+        expect(`version of ${id}`, version, end.outcome === 'completed' ? '18.4' : '14.23');
+        expect(`left on ${id}`, [...ours, ...idleSlots], []);
+        expect(`synchronous standbys of ${id}`, synchronousStandbyNames.match(/pg.\d/g)?.length, 3);
+      }
+    },
+  });
