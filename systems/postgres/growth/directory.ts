@@ -166,6 +166,15 @@ export async function moveDirectoriesAside(
     });
   const movedPath = await resolvedHost.data.moveAside(suffix, launch, ctx);
   await resolvedHost.data.create(ctx);
+  return moveLinksAside(hostCtx, movedPath, suffix);
+}
+
+/** Renames the WAL and tablespace directories of a data directory that has been moved to `movedPath`. */
+export async function moveLinksAside(
+  hostCtx: HostContext,
+  movedPath: string,
+  suffix: string,
+): Promise<{ kept?: string }> {
   const [kept] = await runForLines(hostCtx, 'move the tablespace and WAL directories aside', {
     script: linksAsideScript,
     args: [movedPath, suffix],

@@ -18,7 +18,7 @@ const setting = 'synchronous_standby_names';
 const ruleText = (member: Member): string => member.settings[setting] ?? '';
 export const ruleOf = (member: Member): StandbyRule | undefined => parseStandbyNames(ruleText(member));
 
-const format = (rule: StandbyRule | undefined): string =>
+export const formatRule = (rule: StandbyRule | undefined): string =>
   rule
     ? `${rule.method} ${rule.count} (${rule.names.map((n) => (n === '*' ? n : `"${n.replaceAll('"', '""')}"`)).join(', ')})`
     : '';
@@ -101,8 +101,8 @@ export async function admitToRule(
     return withNames(current, [node]);
   };
   for (const member of [...replicas, primary]) {
-    const desired = format(desiredRule(member));
-    if (desired !== format(ruleOf(member))) await write(member, desired, ctx);
+    const desired = formatRule(desiredRule(member));
+    if (desired !== formatRule(ruleOf(member))) await write(member, desired, ctx);
   }
 }
 
@@ -133,8 +133,9 @@ export async function withdrawFromRule(
   baseline: GrowthBaseline,
   ctx: EffectContext,
 ): Promise<void> {
-  const desired = format(ruleWithout(member, node, baseline));
+  const desired = formatRule(ruleWithout(member, node, baseline));
   const original = baseline.rules[member.node];
-  const isOriginal = original !== undefined && desired === format(parseStandbyNames(original.value));
-  if (desired !== format(ruleOf(member))) await write(member, isOriginal ? original.written : desired, ctx);
+  const isOriginal = original !== undefined && desired === formatRule(parseStandbyNames(original.value));
+  if (desired !== formatRule(ruleOf(member)))
+    await write(member, isOriginal ? original.written : desired, ctx);
 }

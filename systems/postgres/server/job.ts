@@ -52,6 +52,8 @@ export interface Job extends Script {
    * another release's script, it is awaited instead of restarted. Keep the arguments of such a job stable.
    */
   readonly isIdentifiedByArgs?: boolean;
+  /** The longest pause between two checks for the result. It defaults to 2 seconds. */
+  readonly pollMs?: number;
 }
 
 /**
@@ -81,7 +83,7 @@ export const runScript = (
  * @throws HOST_UNKNOWN if the job cannot be controlled or has disappeared, such as after a reboot.
  */
 export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Promise<ToolResult> {
-  const { directory, script, args, env } = job;
+  const { directory, script, args, env, pollMs = 2000 } = job;
   const idOf = (text: string): string =>
     createHash('sha256')
       .update(JSON.stringify([ctx.runId, text, args]))
@@ -91,7 +93,7 @@ export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Prom
     poll(
       () => controlJob(host, ['look', directory, idOf(text)], ctx),
       ({ state }) => state !== 'runs',
-      { pollMs: 2000, soon: true, details: () => ({ node: host.node.id, job: directory }) },
+      { pollMs, soon: true, details: () => ({ node: host.node.id, job: directory }) },
       ctx,
     );
   try {

@@ -36,6 +36,22 @@ export async function queryInitdbParameters(primary: Member): Promise<InitdbPara
   );
 }
 
+/** Returns the bootstrap superuser, followed by the `initdb` options for a cluster that matches the primary. */
+export async function initdbArguments(primary: Member, major: number): Promise<string[]> {
+  const { owner, encoding, collate, ctype } = await queryInitdbParameters(primary);
+  const { settings } = primary;
+  // From version 18, `initdb` enables data checksums by default.
+  const withoutChecksums = major >= 18 ? ['--no-data-checksums'] : [];
+  return [
+    owner,
+    `--encoding=${encoding}`,
+    `--lc-collate=${collate}`,
+    `--lc-ctype=${ctype}`,
+    `--wal-segsize=${Number(settings['wal_segment_size']) / 2 ** 20}`,
+    ...(settings['data_checksums'] === 'on' ? ['--data-checksums'] : withoutChecksums),
+  ];
+}
+
 /**
  * Patterns for the source's paths, replication settings and archive settings. The target must not inherit
  * them, and in particular must not write to the source's archive.
@@ -66,24 +82,14 @@ export async function newClusterInput(
   primary: Member,
   { hostCtx, version, configFile, managed }: TargetNode,
 ) {
-  const { owner, encoding, collate, ctype } = await queryInitdbParameters(primary);
   const { settings } = primary;
-  // From version 18, `initdb` enables data checksums by default.
-  const withoutChecksums = parseInt(version, 10) >= 18 ? ['--no-data-checksums'] : [];
   // `configFile` is the node's own postgresql.conf outside the data directory, and `managed` is its Patroni
   // configuration.
   const inheritsConfig = configFile === undefined && !managed;
   // Patroni includes the source's postgresql.conf as its base file. An external configuration replaces it.
   const ownLayout = managed?.hasFilesElsewhere === false ? 'patroni' : 'external';
   return {
-    args: [
-      owner,
-      `--encoding=${encoding}`,
-      `--lc-collate=${collate}`,
-      `--lc-ctype=${ctype}`,
-      `--wal-segsize=${Number(settings['wal_segment_size']) / 2 ** 20}`,
-      ...(settings['data_checksums'] === 'on' ? ['--data-checksums'] : withoutChecksums),
-    ],
+    args: await initdbArguments(primary, parseInt(version, 10)),
     env: {
       SETTINGS_DURING_UPGRADE: settingsText({
         shared_preload_libraries: settings['shared_preload_libraries'],

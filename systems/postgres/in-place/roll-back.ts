@@ -1,0 +1,181 @@
+import { messageOf, type NodeId, RollgateError } from '../../../core/index.js';
+import type { InPlaceFacet } from '../../../core/ports/in-place.js';
+import { sleep } from '../../../util/poll.js';
+import { changeHost } from '../clone/host-context.js';
+import { locatePrimary } from '../server/primary.js';
+import { majorVersion } from '../server/query.js';
+import { repoint } from '../upgrade/replica.js';
+import { locateNode, switchToOld } from './host/index.js';
+import { linksOnlyCopy } from './open.js';
+import { becomesStreaming, findPrimary, recreateSlots, relaxedRule, writeRule } from './replication.js';
+import {
+  allFinished,
+  hostOf,
+  isHostUnreachable,
+  nodeIds,
+  type NodeState,
+  outOfOrder,
+  readState,
+  recordOnce,
+  requireState,
+  runUpgradeJob,
+  scriptNamed,
+  type Upgrade,
+} from './state.js';
+import { readSpare, requestTakeover, vetoTakeover } from './takeover.js';
+
+const decideScript = scriptNamed('decide-rollback');
+const withdrawScript = scriptNamed('withdraw');
+const unfenceScript = scriptNamed('unfence');
+
+/** Waiting for a reboot of the primary's host costs less than promoting the spare and rebuilding the primary. */
+const takeoverAfterMs = 45_000;
+
+type Outcome = Awaited<ReturnType<InPlaceFacet['rollBack']>>;
+
+/**
+ * Makes the old version accept writes again: on the primary if its files are intact, and otherwise on the spare. A
+ * replica that fails does not delay this, and is left to `discard`.
+ */
+export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
+  const { layout } = upgrade.job;
+  const primary = await reachPrimary(upgrade);
+  if (primary === undefined) return observeOutcome(upgrade);
+  if (primary !== 'lost') {
+    const decide = { script: decideScript, args: [String(linksOnlyCopy(layout))] };
+    if ((await changeHost(primary.hostCtx, 'record the rollback', decide)).trim() === 'open')
+      return { kind: 'opened' };
+    if (!primary.prepared || primary.resumed) return observeOutcome(upgrade);
+  }
+
+  // The replicas stop first. With `archive_mode = always`, they would archive the new primary's last WAL segment.
+  const otherIds = nodeIds(upgrade).filter((id) => id !== layout.primary);
+  const others = await onAvailable(upgrade, otherIds, (id) => withdraw(upgrade, id));
+  const survivor = await selectSurvivor(
+    upgrade,
+    primary === 'lost' ? undefined : await withdraw(upgrade, layout.primary),
+  );
+  const intact = others.filter(({ id, withdrawn }) => id !== survivor.id && withdrawn === 'intact');
+  // An operator may have promoted another node since it was last fenced.
+  const promoted = await findPrimary(
+    upgrade,
+    intact.map(({ id }) => id),
+  );
+  if (promoted !== undefined) return { kind: 'restored', primary: promoted };
+
+  await unfence(survivor);
+  const replicas = await onAvailable(upgrade, intact, unfence);
+  const standbys = await startOldVersion(upgrade, survivor, replicas);
+  // If the primary never stopped, its commits wait for the same standbys as before the run.
+  const rule =
+    survivor.fenced === undefined ? undefined : relaxedRule(survivor.record, survivor.id, standbys);
+  if (rule !== undefined) {
+    await recordOnce(survivor, 'relaxed-old', 'yes');
+    await writeRule(upgrade, upgrade.clusters.old, survivor.id, rule);
+  }
+  return { kind: 'restored', primary: survivor.id };
+}
+
+/** Returns the primary's state, or `lost` if its host is unreachable and the spare may take over. */
+async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | 'lost'> {
+  const { job, ctx } = upgrade;
+  const deadline = performance.now() + takeoverAfterMs - (ctx.spentMs ?? 0);
+  for (;;) {
+    try {
+      return await readState(hostOf(upgrade, job.layout.primary));
+    } catch (error) {
+      const spare = isHostUnreachable(error) ? await readSpare(upgrade) : undefined;
+      if (!spare?.proven) throw error;
+      if (spare.promoted) return 'lost';
+      if (performance.now() >= deadline) {
+        if (await requestTakeover(upgrade)) return 'lost';
+        throw error;
+      }
+    }
+    ctx.heartbeat();
+    await sleep(1000, ctx.signal);
+  }
+}
+
+/** Reports the running primary while the upgrade does not control the servers. */
+async function observeOutcome({ deps, job }: Upgrade): Promise<Outcome> {
+  const primary = await locatePrimary(deps.sessions, job.cluster);
+  const isUpgraded = (await primary.withClient(majorVersion)) >= parseInt(job.to, 10);
+  return isUpgraded ? { kind: 'opened' } : { kind: 'restored', primary: primary.node };
+}
+
+/** Runs an operation for each replica, and returns the results of those that succeed. */
+async function onAvailable<Item, Result>(
+  { ctx }: Upgrade,
+  replicas: readonly Item[],
+  operation: (replica: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  await allFinished(
+    replicas.map(async (replica) => {
+      try {
+        results.push(await operation(replica));
+      } catch (error) {
+        if (!(error instanceof RollgateError) || error.code === 'EFFECT_OVERTAKEN') throw error;
+        ctx.warn?.(`Continuing the rollback without a replica: ${messageOf(error)}`);
+      }
+    }),
+  );
+  return results;
+}
+
+/** Takes the new version out of service on a node, and switches the service back. The old data remains fenced. */
+export async function withdraw(upgrade: Upgrade, id: NodeId): Promise<NodeState> {
+  const { deps, job, supervisor, ctx } = upgrade;
+  const node = await recordOnce({ hostCtx: hostOf(upgrade, id) }, 'decision', 'rollback');
+  if (node.unfenced ?? node.emptied) return node;
+  if (node.withdrawn === undefined) {
+    if (node.exposed) await supervisor.stop(job, id, 'new', ctx);
+    await runUpgradeJob(node, 'stop the conversion', withdrawScript);
+  }
+  await switchToOld(await locateNode(deps, job, id, ctx));
+  return requireState(upgrade, id);
+}
+
+async function selectSurvivor(upgrade: Upgrade, primary: NodeState | undefined): Promise<NodeState> {
+  if (primary?.withdrawn === 'intact' && (primary.unfenced ?? (await vetoTakeover(upgrade, primary))))
+    return primary;
+  const spare = await readSpare(upgrade);
+  if (!spare?.proven) throw outOfOrder('no node has a usable copy of the old data');
+  return recordOnce(await withdraw(upgrade, spare.id), 'promoted', 'yes');
+}
+
+async function unfence({ id, hostCtx }: NodeState): Promise<NodeId> {
+  await changeHost(hostCtx, 'move the old data back', { script: unfenceScript, args: [] });
+  return id;
+}
+
+/** Starts the old version, and returns the replicas that stream directly from its primary. */
+async function startOldVersion(
+  upgrade: Upgrade,
+  survivor: NodeState,
+  replicas: readonly NodeId[],
+): Promise<NodeId[]> {
+  const { deps, job, supervisor, ctx } = upgrade;
+  const { id: primary, record, promoted } = survivor;
+  const { oldSystemId: systemId, layout } = record;
+  const start = (ids: readonly NodeId[]) => supervisor.start(job, { primary, replicas: ids }, 'old', ctx);
+  if (survivor.fenced !== undefined)
+    await supervisor.switchTo(job, { version: 'old', nodes: [primary, ...replicas], systemId }, ctx);
+  // A supervisor that logs in connects the replicas itself.
+  const connectsReplicas = !supervisor.logsInAtStart;
+  await start(connectsReplicas ? [] : replicas);
+  if (promoted && connectsReplicas)
+    await recreateSlots(upgrade, record, { id: primary, systemId, owner: layout.primary }, []);
+
+  const standbys = await onAvailable(upgrade, replicas, async (id) => {
+    if (connectsReplicas) await start([id]);
+    if (replicas.includes(record.nodes[id]?.upstream ?? primary)) return [];
+    if (promoted && connectsReplicas)
+      await deps.sessions.withClient(job.cluster, primary, (client) =>
+        repoint(deps.sessions, job.cluster, id, { id: primary, client }),
+      );
+    return (await becomesStreaming(upgrade, id, primary)) ? [id] : [];
+  });
+  return standbys.flat();
+}

@@ -1,0 +1,32 @@
+# Defines the functions that create and remove the new version's data in `$build_dir`.
+# shellcheck disable=SC2154
+. ./work.sh
+. ../../clone/private-server.sh
+new_wal=$(read_state "$state/new-wal")
+
+# pg_upgrade's servers outlive a terminated job. They inherit descriptor 5, so the lock is free only when all have
+# exited, including one that has not written its PID file yet.
+stop_private_servers() {
+  exec 5>>"$work_dir/servers"
+  until flock -w 0.1 5; do stop_server "$build_dir" QUIT; stop_server "$fenced_dir"; done
+}
+
+remove_build() { rm -rf "$build_dir" ${new_wal:+"$new_wal"} "$work_dir"/links/pg_tblspc/*/"PG_${to}_"* || exit; }
+
+run_initdb() {
+  remove_build; eval "set -- $initdb_options"
+  "$new_bin/initdb" --pgdata "$build_dir" --username "$superuser" --auth trust ${new_wal:+"--waldir=$new_wal"} "$@" >/dev/null || exit
+  record initialized "$(control_value "$new_bin" "$build_dir" 'Database system identifier')"
+}
+
+sync_build() { "$new_bin/initdb" --sync-only --pgdata "$build_dir" >/dev/null; }
+
+# `pack NAME TAR_ARGUMENT...` and `unpack NAME` handle the archives that the worker relays. The compressor's checksum
+# detects a damaged archive. `-P` permits extraction through the WAL and tablespace links.
+pack() { archive=$work_dir/$1; shift; tar -cf "$archive" -I "$compressor" --no-recursion "$@" && flush "$archive"; }
+unpack() { tar -xpPf "$work_dir/$1" -I "$compressor" -C "$build_dir" || exit; }
+
+# Undoes pg_upgrade's protection of linked files. The caller ensures that the new version has not run on them.
+enable_old_data() {
+  if [ -e "$fenced_dir/global/pg_control.old" ]; then mv "$fenced_dir/global/pg_control.old" "$fenced_dir/global/pg_control" && flush "$fenced_dir/global" || exit; fi
+}

@@ -1,0 +1,14 @@
+# Usage: release.sh DATA_DIRECTORY old|new SUFFIX
+#
+# Removes the state of a finished upgrade, given the version that remains. Old data that a rollback could not use is
+# kept with SUFFIX, because only it has the contents of unlogged tables. It is disabled as pg_upgrade does.
+# shellcheck disable=SC2154
+. ./work.sh
+if has record; then
+  if [ "$1" = new ]; then remove_placeholder "$retired_data"; else remove_placeholder "$staged_data"; fi
+  if [ -e "$fenced_dir/global/pg_control" ]; then mv "$fenced_dir/global/pg_control" "$fenced_dir/global/pg_control.old" || exit; fi
+  if [ -d "$fenced_dir" ]; then move_directory "$fenced_dir" "$old_data.$2"; printf %s "$old_data.$2"; fi
+fi
+# The rename removes all state files at once.
+if [ -d "$work_dir" ]; then rm -rf "$work_dir.removed"; move_directory "$work_dir" "$work_dir.removed"; fi
+rm -rf "$work_dir.removed"

@@ -1,0 +1,12 @@
+# Usage: stage-rebuild.sh DATA_DIRECTORY old|new <ADDITIONAL_SETTINGS
+#
+# Fills a version's data directory with only the node's configuration and its WAL and tablespace links, which a
+# rebuild preserves. The script prints the location of the old data.
+# shellcheck disable=SC2154
+. ./work.sh
+. ../../clone/config-files.sh
+lock_state
+! has emptied || fail 'the rebuild has already started'
+if [ "$1" = old ]; then source=$fenced_dir target=$old_data; else source=$work_dir/config target=$new_data; fi
+remove_placeholder "$target"; cp -a "$work_dir/links" "$target" && cd "$source" || exit
+find_config_files -exec cp -a --parents -t "$target" {} + && cat >>"$target/postgresql.auto.conf" && printf %s "$fenced_dir"

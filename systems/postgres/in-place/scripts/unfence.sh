@@ -1,0 +1,9 @@
+# Usage: unfence.sh DATA_DIRECTORY
+#
+# Moves the old data back to where the node's service can start it.
+# shellcheck disable=SC2154
+. ./build.sh
+lock_state; require_decision rollback
+[ "$(read_state "$state/withdrawn")" = intact ] || fail 'the new version may have changed the linked files'
+if [ -d "$fenced_dir" ]; then enable_old_data; remove_placeholder "$old_data"; move_directory "$fenced_dir" "$old_data"; fi
+record unfenced
