@@ -192,6 +192,39 @@ export const postgresCodes: Codes = {
     help: 'Fix `archive_command` and wait until archiving has caught up. If you instead acknowledge the risk of a gap in the WAL archive, take a new base backup after the run.',
     accept: 'archive-gap',
   },
+  PG_ARCHIVE_BEHIND: {
+    means:
+      'WAL archiving on the primary is failing or more than a minute behind. After an in-place major upgrade, the new version cannot archive the WAL of the old one.',
+    help: 'Fix `archive_command`, and wait until archiving has caught up.',
+  },
+  PG_SCHEMA_INCOMPATIBLE: {
+    means:
+      'The plan restored the schema into a throwaway instance of the new major version, which rejected some objects. A common cause is a view on a system catalog whose columns have changed.',
+    help: 'Redefine the objects so that both versions accept them. Acknowledge the risk only if the error is specific to the throwaway instance, which has no rows.',
+    accept: 'schema-incompatible',
+  },
+  PG_UPGRADE_SOURCE: {
+    means:
+      'The version or state of the cluster does not permit an in-place major upgrade. For example, a replica is not streaming, or a database rejects connections.',
+    help: 'Apply the remedy in the message, and plan again.',
+  },
+  PG_UPGRADE_DISK: {
+    means:
+      'A host has too little free disk space for an in-place major upgrade, or its file system does not support the transfer mode.',
+    help: 'Free up disk space, or select another transfer mode.',
+  },
+  PG_UPGRADE_NO_ROLLBACK: {
+    means:
+      '`pg_upgrade --link` makes the old data unusable when the new version starts, and the cluster has no replica that can be kept for a rollback.',
+    help: 'Add a replica, or use the transfer mode `clone` or `copy`. Otherwise, verify your backup and acknowledge the risk.',
+    accept: 'no-rollback',
+  },
+  PG_UPGRADE_SUBSCRIPTIONS: {
+    means:
+      'The cluster has subscriptions. If the old version is 16 or earlier, `pg_upgrade` disables them, and discards their table lists and replication progress.',
+    help: 'Acknowledge the risk, then enable, refresh and resynchronize the subscriptions after the upgrade.',
+    accept: 'subscription-state-lost',
+  },
   PG_FEW_CONNECTIONS: {
     means:
       'A node has fewer free connection slots than the run needs. A step could fail, or the run could use connections that applications need.',

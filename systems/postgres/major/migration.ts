@@ -7,6 +7,9 @@ import {
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
+import { createHostContext } from '../clone/host-context.js';
+import { queryPrimary } from '../clone/members.js';
+import { withSchemaTest } from '../scratch/blue-green.js';
 import { onPrimary, primaryOrError, locatePrimary } from '../server/primary.js';
 import { currentSettings, hasSqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
@@ -78,12 +81,17 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         host && view.versions.source !== 'unknown'
           ? await checkSourceWalSpace(await locatePrimary(sessions, pair.source), host, ctx)
           : undefined;
-      return {
+      const inspected = {
         ...view,
         obstacles: [...view.obstacles, ...pgDump, ...disks, ...(wal?.obstacles ?? [])],
         notes: [...(view.notes ?? []), ...(wal?.notes ?? [])],
         routineNotes: [...(view.routineNotes ?? []), ...(wal?.routineNotes ?? [])],
       };
+      if (!host) return inspected;
+      return withSchemaTest(sessions, pair, inspected, async () => {
+        const { spec, bin } = await queryPrimary(sessions, pair.destination);
+        return { hostCtx: createHostContext(host(spec), ctx), bin };
+      });
     },
     obstacles: createRecheck(sessions),
     async prepare(pair, ctx) {

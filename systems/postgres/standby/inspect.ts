@@ -12,6 +12,7 @@ import { createHostContext } from '../clone/host-context.js';
 import { queryPrimary, type Member } from '../clone/members.js';
 import { errorToObstacle, sourceObstacles } from '../clone/prerequisites.js';
 import { unmetMinimums } from '../clone/settings.js';
+import { hostContextFor } from '../growth/growth.js';
 import { ruleOf } from '../growth/synchronous-standbys.js';
 import { listResidue } from '../major/finalize.js';
 import { shortestWritePauseMs } from '../major/cutover/fence-time.js';
@@ -27,6 +28,7 @@ import {
 } from '../major/obstacles/check.js';
 import { fixedInVersions } from '../major/obstacles/old-source.js';
 import { checkSuperuser, checkVersions, checkSourceWalSpace } from '../major/obstacles/server.js';
+import { withSchemaTest } from '../scratch/blue-green.js';
 import { findRespondingNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
@@ -36,6 +38,7 @@ import { queryInitdbParameters } from './new-data.js';
 import {
   inspectTargetNode,
   hostContextsFor,
+  requireTargetNode,
   type TargetNode,
   type StandbyDependencies,
 } from './target-node.js';
@@ -58,9 +61,14 @@ export const createInspect =
   async (pair, ctx) => {
     const missing = await databaseObstacle(deps.sessions, 'source', pair.source);
     if (missing) return blockedView([missing]);
-    const view = await inspectPrimary(deps.sessions, 'source', pair.source, (source) =>
+    const inspected = await inspectPrimary(deps.sessions, 'source', pair.source, (source) =>
       inspect(deps, pair, source, ctx),
     );
+    const view = await withSchemaTest(deps.sessions, pair, inspected, async () => {
+      const hostCtx = hostContextFor(deps, pair.destination, pair.destination.nodes[0]?.id ?? '', ctx);
+      const primary = await queryPrimary(deps.sessions, pair.source);
+      return { hostCtx, bin: (await requireTargetNode(deps, pair, primary, hostCtx)).newBin };
+    });
     return { ...view, obstacles: view.obstacles.map((o) => deps.manager.adaptRemedy(pair, o)) };
   };
 

@@ -20,7 +20,7 @@ import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } fr
  * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
  * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW
  */
-const archivingWorks = `
+export const archivingWorks = `
   SELECT FROM pg_stat_archiver
    WHERE current_setting('archive_mode') <> 'off' AND coalesce(last_archived_time, '-infinity') >= coalesce(last_failed_time, '-infinity')
      AND concat(current_setting('archive_library', true), current_setting('archive_command')) <> ''

@@ -1,0 +1,106 @@
+import { listed, type Obstacle } from '../../../../core/index.js';
+import type { Member, Members } from '../../clone/members.js';
+import { queryValues } from '../../server/query.js';
+
+/* Checks the server state that makes `pg_upgrade` fail or that it discards, and that a copy of the schema lacks. */
+
+/** The names that `query` returns are appended to the message. */
+interface ServerCheck extends Obstacle {
+  readonly query: string;
+}
+
+/** From version 17 of the old cluster, `pg_upgrade` preserves the primary's logical slots and subscription state. */
+const keepsLogicalState =
+  "(current_setting('server_version_num')::int >= 170000 AND NOT pg_is_in_recovery())";
+const logicalSlots =
+  "SELECT slot_name::text FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary";
+
+const lostSlots: ServerCheck = {
+  code: 'PG_LOGICAL_SLOTS',
+  query: `${logicalSlots} AND NOT ${keepsLogicalState} AND to_jsonb(s) ->> 'synced' IS DISTINCT FROM 'true'`,
+  message:
+    'pg_upgrade does not preserve these logical replication slots, so their consumers would miss changes',
+  remedy: 'Plan to recreate the slots and resynchronize their consumers after the upgrade.',
+  acceptAs: 'logical-slots-lost',
+};
+
+const primaryChecks: readonly ServerCheck[] = [
+  lostSlots,
+  {
+    code: 'PG_UPGRADE_SOURCE',
+    cause: 'idle-slot',
+    query: `${logicalSlots} AND ${keepsLogicalState} AND NOT active`,
+    message:
+      'pg_upgrade requires logical replication slots to have consumed all WAL, but these have no consumer',
+    remedy: 'Start the consumers, or drop the slots that are no longer needed.',
+  },
+  {
+    code: 'PG_UPGRADE_SUBSCRIPTIONS',
+    query: `SELECT subname::text FROM pg_subscription WHERE NOT ${keepsLogicalState}`,
+    message:
+      'pg_upgrade disables these subscriptions, and discards their table lists and replication progress',
+    remedy: 'Plan to enable, refresh and resynchronize the subscriptions after the upgrade.',
+    acceptAs: 'subscription-state-lost',
+  },
+  {
+    code: 'PG_PREPARED_TRANSACTIONS',
+    query: 'SELECT quote_literal(gid) FROM pg_prepared_xacts',
+    message: 'pg_upgrade rejects prepared transactions',
+    remedy: 'Finish each transaction with COMMIT PREPARED or ROLLBACK PREPARED.',
+  },
+  {
+    code: 'PG_UPGRADE_SOURCE',
+    cause: 'connections',
+    query:
+      "SELECT datname::text FROM pg_database WHERE datallowconn = (datname = 'template0') OR datconnlimit = -2",
+    message:
+      'pg_upgrade requires template0 to reject connections and every other database to accept them, but these do not',
+    remedy:
+      'Correct each database with ALTER DATABASE … ALLOW_CONNECTIONS. If a DROP DATABASE was interrupted, repeat it.',
+  },
+  {
+    code: 'PG_UPGRADE_SOURCE',
+    cause: 'bootstrap-superuser',
+    query: 'SELECT rolname::text FROM pg_roles WHERE oid = 10 AND NOT (rolcanlogin AND rolsuper)',
+    message: 'pg_upgrade connects as the bootstrap superuser, which lacks LOGIN or SUPERUSER',
+    remedy: 'Run ALTER ROLE … LOGIN SUPERUSER for this role. The role needs no password.',
+  },
+];
+
+async function runChecks({ node, withClient }: Member, checks: readonly ServerCheck[]): Promise<Obstacle[]> {
+  const obstacles: Obstacle[] = [];
+  for (const { query, ...obstacle } of checks) {
+    const names = await withClient((client) => queryValues<string>(client, `${query} ORDER BY 1`));
+    if (names.length > 0)
+      obstacles.push({ ...obstacle, node, message: `${obstacle.message}: ${listed(names)} on ${node}` });
+  }
+  return obstacles;
+}
+
+/** Reports physical replication clients that are not nodes of the cluster, such as `pg_receivewal`. */
+function externalReceivers({ node, cluster, senders, slots }: Member): Obstacle[] {
+  const known = [
+    ...cluster.nodes.map((n) => n.id.toLowerCase()),
+    ...slots.filter((s) => s.isLogical).map((s) => s.reader),
+  ];
+  const names = senders.filter((s) => s.streams && !known.includes(s.name)).map((s) => s.name);
+  if (names.length === 0) return [];
+  return [
+    {
+      code: 'PG_REPLICA_LEFT_OUT',
+      node,
+      message: `clients that are not in the cluster file stream WAL from ${node}, and cannot continue on the new version: ${listed(names)}`,
+      remedy:
+        'Add replicas to the cluster file. Stop WAL receivers such as pg_receivewal before the cutover, and restart them afterward with a new slot and an empty directory.',
+      acceptAs: 'replicas-left-out',
+    },
+  ];
+}
+
+export async function serverObstacles({ primary, replicas }: Members): Promise<Obstacle[]> {
+  const results = await Promise.all([
+    runChecks(primary, primaryChecks),
+    ...replicas.map((r) => runChecks(r, [lostSlots])),
+  ]);
+  return [...results.flat(), ...[primary, ...replicas].flatMap(externalReceivers)];
+}

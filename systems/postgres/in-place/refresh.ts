@@ -1,0 +1,135 @@
+import { type ClientBase, DatabaseError } from 'pg';
+import { type EffectContext, listed } from '../../../core/index.js';
+import type { FollowUp } from '../../../core/ports/consumers.js';
+import type { InPlaceRequest } from '../../../core/ports/in-place.js';
+import { waitUntil } from '../../../util/poll.js';
+import { type Member, queryPrimary } from '../clone/members.js';
+import type { GrowthDependencies } from '../growth/joiner.js';
+import { longSession } from '../major/long-session.js';
+import { databaseOn, listDatabases } from '../scratch/schema-size.js';
+import { hasSqlState, queryValues, scalar, yieldsRows } from '../server/query.js';
+import { archiverOf, isPgBackRest } from './checks/archive.js';
+import { upgradedCluster } from './host/index.js';
+
+/** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
+interface Pass {
+  readonly goal: string;
+  readonly query: string;
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+/** Analyzing a partitioned table includes its partitions. Autovacuum analyzes the catalogs. */
+const analyzeTables = `SELECT format('ANALYZE %s', oid::regclass) FROM pg_class c
+  WHERE oid >= 16384 AND relkind IN ('r', 'm', 'p') AND relpersistence <> 't' AND NOT relispartition`;
+
+/** A small sample gives the planner usable statistics quickly. It never replaces those that version 18 preserves. */
+const roughStatistics: Pass = {
+  goal: 'collect initial statistics',
+  query: `${analyzeTables} AND NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid)`,
+  settings: { default_statistics_target: '1', vacuum_cost_delay: '0', lock_timeout: '2s' },
+};
+
+/** An update can lock objects that clients use, so it gives up quickly. */
+const extensions: Pass = {
+  goal: 'update extensions',
+  query: `SELECT format('ALTER EXTENSION %I UPDATE', name) FROM pg_available_extensions
+           WHERE installed_version <> default_version ORDER BY name`,
+  settings: { lock_timeout: '1s' },
+};
+
+const fullStatistics: Pass = {
+  goal: 'update statistics',
+  query: analyzeTables,
+  settings: { lock_timeout: '10s' },
+};
+
+/**
+ * Updates the statistics and extensions of an upgraded cluster, and verifies WAL archiving. Clients already use the
+ * new version, so a statement that fails becomes a task for the operator instead of failing the run.
+ */
+export async function refresh(
+  deps: GrowthDependencies,
+  request: InPlaceRequest,
+  ctx: EffectContext,
+): Promise<FollowUp[]> {
+  const { sessions } = deps;
+  const upgraded = upgradedCluster(deps, request);
+  const primary = await queryPrimary(sessions, upgraded);
+  const databases = await listDatabases(primary);
+  const run = async ({ goal, query, settings }: Pass): Promise<FollowUp[]> => {
+    const followUps: FollowUp[] = [];
+    for (const database of databases) {
+      // The synchronous standbys may not have been rebuilt yet.
+      const session = {
+        name: 'refresh',
+        settings: { ...settings, synchronous_commit: 'local' },
+        progress: () => ({ goal, database }),
+      };
+      const failed = await longSession(databaseOn(sessions, primary, database), ctx, session, (client) =>
+        executeAll(client, query),
+      );
+      if (failed.size > 0)
+        followUps.push({
+          what: `Could not ${goal} in database ${database}: ${listed([...new Set(failed.values())], 3)}`,
+          command: [...failed.keys()].map((statement) => `${statement};`).join(' '),
+        });
+    }
+    return followUps;
+  };
+  // The full pass repeats these statements, and reports those that fail again.
+  await run(roughStatistics);
+  return [
+    ...(await run(extensions)),
+    ...(await run(fullStatistics)),
+    ...(await verifyArchiving(primary, ctx)),
+    {
+      what: `Backups from before the upgrade cannot recover later writes, because ${upgraded.name} has a new system identifier (${primary.identity})`,
+      command: 'take a new full base backup',
+    },
+  ];
+}
+
+/** Runs each statement that `query` returns, and returns the error message of each that fails. */
+async function executeAll(client: ClientBase, query: string): Promise<Map<string, string>> {
+  const failed = new Map<string, string>();
+  for (const statement of await queryValues<string>(client, query)) {
+    try {
+      await client.query(statement);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown'))
+        throw error;
+      failed.set(statement, error.message);
+    }
+  }
+  return failed;
+}
+
+const archiveTimeoutMs = 60_000;
+
+/** Completes a WAL segment, which carries the new system identifier, and waits until the server has archived it. */
+async function verifyArchiving(primary: Member, ctx: EffectContext): Promise<FollowUp[]> {
+  const archiver = archiverOf(primary);
+  if (archiver === '') return [];
+  const read = (statement: string) => primary.withClient((client) => scalar<string>(client, statement));
+  const archiverHas = (condition: string, value: unknown) =>
+    primary.withClient((client) =>
+      yieldsRows(client, `SELECT FROM pg_stat_archiver WHERE ${condition}`, [value]),
+    );
+  const failures = await read('SELECT failed_count::text FROM pg_stat_archiver');
+  const segment = await read("SELECT pg_walfile_name(pg_create_restore_point('rollgate'))");
+  await read('SELECT pg_switch_wal()');
+  const isArchived = () => archiverHas('last_archived_wal >= $1 COLLATE "C"', segment);
+  // The archiver pauses after three failed attempts.
+  const hasEnded = async () =>
+    (await isArchived()) || archiverHas('failed_count >= $1::bigint + 3', failures);
+  await waitUntil(hasEnded, { timeoutMs: archiveTimeoutMs, pollMs: 250 }, ctx);
+  if (await isArchived()) return [];
+  return [
+    {
+      what: `${primary.node} has not archived WAL segment ${segment ?? ''} of the new version. WAL accumulates on its disk until archiving works`,
+      command: isPgBackRest(archiver)
+        ? `set pg1-path to ${primary.settings['data_directory'] ?? ''}, then run pgbackrest stanza-upgrade and pgbackrest check`
+        : `fix the archive error in the server log on ${primary.node}, and do not use the archive of the old version`,
+    },
+  ];
+}

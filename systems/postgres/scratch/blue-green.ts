@@ -1,0 +1,56 @@
+import { DatabaseError } from 'pg';
+import { type MigrationView, type Pair, RollgateError } from '../../../core/index.js';
+import { orAccept } from '../../../core/plan/input.js';
+import { queryPrimary } from '../clone/members.js';
+import { type Sessions, settingsOf } from '../server/sessions.js';
+import { recommendMethod } from './recommendation.js';
+import { type Findings, type Installation, notRestored, testRestore } from './restore.js';
+import { listDatabases, measureSchemas, type SchemaSize } from './schema-size.js';
+
+/** The blockers that result from the limits of logical replication, and therefore do not apply to `pg_upgrade`. */
+const logicalLimits = [
+  'PG_OTHER_DATABASES',
+  'PG_NO_REPLICA_IDENTITY',
+  'PG_LOOSE_IDENTITY',
+  'PG_CODE_OF_OTHERS',
+];
+
+/** Adds the test restore of the schema, and the recommended method, to the inspection of a blue/green upgrade. */
+export async function withSchemaTest(
+  sessions: Sessions,
+  pair: Pair,
+  view: MigrationView,
+  locate: () => Promise<Omit<Installation, 'major'>>,
+): Promise<MigrationView> {
+  const major = parseInt(view.versions.destination, 10);
+  const isNewerMajor = major > parseInt(view.versions.source, 10);
+  if (!isNewerMajor || view.residue.source.length > 0) return view;
+  const notes = [...(view.notes ?? [])];
+  let findings: Findings;
+  try {
+    const source = await queryPrimary(sessions, pair.source);
+    const sizes = await measureSchemas(sessions, source, [settingsOf(pair.source).database]);
+    // pg_hba.conf may admit rollgate only to the migrated database, so the others count as empty.
+    const all = (await listDatabases(source)).map(
+      (database): SchemaSize =>
+        sizes.find((s) => s.database === database) ?? {
+          database,
+          relations: 0,
+          largeObjects: 0,
+          catalogBytes: 0,
+        },
+    );
+    const limit = view.obstacles.find((o) => logicalLimits.includes(o.code));
+    notes.push(
+      recommendMethod(all, { againstBlueGreen: limit && `${limit.code} applies only to blue/green` }),
+    );
+    findings = view.obstacles.some((o) => o.acceptAs === undefined)
+      ? notRestored('other checks have failed')
+      : await testRestore(sessions, source, sizes, { ...(await locate()), major });
+  } catch (error) {
+    if (!(error instanceof RollgateError || error instanceof DatabaseError)) throw error;
+    findings = notRestored(error.message);
+  }
+  const risks = findings.obstacles.map((o) => ({ ...o, remedy: orAccept(o.remedy, o.acceptAs) }));
+  return { ...view, obstacles: [...view.obstacles, ...risks], notes: [...notes, ...findings.notes] };
+}
