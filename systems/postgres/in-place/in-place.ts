@@ -1,0 +1,49 @@
+import type { ClusterSpec, EffectContext } from '../../../core/index.js';
+import type { InPlaceFacet, InPlaceJob } from '../../../core/ports/in-place.js';
+import type { GrowthDependencies } from '../growth/joiner.js';
+import { inspectInPlace } from './checks/inspect.js';
+import { runTrial } from './checks/trial.js';
+import { convert } from './convert.js';
+import { discard, finalize, restoreRedundancy } from './finish.js';
+import { installNewVersion, upgradedCluster } from './host/index.js';
+import { open } from './open.js';
+import { prepare } from './prepare.js';
+import { conversionObstacles, findUnfinished } from './prerequisites.js';
+import { refresh } from './refresh.js';
+import { rollBack } from './roll-back.js';
+import type { Upgrade } from './state.js';
+import type { Supervisor } from './supervisor.js';
+
+/** Assembles the in-place major upgrade with `pg_upgrade`. README.md explains why each step is safe to interrupt. */
+export function createInPlace(
+  deps: GrowthDependencies,
+  supervisorFor: (cluster: ClusterSpec) => Supervisor,
+): InPlaceFacet {
+  const bind =
+    <T>(step: (upgrade: Upgrade) => Promise<T>) =>
+    (job: InPlaceJob, ctx: EffectContext): Promise<T> => {
+      const clusters = { old: job.cluster, new: upgradedCluster(deps, job) };
+      return step({ deps, job, clusters, supervisor: supervisorFor(job.cluster), ctx });
+    };
+  return {
+    upgraded: (request) => upgradedCluster(deps, request),
+    async inspect(request, ctx) {
+      const unfinished = await findUnfinished(deps, request, ctx);
+      if (unfinished) return unfinished;
+      const view = await inspectInPlace(deps, request, ctx);
+      if (!view.layout) return view;
+      const obstacles = await conversionObstacles(deps, { ...request, layout: view.layout }, ctx);
+      return { ...view, obstacles: [...view.obstacles, ...obstacles] };
+    },
+    install: (job, ctx) => installNewVersion(deps, job, ctx),
+    trial: (job, ctx) => runTrial(deps, job, ctx),
+    prepare: bind(prepare),
+    convert: bind(convert),
+    open: bind(open),
+    restoreRedundancy: bind(restoreRedundancy),
+    refresh: (job, ctx) => refresh(deps, job, ctx),
+    finalize: bind(finalize),
+    rollBack: bind(rollBack),
+    discard: bind(discard),
+  };
+}
