@@ -3,7 +3,7 @@ import { convertReplicas } from './convert-replicas.js';
 import { fencePrimary, fenceReplicas } from './fence.js';
 import { locateNode, switchToNew } from './host/index.js';
 import { gateAdmitsReplicas, gateSettings } from './login-gate.js';
-import { becomesStreaming, notStreaming, recreateSlots } from './replication.js';
+import { recreateSlots, requireStreaming } from './replication.js';
 import {
   allFinished,
   isHostUnreachable,
@@ -31,8 +31,9 @@ export async function convert(upgrade: Upgrade): Promise<void> {
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
   if (!primary.prepared) throw outOfOrder('the preparation of the upgrade is incomplete');
   if (primary.verified) return;
+  // All nodes are fenced before the new data is exposed, so the others are no longer needed then.
   const others = await allFinished(
-    nodeIds(upgrade)
+    (primary.exposed ? job.layout.replicas : nodeIds(upgrade))
       .filter((id) => id !== primary.id)
       .map((id) => requireState(upgrade, id)),
   );
@@ -61,7 +62,7 @@ export async function convert(upgrade: Upgrade): Promise<void> {
     });
   } else {
     await startNewVersion(upgrade, { ...primary, converted: systemId });
-    if (gateAdmitsReplicas(major)) await requireStreaming(upgrade, primary);
+    if (gateAdmitsReplicas(major)) await requireStreaming(upgrade, primary.record, job.layout.replicas);
   }
   await recordOnce(primary, 'verified', 'yes', 'none');
 }
@@ -117,13 +118,4 @@ export async function startNewVersion(
   // A supervisor that logs in maintains the slots of the replicas itself.
   const nodes = supervisor.logsInAtStart ? [primary] : [primary, ...replicas];
   await allFinished(nodes.map((id) => recreateSlots(upgrade, record, { id, systemId, owner: id }, nodes)));
-}
-
-export async function requireStreaming(upgrade: Upgrade, { id: primary, record }: NodeState): Promise<void> {
-  await allFinished(
-    upgrade.job.layout.replicas.map(async (id) => {
-      if (!(await becomesStreaming(upgrade, id, record.nodes[id]?.upstream ?? primary)))
-        throw notStreaming(id);
-    }),
-  );
 }

@@ -6,7 +6,7 @@ import { queryRow } from '../server/query.js';
 import { readControl } from '../upgrade/switchover/control-file.js';
 import { withUngatedClient } from './login-gate.js';
 import { requirePlannedPrimary } from './prepare.js';
-import { becomesStreaming, findPrimary, notStreaming } from './replication.js';
+import { findPrimary, requireStreaming } from './replication.js';
 import { allFinished, nodeIds, type NodeState, recordOnce, scriptNamed, type Upgrade } from './state.js';
 
 /* Shuts down the old version, so that the spare and the converted replicas end at the primary's last checkpoint. */
@@ -53,12 +53,7 @@ async function requireCleanShutdownAhead(
     if ((await readControl(hostCtx.host, ctx)).cleanPrimary) return;
     await supervisor.start(job, { primary: id, replicas }, 'old', ctx);
   }
-  await allFinished(
-    replicas.map(async (replica) => {
-      if (!(await becomesStreaming(upgrade, replica, record.nodes[replica]?.upstream ?? id)))
-        throw notStreaming(replica);
-    }),
-  );
+  await requireStreaming(upgrade, record, replicas);
 }
 
 /** Stops and fences all other nodes, which would otherwise serve stale reads. */

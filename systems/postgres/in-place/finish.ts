@@ -36,10 +36,11 @@ export async function restoreRedundancy(upgrade: Upgrade): Promise<void> {
   const primary = await requireState(upgrade, layout.primary);
   if (primary.decision !== 'open') throw outOfOrder('the new version has not been opened');
   if (primary.finished) return;
-  const converted = [layout.primary, ...layout.replicas];
-  await allFinished(converted.map(async (id) => startAtBoot(await locateNode(deps, job, id, ctx), 'new')));
   // This restarts the servers if a host has rebooted.
   await open(upgrade);
+  const converted = [layout.primary, ...layout.replicas];
+  await allFinished(converted.map(async (id) => startAtBoot(await locateNode(deps, job, id, ctx), 'new')));
+
   await recordOnce(primary, 'resumed', 'yes');
   await supervisor.resumeFailover(job, 'new', ctx);
   const others = nodeIds(upgrade).filter((id) => !converted.includes(id) && id !== layout.spare);

@@ -1,19 +1,14 @@
-import type { InPlaceLayout } from '../../../core/ports/in-place.js';
 import { waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
 import { acceptsConnections } from '../clone/members.js';
 import { serverOf } from '../server/primary.js';
-import { convert, requireStreaming, startNewVersion } from './convert.js';
+import { convert, startNewVersion } from './convert.js';
 import { gateAdmitsReplicas, gateName } from './login-gate.js';
-import { findPrimary } from './replication.js';
-import { outOfOrder, requireState, scriptNamed, type Upgrade } from './state.js';
+import { findPrimary, requireStreaming } from './replication.js';
+import { onAvailable, outOfOrder, requireState, scriptNamed, type Upgrade } from './state.js';
 import { vetoTakeover } from './takeover.js';
 
 const openScript = scriptNamed('open');
-
-/** Whether starting the new version makes the only copy of the old data unusable. */
-export const linksOnlyCopy = ({ mode, spare }: InPlaceLayout): boolean =>
-  mode === 'link' && spare === undefined;
 
 /** Records the decision for the new version, and makes its primary accept clients, also after a reboot. */
 export async function open(upgrade: Upgrade): Promise<void> {
@@ -23,7 +18,8 @@ export async function open(upgrade: Upgrade): Promise<void> {
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
   if (primary.resumed) return;
   if (!primary.verified) {
-    if (!(primary.exposed && linksOnlyCopy(layout))) throw outOfOrder('the conversion is incomplete');
+    // A rollback may have found that the linked files are the only copy.
+    if (!(primary.exposed && layout.mode === 'link')) throw outOfOrder('the conversion is incomplete');
     await convert(upgrade);
   }
   const isRepeated = primary.decision === 'open';
@@ -34,11 +30,18 @@ export async function open(upgrade: Upgrade): Promise<void> {
   // An operator may have promoted a replica since the first call.
   if (isRepeated && (await findPrimary(upgrade, layout.replicas)) !== undefined) return;
   const server = serverOf(deps.sessions, clusters.new, primary.id);
-  if (isRepeated || supervisor.logsInAtStart || !(await acceptsConnections(server))) {
-    await startNewVersion(upgrade, primary);
+  const start = (replicas: readonly string[]) =>
+    supervisor.start(job, { primary: primary.id, replicas }, 'new', ctx);
+  if (supervisor.logsInAtStart) await startNewVersion(upgrade, primary);
+  if (!(await acceptsConnections(server))) {
+    if (!supervisor.logsInAtStart) await start([]);
     await waitUntil(() => acceptsConnections(server), { timeoutMs: 10_000, pollMs: 10 }, ctx);
     await server.withClient((client) => client.query('SELECT'));
   }
-  if (!supervisor.logsInAtStart && !gateAdmitsReplicas(parseInt(job.to, 10)))
-    await requireStreaming(upgrade, primary);
+  if (supervisor.logsInAtStart || (!isRepeated && gateAdmitsReplicas(parseInt(job.to, 10)))) return;
+  // The decision is final, so a failed replica must not keep the clients paused.
+  await onAvailable(upgrade, layout.replicas, async (id) => {
+    await start([id]);
+    await requireStreaming(upgrade, primary.record, [id]);
+  });
 }

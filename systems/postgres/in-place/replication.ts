@@ -9,7 +9,7 @@ import { writeSettings } from '../server/system-setting.js';
 import { streamsFrom } from '../upgrade/replica.js';
 import { ensureSlot } from '../upgrade/switchover-slots.js';
 import { withUngatedClient } from './login-gate.js';
-import { nodeIds, type Upgrade, type UpgradeRecord } from './state.js';
+import { allFinished, nodeIds, type Upgrade, type UpgradeRecord } from './state.js';
 
 /* Restores the replication between the nodes that an in-place upgrade has restarted. */
 
@@ -59,6 +59,20 @@ export function becomesStreaming(upgrade: Upgrade, id: NodeId, upstream: NodeId)
         return false;
       };
       return waitUntil(isStreaming, { timeoutMs: 10_000, pollMs: 500, soon: true }, upgrade.ctx);
+    }),
+  );
+}
+
+/** Verifies that the replicas stream from their recorded upstreams. */
+export async function requireStreaming(
+  upgrade: Upgrade,
+  { nodes, layout }: UpgradeRecord,
+  replicas: readonly NodeId[],
+): Promise<void> {
+  await allFinished(
+    replicas.map(async (id) => {
+      if (!(await becomesStreaming(upgrade, id, nodes[id]?.upstream ?? layout.primary)))
+        throw notStreaming(id);
     }),
   );
 }

@@ -1,19 +1,18 @@
-import { messageOf, type NodeId, RollgateError } from '../../../core/index.js';
+import type { NodeId } from '../../../core/index.js';
 import type { InPlaceFacet } from '../../../core/ports/in-place.js';
-import { sleep } from '../../../util/poll.js';
+import { sleep, waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
 import { locatePrimary } from '../server/primary.js';
 import { majorVersion } from '../server/query.js';
 import { repoint } from '../upgrade/replica.js';
 import { locateNode, switchToOld } from './host/index.js';
-import { linksOnlyCopy } from './open.js';
 import { becomesStreaming, findPrimary, recreateSlots, relaxedRule, writeRule } from './replication.js';
 import {
-  allFinished,
   hostOf,
   isHostUnreachable,
   nodeIds,
   type NodeState,
+  onAvailable,
   outOfOrder,
   readState,
   recordOnce,
@@ -28,8 +27,8 @@ const decideScript = scriptNamed('decide-rollback');
 const withdrawScript = scriptNamed('withdraw');
 const unfenceScript = scriptNamed('unfence');
 
-/** Waiting for a reboot of the primary's host costs less than promoting the spare and rebuilding the primary. */
-const takeoverAfterMs = 45_000;
+/** A host counts as lost only after it has had time to reboot. */
+const hostLostAfterMs = 45_000;
 
 type Outcome = Awaited<ReturnType<InPlaceFacet['rollBack']>>;
 
@@ -42,9 +41,7 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
   const primary = await reachPrimary(upgrade);
   if (primary === undefined) return observeOutcome(upgrade);
   if (primary !== 'lost') {
-    const decide = { script: decideScript, args: [String(linksOnlyCopy(layout))] };
-    if ((await changeHost(primary.hostCtx, 'record the rollback', decide)).trim() === 'open')
-      return { kind: 'opened' };
+    if (!(await decideRollback(upgrade, primary))) return { kind: 'opened' };
     if (!primary.prepared || primary.resumed) return observeOutcome(upgrade);
   }
 
@@ -79,7 +76,7 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
 /** Returns the primary's state, or `lost` if its host is unreachable and the spare may take over. */
 async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | 'lost'> {
   const { job, ctx } = upgrade;
-  const deadline = performance.now() + takeoverAfterMs - (ctx.spentMs ?? 0);
+  const deadline = performance.now() + hostLostAfterMs - (ctx.spentMs ?? 0);
   for (;;) {
     try {
       return await readState(hostOf(upgrade, job.layout.primary));
@@ -97,31 +94,35 @@ async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | '
   }
 }
 
+/**
+ * Records the rollback, or returns false if it is too late. Once the new version has run on linked files, only the
+ * spare has the old data. Without the spare, the new version is the only copy, and must not be given up.
+ */
+async function decideRollback(upgrade: Upgrade, primary: NodeState): Promise<boolean> {
+  const { job, ctx } = upgrade;
+  const decide = async (isOnlyCopy: boolean) => {
+    const script = { script: decideScript, args: [String(isOnlyCopy)] };
+    return (await changeHost(primary.hostCtx, 'record the rollback', script)).trim() === 'rollback';
+  };
+  if (await decide(job.layout.mode === 'link')) return true;
+  if (primary.decision === 'open' || job.layout.spare === undefined) return false;
+  const hasSpare = () =>
+    readSpare(upgrade).then(
+      (spare) => Boolean(spare?.moved ?? spare?.promoted),
+      (error: unknown) => {
+        if (isHostUnreachable(error)) return false;
+        throw error;
+      },
+    );
+  const options = { timeoutMs: hostLostAfterMs - (ctx.spentMs ?? 0), pollMs: 1000 };
+  return (await waitUntil(hasSpare, options, ctx)) && decide(false);
+}
+
 /** Reports the running primary while the upgrade does not control the servers. */
 async function observeOutcome({ deps, job }: Upgrade): Promise<Outcome> {
   const primary = await locatePrimary(deps.sessions, job.cluster);
   const isUpgraded = (await primary.withClient(majorVersion)) >= parseInt(job.to, 10);
   return isUpgraded ? { kind: 'opened' } : { kind: 'restored', primary: primary.node };
-}
-
-/** Runs an operation for each replica, and returns the results of those that succeed. */
-async function onAvailable<Item, Result>(
-  { ctx }: Upgrade,
-  replicas: readonly Item[],
-  operation: (replica: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  await allFinished(
-    replicas.map(async (replica) => {
-      try {
-        results.push(await operation(replica));
-      } catch (error) {
-        if (!(error instanceof RollgateError) || error.code === 'EFFECT_OVERTAKEN') throw error;
-        ctx.warn?.(`Continuing the rollback without a replica: ${messageOf(error)}`);
-      }
-    }),
-  );
-  return results;
 }
 
 /** Takes the new version out of service on a node, and switches the service back. The old data remains fenced. */

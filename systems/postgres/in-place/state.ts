@@ -1,6 +1,7 @@
 import {
   type ClusterSpec,
   type EffectContext,
+  messageOf,
   type NodeId,
   nodeSpec,
   RollgateError,
@@ -173,3 +174,23 @@ export async function allFinished<T>(operations: readonly Promise<T>[]): Promise
 
 export const isHostUnreachable = (error: unknown): error is RollgateError =>
   error instanceof RollgateError && error.code === 'HOST_UNKNOWN';
+
+/** Runs an operation for each replica, and returns the results of those that succeed. */
+export async function onAvailable<Item, Result>(
+  { ctx }: Upgrade,
+  replicas: readonly Item[],
+  operation: (replica: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  await allFinished(
+    replicas.map(async (replica) => {
+      try {
+        results.push(await operation(replica));
+      } catch (error) {
+        if (!(error instanceof RollgateError) || error.code === 'EFFECT_OVERTAKEN') throw error;
+        ctx.warn?.(`Continuing without a replica: ${messageOf(error)}`);
+      }
+    }),
+  );
+  return results;
+}

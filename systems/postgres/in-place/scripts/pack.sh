@@ -7,9 +7,7 @@
 # shellcheck disable=SC2154
 pack_for_replicas() (
   cd "$build_dir" || exit
-  {
-    printf '\t%s\n' "$fenced_dir" "$build_dir" && find pg_tblspc -type l -printf '%p/\t%l\n'
-  } >"$work_dir/roots" || exit
+  { printf '\t%s\n' "$fenced_dir" "$build_dir" && find pg_tblspc -type l -printf '%p/\t%l\n'; } >"$work_dir/roots" || exit
   find -L . -mindepth 1 \( -path './pg_replslot/*' -o -path ./pg_upgrade_output.d -o -path './pg_tblspc/*/*' ! -path "./pg_tblspc/*/PG_${to}_*" \) -prune \
     -o ! -path ./pg_wal ! -xtype l -printf '%P %s\n' >"$work_dir/files" || exit
   cd "$work_dir" && : >manifest || exit
@@ -21,7 +19,7 @@ pack_for_replicas() (
         if (index(path, root) == 1 && rest ~ /^(base|PG_[0-9_]+)\/[0-9]+\/[0-9]+(_fsm|_vm)?(\.[0-9]+)?$/) return roots[root] rest
       }
     }
-    pass == 1 { split($0, field, "\t"); roots[field[2] "/"] = field[1] }
+    pass == 1 { split($0, field, "\t"); sub(/\/+$/, "", field[2]); roots[field[2] "/"] = field[1] }
     pass == 2 && /^(linking|cloning|copying) "/ { split($0, field, "\""); source[relative(field[4])] = relative(field[2]) }
     pass == 3 && sub(/_init$/, "", $1) { unlogged[$1] = 1 }
     pass == 4 {

@@ -121,10 +121,11 @@ test('the spare takes over from a lost host, whose intact data never accepts wri
   expect(f.leftovers()).toEqual(['pg-1/data.rollgate-TIME']);
 }, 240_000);
 
-test('the spare does not take over from a lost host that was opened without it', async () => {
+test('the upgrade continues if the spare is lost, and the spare cannot take over afterward', async () => {
   const f = await conversionFixture(linked);
   const { job, ctx } = f;
   await f.run('prepare', 'convert');
+  expect(await f.without('pg-3').rollBack(job, { ...ctx, spentMs: 60_000 })).toEqual({ kind: 'opened' });
   await f.without('pg-3').open(job, ctx);
   await expect(f.without('pg-1').rollBack(job, { ...ctx, spentMs: 60_000 })).rejects.toMatchObject({
     code: 'HOST_UNKNOWN',

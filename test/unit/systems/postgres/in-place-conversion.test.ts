@@ -1,0 +1,187 @@
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { scriptNamed } from '../../../../systems/postgres/in-place/state.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
+
+type Role = 'primary' | 'replica';
+let stub: StubHost;
+let mode: string;
+const at = (path: string): string => join(stub.directory, path);
+
+function attempt(role: Role, script: string, args: readonly string[] = [], input = '') {
+  const [old, next] = [at(`${role}/14`), at(`${role}/18`)];
+  const env = {
+    desk: stub.directory,
+    PATH: `${at('bin')}:${process.env['PATH'] ?? ''}`,
+    RECORD: '{}',
+    VARIABLES: `from=14 to=18 mode=${mode} role=${role} compressor=gzip archives_wal=true old_bin=${at('bin')} new_bin=${at('bin')}
+      old_data=${old} retired_data=${old} staged_data=${next} new_data=${next}`,
+  };
+  return spawnSync('sh', ['-c', script, 'sh', old, ...args], { env, input, encoding: 'utf8' });
+}
+
+function run(role: Role, name: string, args: readonly string[] = [], input = ''): string {
+  const { status, stdout, stderr } = attempt(role, scriptNamed(name), args, input);
+  expect(status, stderr).toBe(0);
+  return stdout.trim();
+}
+const fails = (role: Role, name: string, ...args: string[]): boolean =>
+  attempt(role, scriptNamed(name), args).status !== 0;
+
+function prepare(role: Role): void {
+  stub.write(
+    `${role}/14/global/pg_control`,
+    'Database cluster state: shut down\nLatest checkpoint location: 0/5\n',
+  );
+  for (const file of ['100', '101', '102', '103', '103_fsm', '104'])
+    stub.write(`${role}/14/base/5/${file}`, 'rows');
+  for (const file of ['14/pg_tblspc/.keep', 'wal/archive_status/1.done', 'space/PG_14_1/5/200'])
+    stub.write(`${role}/${file}`, '');
+  symlinkSync(at(`${role}/wal`), at(`${role}/14/pg_wal`));
+  symlinkSync(at(`${role}/space`), at(`${role}/14/pg_tblspc/9`));
+  stub.write(`${role}/18/postgresql.auto.conf`, 'own');
+  run(role, 'reserve');
+  run(role, 'prepare');
+}
+
+function exposePrimary(): void {
+  prepare('primary');
+  run('primary', 'fence');
+  run('primary', 'upgrade', ['false']);
+  run('primary', 'expose', ['2', 'gate']);
+}
+
+describe.runIf(process.platform === 'linux')('the scripts that convert a cluster in place', () => {
+  beforeEach(() => {
+    stub = createStubHost();
+    mode = 'link';
+    stub.stand('sync');
+    stub.stand('pg_controldata', 'cat "$1/global/pg_control"');
+    stub.stand(
+      'initdb',
+      '[ "$1" = --sync-only ] || { mkdir -p "$2/global" "$2/base/5" && echo "Database system identifier: 2" >"$2/global/pg_control"; }',
+    );
+    // Relation 104 is unlogged, and relation 200 is renamed.
+    stub.stand(
+      'pg_upgrade',
+      `link() { echo "linking \\"$1\\" to \\"$2\\""; ln "$1" "$2"; }; space=$desk/primary/space
+       cp -a "$6/pg_tblspc" "$8/" && mkdir -p "$space/PG_18_1/6" && touch "$8/base/5/104_init" "$8/base/5/1259"
+       mv "$6/global/pg_control" "$6/global/pg_control.old" && link "$space/PG_14_1/5/200" "$space/PG_18_1/6/201" || exit
+       for file in "$6"/base/5/*; do link "$file" "$8/base/5/\${file##*/}"; done; [ ! -e "$desk/fails" ]`,
+    );
+    const server = `process.on('SIGINT', () => process.exit()); fs.appendFileSync('global/pg_control', 'started');
+      fs.writeFileSync('postmaster.pid', process.pid + '\\n' + process.argv[1]); setTimeout(() => {}, 30000)`;
+    stub.stand(
+      'postgres',
+      `[ "$1" != --single ] && [ ! -e "$desk/fails" ] || exit 0
+       ulimit -c 0; cd "$2" && exec ${process.execPath} -e "${server}" "\${STATUS:-ready}"`,
+    );
+  });
+  afterEach(() => stub.remove());
+
+  it.each(['link', 'clone', 'copy'])('builds a replica from its own files in %s mode', (selected) => {
+    mode = selected;
+    // The file system of the test may lack reflinks.
+    stub.stand('cp', '[ "$1" != --reflink=always ] || shift; exec /bin/cp "$@"');
+    for (const role of ['primary', 'replica'] as const) prepare(role);
+    stub.write('primary/14/base/5/101', 'rows\0\0');
+    stub.write('replica/14/base/5/102', 'r');
+    for (const file of ['103', '103_fsm', '104']) rmSync(at(`replica/14/base/5/${file}`));
+    run('replica', 'fence', ['shut down', run('primary', 'fence')]);
+    run('primary', 'upgrade', ['true']);
+    copyFileSync(
+      at('primary/14.rollgate-upgrade/catalog.tar'),
+      at('replica/14.rollgate-upgrade/catalog.tar'),
+    );
+
+    run('primary', 'select-differing', ['files'], `${run('replica', 'unpack')}\n`);
+    expect(stub.read('primary/14.rollgate-upgrade/files.list').trim().split('\n').sort()).toEqual([
+      'base/5/102',
+      'base/5/103',
+    ]);
+    expect(readdirSync(at('replica/18.rollgate-build/base/5'))).toEqual([
+      '100',
+      '101',
+      '102',
+      '104_init',
+      '1259',
+    ]);
+    expect(statSync(at('replica/space/PG_18_1/6/201')).nlink).toBe(mode === 'link' ? 2 : 1);
+    expect(stub.calls('cp').some((call) => call.startsWith('--reflink=always'))).toBe(mode === 'clone');
+  });
+
+  it('rejects a path that is already in use, and leaves it unchanged', () => {
+    stub.write('primary/18.rollgate-build/file', 'foreign');
+    expect(fails('primary', 'reserve')).toBe(true);
+    run('primary', 'release', ['old']);
+    expect(readdirSync(at('primary'))).toEqual(['18.rollgate-build']);
+  });
+
+  it('moves the data back after an unclean shutdown, a different checkpoint or unarchived WAL', () => {
+    prepare('primary');
+    expect(fails('primary', 'fence', 'shut down in recovery')).toBe(true);
+    expect(fails('primary', 'fence', 'shut down', '0/6')).toBe(true);
+    stub.write('primary/wal/archive_status/2.ready', '');
+    expect(fails('primary', 'fence')).toBe(true);
+    expect(stub.read('primary/14/base/5/100')).toBe('rows');
+  });
+
+  it('ends a shutdown that hangs after its checkpoint', () => {
+    prepare('primary');
+    run('primary', 'decide-rollback', ['true']);
+    const start =
+      'STATUS=stopping postgres -D "$1" >/dev/null 2>&1 & until [ -s "$1/postmaster.pid" ]; do sleep 0.01; done';
+    attempt('primary', start);
+    run('primary', 'withdraw');
+    expect(existsSync(`/proc/${parseInt(stub.read('primary/14/postmaster.pid'), 10)}/cwd`)).toBe(false);
+  });
+
+  it('repeats a failed pg_upgrade, opens irrevocably, and deletes only superseded files', () => {
+    prepare('primary');
+    stub.write('primary/14/backup.sql', 'dump');
+    run('primary', 'fence');
+    const marker = stub.write('fails', '');
+    expect(fails('primary', 'upgrade', 'false')).toBe(true);
+    rmSync(marker);
+    run('primary', 'upgrade', ['false']);
+    expect(fails('primary', 'expose', '3')).toBe(true);
+    run('primary', 'expose', ['2', 'gate']);
+    run('primary', 'open', ['gate']);
+    expect(stub.read('primary/18/postgresql.auto.conf')).toBe('own\n');
+    expect(run('primary', 'decide-rollback', ['false'])).toBe('open');
+    expect(run('primary', 'status', ['decision', 'rollback'])).toContain('decision open');
+    for (const name of ['withdraw', 'unfence', 'stage-rebuild'])
+      expect(fails('primary', name), name).toBe(true);
+
+    run('primary', 'remove-old', ['kept']);
+    expect(readdirSync(run('primary', 'release', ['new', 'kept']))).toEqual(['backup.sql']);
+    expect(readdirSync(at('primary'))).toEqual(['14.kept', '18', 'space']);
+    expect(readdirSync(at('primary/space'))).toEqual(['PG_18_1']);
+  });
+
+  it('restores linked files if the new version could not start, and then rejects the conversion', () => {
+    exposePrimary();
+    stub.write('fails', '');
+    expect(fails('primary', 'try-start')).toBe(true);
+    expect(run('primary', 'decide-rollback', ['true'])).toBe('rollback');
+    run('primary', 'withdraw');
+    run('primary', 'unfence');
+    for (const name of ['fence', 'upgrade', 'expose', 'open'])
+      expect(fails('primary', name, '2'), name).toBe(true);
+    expect(readdirSync(at('primary/14/global'))).toEqual(['pg_control']);
+    expect(readdirSync(at('primary/18'))).toEqual(['README.rollgate']);
+  });
+
+  it('never restores linked files on which the new version has run', () => {
+    exposePrimary();
+    run('primary', 'try-start');
+    expect(run('primary', 'decide-rollback', ['true'])).toBe('open');
+    expect(run('primary', 'decide-rollback', ['false'])).toBe('rollback');
+    run('primary', 'withdraw');
+    expect(fails('primary', 'unfence')).toBe(true);
+    run('primary', 'stage-rebuild', ['old']);
+    expect(readdirSync(at('primary/14'))).toEqual(['pg_tblspc', 'pg_wal', 'postgresql.auto.conf']);
+  });
+});
