@@ -70,6 +70,11 @@ export const hostCodes: Codes = {
       'Pacemaker manages services on the host, or rollgate cannot read the Pacemaker configuration. When the run stops the server, Pacemaker could restart it or fence the host.',
     help: 'Put Pacemaker in maintenance mode for the duration of the run. The SSH user must be in the `haclient` group.',
   },
+  REPMGR_IN_PLACE: {
+    means:
+      'repmgr manages the cluster. An in-place major upgrade does not support repmgr, whose daemon could promote a replica during the outage.',
+    help: 'Stop repmgrd on every node, remove repmgr from `shared_preload_libraries`, and drop the `repmgr` extension. Register the nodes again after the upgrade.',
+  },
   REPMGR_MISMATCH: {
     means:
       'The nodes in `repmgr.nodes` do not match the cluster file, or a promotion candidate has priority 0 in repmgr.',

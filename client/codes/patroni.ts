@@ -8,7 +8,12 @@ export const patroniCodes: Codes = {
   },
   PATRONI_PAUSED: {
     means: 'The Patroni cluster is in maintenance mode (paused).',
-    help: 'If an operator paused the cluster, run `patronictl resume` when their work is finished. If rollgate paused it, maintenance mode ends automatically.',
+    help: 'If an operator paused the cluster, run `patronictl resume` when their work is finished. After a switchover by rollgate, maintenance mode ends automatically. After an interrupted in-place upgrade, start the same upgrade again.',
+  },
+  PATRONI_UPGRADE_CONFIG: {
+    means:
+      'An in-place upgrade changes `bin_dir`, `data_dir` and `config_dir` in the Patroni configuration file. On this node, those changes would not be sufficient to run the new version.',
+    help: 'Set these paths in the file instead of the environment, and remove other references to the old data directory. Citus clusters are not supported.',
   },
   PATRONI_NO_LEADER: {
     means:

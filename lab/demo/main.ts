@@ -9,6 +9,7 @@ import { playMajor } from './major.js';
 import { playMigration } from './migration.js';
 import { playOwnService } from './own-service.js';
 import { playPatroni } from './patroni.js';
+import { playPgUpgrade } from './pg-upgrade.js';
 import { playPostgres } from './postgres.js';
 import { printHeading } from './print.js';
 import { runDemo, type DemoStage } from './stage.js';
@@ -22,6 +23,7 @@ import { playValkey } from './valkey.js';
  * - `formation`: converting a standalone etcd to a cluster.
  * - `migration`: a major upgrade from PostgreSQL 17 to 18.
  * - `major`: a major upgrade from 14 to 18 under Patroni, with `--size` of data.
+ * - `pg-upgrade`: the same upgrade in place. `--only faults` or `--only pause` runs one of its two parts.
  * - `machines`: an upgrade with SSH, apt and systemd.
  * - `patroni`: an upgrade without client errors behind PgBouncer.
  * - `grow`: adding replicas to a standalone PostgreSQL server.
@@ -36,6 +38,7 @@ const { values: flags, positionals } = parseArgs({
   options: {
     keep: { type: 'boolean', default: false },
     fail: { type: 'boolean', default: false },
+    only: { type: 'string' },
     size: { type: 'string', default: '2GiB' },
   },
 });
@@ -46,6 +49,7 @@ const demos: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   formation: { cluster: 'config', play: playFormation },
   migration: { cluster: 'orders', play: playMigration },
   major: { cluster: 'orders', play: (stage) => playMajor(stage, flags) },
+  'pg-upgrade': { cluster: 'orders', play: (stage) => playPgUpgrade(stage, flags) },
   machines: { cluster: 'orders', play: playMachines },
   grow: { cluster: 'orders', play: playGrow },
   patroni: { cluster: 'orders', play: playPatroni },
@@ -62,7 +66,7 @@ if (!chosen || positionals.length > 1) {
   );
   process.exitCode = 2;
 } else if (
-  ['machines', 'patroni', 'grow', 'major'].includes(name) &&
+  ['machines', 'patroni', 'grow', 'major', 'pg-upgrade'].includes(name) &&
   process.env['LAB_SSH_CONFIG'] === undefined
 ) {
   process.exitCode = await runWithMachines('dist/lab/demo/main.js', process.argv.slice(2));

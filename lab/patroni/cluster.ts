@@ -45,6 +45,8 @@ export interface PatroniClusterOptions {
   readonly single?: boolean;
   /** The PostgreSQL major version, 17 by default. Version 14 stores its data on disk instead of in memory. */
   readonly major?: 14 | 17;
+  /** With version 14, mounts one volume for all versions, as hard links require. `destroy` does not remove it. */
+  readonly sharedVolume?: boolean;
   /** SQL for the database `app`. It runs before the replicas exist, because cloning is faster than replay. */
   readonly content?: string;
 }
@@ -55,6 +57,7 @@ export async function createPatroniCluster({
   synchronous = true,
   single = false,
   major = 17,
+  sharedVolume = false,
   content,
 }: PatroniClusterOptions): Promise<PatroniCluster> {
   await Promise.all(ids.map((id) => onMachine(machineOf(id), `systemctl stop ${unit} ${plainUnit}`)));
@@ -66,7 +69,7 @@ export async function createPatroniCluster({
         sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
       return onMachine(
         machineOf(id),
-        `${resetScript(id, name, synchronous, major)}\n${grantAccessScript(sudoRules)}`,
+        `${resetScript(id, name, synchronous, major, sharedVolume)}\n${grantAccessScript(sudoRules)}`,
       );
     }),
   );
@@ -153,7 +156,7 @@ export async function untilCleanedUp(sample: PatroniCluster, synchronous = true)
 export async function findRunLeftovers(): Promise<string[]> {
   const settings = (await callPatroniApi('n1', 'config')) as object;
   return [
-    ...['pause', 'rollgate'].filter((key) => key in settings),
+    ...['pause', 'rollgate', 'rollgate_upgrade'].filter((key) => key in settings),
     ...(await pausedDatabases()),
     ...(await Promise.all([...ids.map(machineOf), routerMachine].map(findLeftoverFiles))).flat(),
   ];
@@ -219,12 +222,18 @@ export async function callPatroniApi(node: NodeId, path: string, patch?: object)
 /**
  * Returns a script that resets a node to the old version without data, and stops services that use its ports.
  */
-const resetScript = (id: NodeId, scope: string, synchronous: boolean, major: number): string => `
+const resetScript = (
+  id: NodeId,
+  scope: string,
+  synchronous: boolean,
+  major: number,
+  sharedVolume: boolean,
+): string => `
   systemctl stop pg-role.socket ${plainUnit} 2>/dev/null || true
   echo manual > ${plainEtc}/start.conf
   dpkg -s postgresql-17 | grep -q 'Version: 17.5' ||
     apt-get install -y --allow-downgrades postgresql-17=${packageOf('17.5')} >/dev/null 2>&1
-  ${major === 17 ? '' : installMajor(major)}
+  ${major === 17 ? '' : installMajor(major, sharedVolume ? '/var/lib/postgresql' : undefined)}
   rm -rf ${dataDirOf(major)} ${dataDirOf(major)}.*; systemctl reset-failed ${unit} 2>/dev/null || true; systemctl enable -q ${unit}
   cat > /etc/patroni/config.yml <<'X'
 ${configuration({ id, machine: machineOf(id), scope, synchronous, ...memberDefaults(major) })}X

@@ -83,7 +83,7 @@ export interface LaunchSpec {
   /**
    * Set if the service runs a supervisor, such as Patroni. If it is `active`, the node is started and stopped
    * through the supervisor. If it is `idle`, the supervisor keeps running without intervening, and the host
-   * only signals the server process.
+   * only signals the server process. `start` then starts the supervisor without waiting for a server.
    */
   readonly supervisor?: 'active' | 'idle';
 }

@@ -2,7 +2,7 @@ import { type LaunchSpec, RollgateError } from '../../../core/index.js';
 import { sleep } from '../../../util/poll.js';
 import { requireStartable } from '../../records/mode-file.js';
 import { applyChange, runFenced } from '../data-files.js';
-import { unknownHost } from '../errors.js';
+import { requireSuccess, unknownHost } from '../errors.js';
 import { readMode } from '../mode.js';
 import type { InstalledNode } from '../node.js';
 import { isStarting, serviceObstacles, succeeds } from '../service-checks.js';
@@ -37,6 +37,12 @@ async function unitHasProcess({ service, manager, asLogin }: InstalledNode): Pro
   return Number(stdout.toString('utf8')) > 0;
 }
 
+/** Starts only the service, because an idle supervisor does not start its server. */
+async function startSupervisor(host: InstalledNode): Promise<void> {
+  const { start, name } = host.manager;
+  requireSuccess(host, `start ${name}`, await runFenced(host, start, startTimeoutMs));
+}
+
 /**
  * Starts the service unless the server is running, and polls until the process appears. An attempt has failed
  * when the service is no longer starting and the grace periods have passed. The start is repeated once if it
@@ -44,6 +50,7 @@ async function unitHasProcess({ service, manager, asLogin }: InstalledNode): Pro
  * @throws HOST_START_FAILED
  */
 export async function startNode(host: InstalledNode, launch: LaunchSpec): Promise<void> {
+  if (launch.supervisor === 'idle') return startSupervisor(host);
   if (await findServer(host, launch)) return requireSupervised(host, launch);
   // Reject a node whose mode file shows that a run is still building its data directory.
   requireStartable(host, await readMode(host));

@@ -98,23 +98,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       await joiner.host.data.create(ctx);
     },
 
-    async start(cluster, { node }, ctx) {
-      const joiner = hostContextFor(deps, cluster, node, ctx);
-      // Patroni clones a replica with the `clonefrom` tag if there is one, and otherwise the leader.
-      const upstreams = omitNodes(cluster, node).nodes.map(({ id }) => serverOf(sessions, cluster, id));
-      await withBackupProgress(ctx, upstreams, [node], async () => {
-        try {
-          await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
-        } catch (error) {
-          // The host waits only a minute for the server, and the base backup can take longer.
-          if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
-          if (!(await awaitReplica(deps, cluster, joiner))) throw error;
-        }
-      });
-      // Make the leader create the node's slot now instead of in its next HA loop.
-      const primary = await queryPrimary(sessions, omitNodes(cluster, node));
-      await triggerHaLoop(client, cluster, primary.node);
-    },
+    start: (cluster, { node }, ctx) => startReplica(deps, cluster, node, ctx),
 
     async admit(cluster, joining, ctx) {
       const primary = await queryPrimary(sessions, cluster);
@@ -129,6 +113,31 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       await awaitLeaderAction(client, primary, 'select a synchronous standby', hasSyncStandby, ctx);
     },
   };
+}
+
+/** Starts Patroni on an empty data directory, and waits until it has created and started the replica. */
+export async function startReplica(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  node: string,
+  ctx: EffectContext,
+): Promise<void> {
+  const { client, sessions } = deps;
+  const joiner = hostContextFor(deps, cluster, node, ctx);
+  // Patroni clones a replica with the `clonefrom` tag if there is one, and otherwise the leader.
+  const upstreams = omitNodes(cluster, node).nodes.map(({ id }) => serverOf(sessions, cluster, id));
+  await withBackupProgress(ctx, upstreams, [node], async () => {
+    try {
+      await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
+    } catch (error) {
+      // The host waits only a minute for the server, and the base backup can take longer.
+      if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
+      if (!(await awaitReplica(deps, cluster, joiner))) throw error;
+    }
+  });
+  // Make the leader create the node's slot now instead of in its next HA loop.
+  const primary = await queryPrimary(sessions, omitNodes(cluster, node));
+  await triggerHaLoop(client, cluster, primary.node);
 }
 
 const readMembers = async (client: PatroniClient, { cluster, node }: Member) =>
@@ -163,7 +172,11 @@ async function awaitLeaderAction(
 }
 
 /** Returns a member's state, or `undefined` if its Patroni is unreachable. */
-const readState = (client: PatroniClient, cluster: ClusterSpec, node: string): Promise<string | undefined> =>
+export const readState = (
+  client: PatroniClient,
+  cluster: ClusterSpec,
+  node: string,
+): Promise<string | undefined> =>
   ifReachable(client.get(cluster, node, '/patroni', NodeStatus).then((status) => status.state));
 
 /**

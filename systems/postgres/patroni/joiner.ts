@@ -1,6 +1,6 @@
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
-import type { ClusterSpec, NextStart, Obstacle } from '../../../core/index.js';
+import { type ClusterSpec, type NextStart, type Obstacle, RollgateError } from '../../../core/index.js';
 import { loginObstacles } from '../clone/login.js';
 import {
   isBelow,
@@ -77,7 +77,7 @@ export function binDirectories(config: PatroniConfig): string[] {
  * Reads the configuration from a service's start command. Returns `undefined` if the command does not run
  * Patroni.
  */
-export async function readPatroniConfig(
+async function readPatroniConfig(
   node: HostContext,
   { command, env }: NextStart,
 ): Promise<PatroniConfig | undefined> {
@@ -100,6 +100,17 @@ export async function readPatroniConfig(
     return typeof entry === 'string' || typeof entry === 'number' ? String(entry) : undefined;
   };
   return { executable, file, env, value, setting };
+}
+
+export async function requirePatroniConfig(node: HostContext): Promise<PatroniConfig> {
+  const next = await node.host.lifecycle.nextStart?.(node.ctx);
+  const config = next && (await readPatroniConfig(node, next));
+  if (config) return config;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `could not find a patroni command in the service definition of ${node.id}`,
+    'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read.',
+  );
 }
 
 export interface ExistingCluster extends Members {

@@ -47,7 +47,7 @@ export interface Maintenance {
  */
 const noticeMs = 20_000;
 /** The time allowed for HA loops that started before maintenance mode to finish. */
-const loopGraceMs = 1500;
+export const loopGraceMs = 1500;
 const renewEveryMs = 4000;
 /** The time reserved for a Patroni request to complete before a watchdog fires. */
 const marginMs = 5000;

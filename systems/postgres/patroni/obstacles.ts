@@ -131,7 +131,14 @@ function identityObstacles(
 
 function stateObstacles(cluster: ClusterStatus, settings: DynamicConfig): Obstacle[] {
   const obstacles: Obstacle[] = [];
-  if (isPaused({ cluster, settings })) {
+  if (settings.pause && settings.rollgate_upgrade) {
+    obstacles.push({
+      code: 'PATRONI_PAUSED',
+      message: `the cluster is in Patroni maintenance mode for the in-place upgrade of run ${settings.rollgate_upgrade.run}`,
+      remedy:
+        'Do not run "patronictl resume". If that run has ended, start the same upgrade again to recover the cluster.',
+    });
+  } else if (isPaused({ cluster, settings })) {
     const runId = settings.rollgate?.run;
     obstacles.push({
       code: 'PATRONI_PAUSED',

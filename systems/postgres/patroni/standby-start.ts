@@ -12,7 +12,7 @@ import {
   binDirectories,
   patronictl,
   type PatroniConfig,
-  readPatroniConfig,
+  requirePatroniConfig,
   listMembers,
   configMismatches,
   replicationLogin,
@@ -38,7 +38,7 @@ export function patroniAsManager(deps: {
 }): Manager {
   return {
     async readConfig(node) {
-      const config = await requireConfig(node);
+      const config = await requirePatroniConfig(node);
       const key = 'postgresql.pg_hba';
       const rules = z
         .array(z.string())
@@ -56,7 +56,7 @@ export function patroniAsManager(deps: {
       const obstacles = isManaged(source) ? await sideObstacles(deps, 'source', source) : [];
       if (!isManaged(destination)) return obstacles;
       const configs = await Promise.all(
-        nodes.map(async (node) => ({ node, config: await requireConfig(node) })),
+        nodes.map(async (node) => ({ node, config: await requirePatroniConfig(node) })),
       );
       const scope = configs[0]?.config.setting('scope') ?? 'the same scope on all target nodes';
       for (const { node, config } of configs)
@@ -69,7 +69,7 @@ export function patroniAsManager(deps: {
     // Removes a discarded target, whose system identifier is `identity`, from the DCS. All its members must
     // be stopped.
     async forget(node, identity) {
-      const config = await requireConfig(node);
+      const config = await requirePatroniConfig(node);
       const listing = await runChecked(
         node,
         'query the DCS with patronictl',
@@ -90,17 +90,6 @@ export function patroniAsManager(deps: {
       });
     },
   };
-}
-
-async function requireConfig(node: HostContext): Promise<PatroniConfig> {
-  const next = await node.host.lifecycle.nextStart?.(node.ctx);
-  const config = next && (await readPatroniConfig(node, next));
-  if (config) return config;
-  throw new RollgateError(
-    'SYSTEM_REFUSED',
-    `could not find a patroni command in the service definition of ${node.id}`,
-    'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read.',
-  );
 }
 
 /**

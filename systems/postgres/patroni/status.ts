@@ -75,6 +75,8 @@ export const DynamicConfig = z.looseObject({
   postgresql: z.looseObject({ use_pg_rewind: z.unknown().optional() }).nullish(),
   /** The rollgate run that enabled maintenance mode. Patroni preserves keys that it does not know. */
   rollgate: z.looseObject({ run: z.string() }).nullish(),
+  /** The in-place upgrade that enabled maintenance mode. */
+  rollgate_upgrade: z.looseObject({ run: z.string() }).nullish(),
 });
 export type DynamicConfig = z.infer<typeof DynamicConfig>;
 

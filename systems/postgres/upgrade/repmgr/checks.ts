@@ -1,5 +1,6 @@
 import type { ClusterSpec, NodeId, Obstacle } from '../../../../core/index.js';
 import type { Consumer } from '../../../../core/ports/consumers.js';
+import { ifReachable } from '../../server/primary.js';
 import type { Sessions } from '../../server/sessions.js';
 import { queryNodes } from '../preflight/query-nodes.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
@@ -48,6 +49,22 @@ export async function repmgrObstacles(
   return [
     ...unreachable,
     ...problems.map((problem) => ({ ...problem, code: 'REPMGR_MISMATCH', acceptAs: 'failover-manager' })),
+  ];
+}
+
+/** Blocks an in-place major upgrade, which neither pauses repmgrd nor changes the paths in `repmgr.conf`. */
+export async function repmgrInPlaceObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
+  const ids = cluster.nodes.map(({ id }) => id);
+  // Another check reports unreachable nodes.
+  const found = await Promise.all(ids.map((id) => ifReachable(findRepmgr(sessions, cluster, id))));
+  if (!found.some(Boolean)) return [];
+  return [
+    {
+      code: 'REPMGR_IN_PLACE',
+      message: `repmgr manages ${cluster.name} and could promote a replica while pg_upgrade runs`,
+      remedy:
+        'Stop repmgrd on every node, remove repmgr from shared_preload_libraries, and drop the repmgr extension. Register the nodes again after the upgrade.',
+    },
   ];
 }
 

@@ -1,0 +1,154 @@
+import { join } from 'node:path';
+import { awaitedApproval } from '../../core/index.js';
+import { sleep, waitUntil } from '../../util/poll.js';
+import type { PlannedFault } from '../faults.js';
+import {
+  type ClientReport,
+  countErrors,
+  describeClientReport,
+  lightLoad,
+  startClients,
+} from '../patroni/clients.js';
+import { type PatroniCluster, untilCleanedUp, versionsOf } from '../patroni/cluster.js';
+import { createInPlaceCluster, powerCycle, untilConverting, upgradeTo18 } from '../patroni/in-place.js';
+import { plainUpgradeSteps } from '../patroni/plain-upgrade.js';
+import { printChecks, printHeading } from './print.js';
+import type { DemoStage } from './stage.js';
+
+const kills: readonly PlannedFault[] = [
+  ...[
+    'lockNodes',
+    'installInPlace',
+    'tryInPlace',
+    'prepareInPlace',
+    'cutOverInPlace',
+    'restoreRedundancy',
+    'refreshInPlace',
+    'finalizeInPlace',
+    'unlockNodes',
+  ].map((activity) => ({ activity, nth: 1, at: 'during' }) as const),
+];
+
+/**
+ * Demonstrates an in-place upgrade from PostgreSQL 14 to 18 under Patroni. The part `faults` kills the worker in every
+ * step and cuts the primary's power twice. The part `pause` compares an undisturbed upgrade with a plain script.
+ */
+export async function playPgUpgrade(
+  stage: DemoStage,
+  { only }: { readonly only?: string },
+): Promise<boolean> {
+  stage.plan(only === 'pause' ? [] : kills);
+  const survived = only === 'pause' || (await playFaults(stage));
+  return (only === 'faults' || (await comparePauses(stage))) && survived;
+}
+
+/** Runs `body` on a new cluster with application clients, and returns its result and their report. */
+async function underLoad<T>(
+  stage: DemoStage,
+  name: string,
+  body: (sample: PatroniCluster) => Promise<T>,
+): Promise<[T, ClientReport]> {
+  console.log('  Three Debian hosts run PostgreSQL 14 with Patroni in synchronous mode.');
+  console.log('  Four writers and four readers connect through PgBouncer and HAProxy.');
+  const sample = await createInPlaceCluster({ name, directory: join(stage.work, name) });
+  const clients = await startClients(lightLoad);
+  stage.onCleanup(() => clients.leave());
+  const result = await body(sample);
+  const report = await clients.finish();
+  for (const [error, times] of Object.entries(report.errors))
+    console.log(`  ${times.length} × ${error}, from ${times[0] ?? ''} to ${times.at(-1) ?? ''}`);
+  await sample.destroy();
+  return [result, report];
+}
+
+/** Upgrades the cluster with rollgate. `onApproval` receives each step that the demo is about to approve. */
+async function upgrade(
+  stage: DemoStage,
+  sample: PatroniCluster,
+  faults?: { onApproval(step: string | undefined): void },
+): Promise<boolean> {
+  const input = { cluster: sample.cluster, inPlace: upgradeTo18(sample.cluster.name) };
+  const plan = await stage.show(() => stage.client.planInPlaceUpgrade(input));
+  const handle = await stage.client.startInPlaceUpgrade({ ...input, expectPlan: plan.hash });
+  const passed = await stage.follow(handle, {
+    expected: 'completed',
+    kills: faults ? kills.length : 0,
+    onApproval: (_, state) => {
+      faults?.onApproval(awaitedApproval(state)?.step);
+      return Promise.resolve(false);
+    },
+  });
+  await untilCleanedUp(sample);
+  const versions = await versionsOf(sample);
+  const isUpgraded = versions.every((version) => version.startsWith('18.'));
+  return (
+    printChecks([
+      [isUpgraded, `Patroni has a leader, a synchronous standby and a replica (${versions.join(', ')})`],
+    ]) && passed
+  );
+}
+
+async function playFaults(stage: DemoStage): Promise<boolean> {
+  printHeading(
+    'Upgrade with faults: the demo kills the worker in every step, and cuts the power of the primary twice',
+  );
+  const cuts: string[] = [];
+  let recoveredAt = '';
+  const cutPower = (when: string): Promise<void> => {
+    cuts.push(new Date().toISOString());
+    console.log(`  ✗ Power failure on n1 ${when}`);
+    return powerCycle(1);
+  };
+  const cutPowerTwice = async (): Promise<void> => {
+    await untilConverting();
+    await cutPower('while pg_upgrade is running');
+    const hasResumed = () => stage.faults().some(({ during }) => during.includes('restoreRedundancy'));
+    if (await waitUntil(hasResumed, { pollMs: 50, timeoutMs: 120_000 }))
+      await cutPower('after the clients have resumed');
+  };
+  const onApproval = (step: string | undefined): void => {
+    if (step === 'cutover') cutPowerTwice().catch(console.error);
+    else recoveredAt = new Date().toISOString();
+  };
+  const [passed, report] = await underLoad(stage, 'faults', (sample) =>
+    upgrade(stage, sample, { onApproval }),
+  );
+  // No proxy can save the transactions that are running on a server when it loses power.
+  const [, outageAt = recoveredAt] = cuts;
+  const unexpected = Object.values(report.errors)
+    .flat()
+    .filter((at) => at < outageAt || at > recoveredAt);
+  return (
+    printChecks([
+      [cuts.length === 2, `Power failures: ${cuts.length} (planned: 2)`],
+      [report.lost === 0, `Application clients: ${describeClientReport(report)}`],
+      [
+        unexpected.length === 0,
+        `Client errors other than from the second power failure: ${unexpected.length}`,
+      ],
+    ]) && passed
+  );
+}
+
+async function comparePauses(stage: DemoStage): Promise<boolean> {
+  printHeading('Baseline: a plain pg_upgrade --link script');
+  const [, baseline] = await underLoad(stage, 'baseline', async (sample) => {
+    for (const [description, run] of plainUpgradeSteps(sample)) {
+      const startedAt = performance.now();
+      await run();
+      console.log(`  ${(performance.now() - startedAt).toFixed().padStart(6)} ms  ${description}`);
+    }
+    await sleep(2000);
+  });
+  printHeading('Upgrade without faults');
+  const [passed, report] = await underLoad(stage, 'orders', (sample) => upgrade(stage, sample));
+  const ratio = report.writeGapMs / baseline.writeGapMs;
+  return (
+    printChecks([
+      [countErrors(baseline) + baseline.lost === 0, `Plain script: ${describeClientReport(baseline)}`],
+      [countErrors(report) + report.lost === 0, `rollgate: ${describeClientReport(report)}`],
+      [ratio <= 1.2, `Write pause: ${ratio.toFixed(2)} times that of the script (limit: 1.2)`],
+      [report.writeGapMs <= 15_000, `Write pause: ${(report.writeGapMs / 1000).toFixed(1)} s (limit: 15 s)`],
+    ]) && passed
+  );
+}

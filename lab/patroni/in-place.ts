@@ -1,0 +1,53 @@
+import { InPlaceUpgradeSpec } from '../../core/spec.js';
+import { sudoers } from '../../hosts/installed/access.js';
+import { majorSudoers } from '../../hosts/installed/major/commands.js';
+import { InstalledHostSettings } from '../../hosts/installed/settings.js';
+import { boot, cutPower, grantAccessScript, onMachine, resetMachines } from '../machines/machine.js';
+import { machineOf } from '../machines/postgres-cluster.js';
+import { shop } from '../postgres/shop.js';
+import { createPatroniCluster, type PatroniCluster } from './cluster.js';
+
+/** Creates a Patroni cluster on PostgreSQL 14 whose hosts permit an in-place upgrade to 18. */
+export async function createInPlaceCluster(where: {
+  readonly name: string;
+  readonly directory: string;
+}): Promise<PatroniCluster> {
+  const sample = await createPatroniCluster({
+    ...where,
+    major: 14,
+    sharedVolume: true,
+    content: shop(10_000),
+  });
+  const { nodes, artifacts } = sample.cluster;
+  await Promise.all(
+    nodes.map(({ id, host }) => {
+      const settings = InstalledHostSettings.parse(host);
+      const rules =
+        sudoers('rollgate', settings, artifacts) +
+        majorSudoers('rollgate', settings, { to: '18', artifacts, isSupervised: true });
+      return onMachine(machineOf(id), `chown postgres /etc/patroni/config.yml\n${grantAccessScript(rules)}`);
+    }),
+  );
+  return { ...sample, destroy: async () => void (await resetMachines()) };
+}
+
+export const upgradeTo18 = (cluster: string, fields?: object): InPlaceUpgradeSpec =>
+  InPlaceUpgradeSpec.parse({
+    name: 'to-18',
+    method: 'pg-upgrade',
+    cluster,
+    to: '18',
+    mode: 'link',
+    jobs: 2,
+    probe: { writers: 2, interval: '50ms' },
+    ...fields,
+  });
+
+/** Waits until `pg_upgrade` restores the schema on n1. The trial does that too, so call this after the trial. */
+export const untilConverting = (): Promise<string> =>
+  onMachine(1, "timeout 120 sh -c 'until pgrep -x pg_restore; do sleep 0.05; done'");
+
+export async function powerCycle(machine: number): Promise<void> {
+  await cutPower(machine);
+  await boot(machine);
+}
