@@ -15,18 +15,11 @@ import { plainUpgradeSteps } from '../patroni/plain-upgrade.js';
 import { printChecks, printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
+const killDuring = (activity: string): PlannedFault => ({ activity, nth: 1, at: 'during' });
 const kills: readonly PlannedFault[] = [
-  ...[
-    'lockNodes',
-    'installInPlace',
-    'tryInPlace',
-    'prepareInPlace',
-    'cutOverInPlace',
-    'restoreRedundancy',
-    'refreshInPlace',
-    'finalizeInPlace',
-    'unlockNodes',
-  ].map((activity) => ({ activity, nth: 1, at: 'during' }) as const),
+  ...['holdData', 'installInPlace', 'tryInPlace', 'prepareInPlace'].map(killDuring),
+  ...['convert', 'open'].map((step) => ({ ...killDuring('cutOverInPlace'), step })),
+  ...['restoreRedundancy', 'refreshInPlace', 'finalizeInPlace', 'releaseData'].map(killDuring),
 ];
 
 /**

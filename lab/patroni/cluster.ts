@@ -4,7 +4,13 @@ import { routeRule, sudoers } from '../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
 import { grantAccessScript, machineAddress, machineName, onMachine } from '../machines/machine.js';
-import { installMajor, packagedNode, removeMajor, runSql } from '../machines/majors.js';
+import {
+  installMajor,
+  installOnSharedVolume,
+  packagedNode,
+  removeMajor,
+  runSql,
+} from '../machines/majors.js';
 import { machineOf, packageOf, unit as plainUnit, etc as plainEtc } from '../machines/postgres-cluster.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
@@ -233,7 +239,7 @@ const resetScript = (
   echo manual > ${plainEtc}/start.conf
   dpkg -s postgresql-17 | grep -q 'Version: 17.5' ||
     apt-get install -y --allow-downgrades postgresql-17=${packageOf('17.5')} >/dev/null 2>&1
-  ${major === 17 ? '' : installMajor(major, sharedVolume ? '/var/lib/postgresql' : undefined)}
+  ${major === 17 ? '' : (sharedVolume ? installOnSharedVolume : installMajor)(major)}
   rm -rf ${dataDirOf(major)} ${dataDirOf(major)}.*; systemctl reset-failed ${unit} 2>/dev/null || true; systemctl enable -q ${unit}
   cat > /etc/patroni/config.yml <<'X'
 ${configuration({ id, machine: machineOf(id), scope, synchronous, ...memberDefaults(major) })}X

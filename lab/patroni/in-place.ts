@@ -37,8 +37,9 @@ export const upgradeTo18 = (cluster: string, fields?: object): InPlaceUpgradeSpe
     method: 'pg-upgrade',
     cluster,
     to: '18',
-    mode: 'link',
+    transferMode: 'link',
     jobs: 2,
+    cutover: { maxWritePause: '100s' },
     probe: { writers: 2, interval: '50ms' },
     ...fields,
   });

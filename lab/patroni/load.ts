@@ -7,7 +7,7 @@ import type { ClientReport, LoadOptions } from './clients.js';
 import { pooler } from './routers.js';
 
 /** A wait longer than this counts as an error. */
-const timeoutMs = 60_000;
+const timeoutMs = 120_000;
 
 /*
  * The child process of `startClients` in `clients.ts`. It starts the load, reports that it is ready, and

@@ -17,6 +17,7 @@ import { createPatroniPair, type PatroniPair } from '../../lab/patroni/major-pai
 import { shop } from '../../lab/postgres/shop.js';
 import {
   runOn,
+  type Sample,
   type ScenarioContext,
   type ScenarioResult,
   type ScenarioSteps,
@@ -97,10 +98,7 @@ export async function waitForState(
 export const waitForApproval = (context: ScenarioContext<MajorPair>, step: string): Promise<RunState> =>
   waitForState(context, `it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
-export async function approve(
-  context: ScenarioContext<MajorPair>,
-  ...steps: readonly string[]
-): Promise<void> {
+export async function approve(context: ScenarioContext<Sample>, ...steps: readonly string[]): Promise<void> {
   for (const step of steps) {
     const { plan } = await waitForApproval(context, step);
     await context.handle.approve({ by: 'the test', step, planHash: plan?.hash });

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type ClusterSpec, type Obstacle, RollgateError } from '../../../core/index.js';
+import type { ClusterSpec, Obstacle } from '../../../core/index.js';
 import { type HostContext, runChecked } from '../clone/host-context.js';
 import type { Member } from '../clone/members.js';
 import { queryValues } from '../server/query.js';

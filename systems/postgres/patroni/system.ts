@@ -11,8 +11,6 @@ import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { repmgrObstacles } from '../upgrade/repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
-import { createInPlace } from '../in-place/in-place.js';
-import { createServiceSupervisor } from '../in-place/service-supervisor.js';
 import { settingObstacles } from '../upgrade/promotion/settings.js';
 import { backlogObstacles } from '../upgrade/promotion/unarchived.js';
 import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
@@ -20,6 +18,7 @@ import { createStandbyStart } from '../standby/standby-start.js';
 import { createPatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
 import { growthUnderPatroni } from './growth.js';
+import { inPlaceWithManagers } from './in-place/in-place.js';
 import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
 import { patroniNotes } from './notes.js';
@@ -105,9 +104,7 @@ export function withPatroni(
       growth: anyGrowth,
       manager: patroniAsManager({ client, sessions }),
     }),
-    inPlace: createInPlace({ ...deps, sessions, launch }, () =>
-      createServiceSupervisor({ ...deps, sessions, launch }),
-    ),
+    inPlace: inPlaceWithManagers({ ...deps, sessions, launch, client }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
     // Limit the WAL that the primary retains for a replica while it joins.
     growth: withSlotLimit(anyGrowth, { sessions, host: deps.host }),

@@ -9,6 +9,7 @@ import {
   realDisk,
   sshConfig,
 } from '../../../lab/machines/machine.js';
+import { upgradeTo18 } from '../../../lab/patroni/in-place.js';
 import { runOn, type Sample } from '../../../lab/scenario/run.js';
 import { discoverCluster } from '../../../worker/index.js';
 import { runLog } from '../upgrade.js';
@@ -94,7 +95,9 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
       during: async ({ client, cluster }) => {
         await client.rejoin(cluster.name, 'db1');
       },
-      after: async (_, { state }) => {
+      after: async ({ client, cluster }, { state }) => {
+        const inPlace = await client.planInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name) });
+        expect(JSON.stringify(inPlace)).toContain('REPMGR_IN_PLACE');
         expect(outcomeOf(state), runLog(state)).toBe('completed');
         const primary = state.switchovers[0]?.to ?? '';
         expect(await registeredPrimary()).toBe(primary);

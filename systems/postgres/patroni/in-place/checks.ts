@@ -4,7 +4,7 @@ import { compareVersions } from '../../../../core/plan/version-path.js';
 import type { InPlaceLayout, InPlaceRequest } from '../../../../core/ports/in-place.js';
 import { locateNode, type UpgradeNode } from '../../in-place/host/index.js';
 import { triggerHaLoop } from '../dynamic-config.js';
-import { type PatroniFacts, readPatroni } from '../facts.js';
+import type { PatroniFacts } from '../facts.js';
 import { type PatroniConfig, requirePatroniConfig } from '../joiner.js';
 import { patroniObstacles } from '../obstacles.js';
 import { type DynamicConfig, hasTag, isPaused, isStrict, isSynchronous, type NodeStatus } from '../status.js';
@@ -16,10 +16,10 @@ import { readSystemIdentifier } from './system-identifier.js';
 export async function checkPatroni(
   deps: Dependencies,
   request: InPlaceRequest,
+  facts: PatroniFacts,
   layout: InPlaceLayout | undefined,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const facts = await readPatroni(deps.client, request.cluster);
   const { shared } = facts;
   // The primary keeps its role, and the replicas receive all its WAL before the conversion.
   const obstacles = patroniObstacles(facts).filter((o) => o.code !== 'PATRONI_ASYNCHRONOUS');

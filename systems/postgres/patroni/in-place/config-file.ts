@@ -19,7 +19,7 @@ export interface ConfigState {
 
 /** Returns the keys of the `postgresql` section that select the new version. */
 export const newPaths = ({ paths, new: upgraded }: UpgradeNode, config: PatroniConfig) => ({
-  bin_dir: paths.newBin,
+  bin_dir: paths.serviceBin,
   data_dir: upgraded.dataDir,
   ...(config.setting('postgresql.config_dir') && { config_dir: posix.dirname(paths.newConfigFile) }),
 });

@@ -1,0 +1,122 @@
+import { expect, it } from 'vitest';
+import { awaitedApproval, outcomeOf } from '../../../core/index.js';
+import { onMachine } from '../../../lab/machines/machine.js';
+import { runSql } from '../../../lab/machines/majors.js';
+import { machineOf } from '../../../lab/machines/postgres-cluster.js';
+import { lightLoad, startClients } from '../../../lab/patroni/clients.js';
+import { callPatroniApi, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
+import { createInPlaceCluster, powerCycle, upgradeTo18 } from '../../../lab/patroni/in-place.js';
+import type { ServedCluster } from '../../../lab/scenario/patroni.js';
+import { runOn, type ScenarioContext, type ScenarioSetup } from '../../../lab/scenario/run.js';
+import { approve } from '../major.js';
+import { expectNoClientErrors } from '../routers.js';
+import { runLog } from '../upgrade.js';
+
+const file = '/etc/patroni/config.yml';
+const settings = {
+  synchronous_mode_strict: true,
+  postgresql: { parameters: { max_connections: 100, work_mem: '7MB' } },
+};
+const readFiles = () => Promise.all([1, 2, 3].map((machine) => onMachine(machine, `cat ${file}`)));
+const untilApproval = (context: ScenarioContext<ServedCluster>, step: string) =>
+  context.until(`${step} awaits approval`, (state) => awaitedApproval(state)?.step === step);
+
+const setup: ScenarioSetup<ServedCluster> = {
+  async make(where) {
+    const sample = await createInPlaceCluster(where);
+    await callPatroniApi('n1', 'config', settings);
+    const clients = await startClients({ ...lightLoad, pauseMs: 200 });
+    return { ...sample, clients, destroy: () => clients.leave().then(() => sample.destroy()) };
+  },
+  start: (client, cluster) =>
+    client.startInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name, { onFailure: 'rollback' }) }),
+};
+
+async function expectHealthy(sample: ServedCluster, major: number, log: string): Promise<void> {
+  await untilCleanedUp(sample);
+  expect((await versionsOf(sample)).map((version) => parseInt(version))).toEqual([major, major, major]);
+  expect(await callPatroniApi('n1', 'config')).toMatchObject(settings);
+  for (const machine of [1, 2, 3])
+    expect(
+      await runSql(machine, 'postgres', "SELECT name FROM pg_file_settings WHERE sourcefile ~ 'auto.conf$'"),
+    ).toBe('');
+  await expectNoClientErrors(sample.clients, log);
+}
+
+it('upgrades in place under Patroni, which leaves the spare alone after a reboot', async () => {
+  await runOn(setup, {
+    async during(context) {
+      const { client, cluster, sample } = context;
+      await untilApproval(context, 'cutover');
+      await onMachine(2, `chown root ${file}`);
+      await onMachine(3, 'echo PATRONI_POSTGRESQL_BIN_DIR=/usr/lib/postgresql/14/bin >/etc/patroni_env.conf');
+      const refused = JSON.stringify(
+        await client.planInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name) }),
+      );
+      expect(refused).toContain(`chown postgres ${file}`);
+      expect(refused).toContain('PATRONI_UPGRADE_CONFIG');
+      await onMachine(2, `chown postgres ${file}`);
+      await onMachine(3, 'rm /etc/patroni_env.conf');
+
+      await approve(context, 'cutover');
+      const spare = (await untilApproval(context, 'accept')).plan?.inPlace?.layout.spare ?? '';
+      const listFiles = () =>
+        onMachine(machineOf(spare), 'ls -lR --full-time /var/lib/postgresql/14/*fenced');
+      const before = await listFiles();
+      await powerCycle(machineOf(spare));
+      await expect
+        .poll(async () => (await sample.members()).find(({ name }) => name === spare))
+        .toMatchObject({ state: 'stopped', tags: { nostream: true } });
+      await expect
+        .poll(() => onMachine(machineOf(spare), 'journalctl -b -u patroni'))
+        .toContain('system ID is invalid');
+      expect(await listFiles()).toBe(before);
+      await approve(context, 'accept');
+    },
+    async after({ sample }, { state }) {
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
+      await expectHealthy(sample, 18, runLog(state));
+      expect((await readFiles()).join()).not.toMatch(/nostream|create_replica_methods/);
+      expect(
+        await runSql(1, 'postgres', 'SELECT slot_name, active FROM pg_replication_slots ORDER BY 1'),
+      ).toBe('n2|t\nn3|t');
+    },
+  });
+});
+
+it.each([
+  { target: 'primary', binary: 'pg_restore', failure: 'case "$*" in *--dbname*) sleep 5; exit 1 ;; esac' },
+  {
+    target: 'spare',
+    binary: 'postgres',
+    failure: 'case "$*" in *--wal_keep_size*) timeout 2 "$0.real" "$@"; exit 1 ;; esac',
+  },
+] as const)(
+  'rolls back to the $target under Patroni if $binary fails',
+  async ({ target, binary, failure }) => {
+    let original: string[] = [];
+    await runOn(setup, {
+      async during(context) {
+        await untilApproval(context, 'cutover');
+        original = await readFiles();
+        await onMachine(
+          1,
+          `cd /usr/lib/postgresql/18/bin; cp ${binary} ${binary}.real; cat >${binary} <<'X'
+#!/bin/sh
+[ -e /var/lib/postgresql/14/patroni/PG_VERSION ] || ${failure}
+exec "$0.real" "$@"
+X`,
+        );
+        await approve(context, 'cutover');
+      },
+      async after({ sample }, { state }) {
+        expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
+        await expectHealthy(sample, 14, runLog(state));
+        expect((await sample.members()).find(({ role }) => role === 'leader')?.name).toBe(
+          state.plan?.inPlace?.layout[target],
+        );
+        expect(await readFiles()).toEqual(original);
+      },
+    });
+  },
+);
