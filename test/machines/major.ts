@@ -84,7 +84,7 @@ export async function upgradeUnderPatroni(
 
 /** Waits until the run state satisfies `predicate`. Fails immediately if the run is blocked first. */
 export async function waitForState(
-  context: ScenarioContext<MajorPair>,
+  context: ScenarioContext<Sample>,
   description: string,
   predicate: (state: RunState) => boolean,
 ): Promise<RunState> {
@@ -95,7 +95,7 @@ export async function waitForState(
   return state;
 }
 
-export const waitForApproval = (context: ScenarioContext<MajorPair>, step: string): Promise<RunState> =>
+export const waitForApproval = (context: ScenarioContext<Sample>, step: string): Promise<RunState> =>
   waitForState(context, `it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
 export async function approve(context: ScenarioContext<Sample>, ...steps: readonly string[]): Promise<void> {

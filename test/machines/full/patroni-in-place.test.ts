@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { awaitedApproval, outcomeOf } from '../../../core/index.js';
+import { outcomeOf } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
@@ -7,8 +7,8 @@ import { lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import { callPatroniApi, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
 import { createInPlaceCluster, powerCycle, upgradeTo18 } from '../../../lab/patroni/in-place.js';
 import type { ServedCluster } from '../../../lab/scenario/patroni.js';
-import { runOn, type ScenarioContext, type ScenarioSetup } from '../../../lab/scenario/run.js';
-import { approve } from '../major.js';
+import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
+import { approve, waitForApproval } from '../major.js';
 import { expectNoClientErrors } from '../routers.js';
 import { runLog } from '../upgrade.js';
 
@@ -18,8 +18,6 @@ const settings = {
   postgresql: { parameters: { max_connections: 100, work_mem: '7MB' } },
 };
 const readFiles = () => Promise.all([1, 2, 3].map((machine) => onMachine(machine, `cat ${file}`)));
-const untilApproval = (context: ScenarioContext<ServedCluster>, step: string) =>
-  context.until(`${step} awaits approval`, (state) => awaitedApproval(state)?.step === step);
 
 const setup: ScenarioSetup<ServedCluster> = {
   async make(where) {
@@ -47,7 +45,7 @@ it('upgrades in place under Patroni, which leaves the spare alone after a reboot
   await runOn(setup, {
     async during(context) {
       const { client, cluster, sample } = context;
-      await untilApproval(context, 'cutover');
+      await waitForApproval(context, 'cutover');
       await onMachine(2, `chown root ${file}`);
       await onMachine(3, 'echo PATRONI_POSTGRESQL_BIN_DIR=/usr/lib/postgresql/14/bin >/etc/patroni_env.conf');
       const refused = JSON.stringify(
@@ -59,7 +57,7 @@ it('upgrades in place under Patroni, which leaves the spare alone after a reboot
       await onMachine(3, 'rm /etc/patroni_env.conf');
 
       await approve(context, 'cutover');
-      const spare = (await untilApproval(context, 'accept')).plan?.inPlace?.layout.spare ?? '';
+      const spare = (await waitForApproval(context, 'accept')).plan?.inPlace?.layout.spare ?? '';
       const listFiles = () =>
         onMachine(machineOf(spare), 'ls -lR --full-time /var/lib/postgresql/14/*fenced');
       const before = await listFiles();
@@ -97,7 +95,7 @@ it.each([
     let original: string[] = [];
     await runOn(setup, {
       async during(context) {
-        await untilApproval(context, 'cutover');
+        await waitForApproval(context, 'cutover');
         original = await readFiles();
         await onMachine(
           1,
