@@ -48,12 +48,12 @@ export const majorUpgradeCodes: Codes = {
   PG_APPLY_AS_SUPERUSER: {
     means:
       'After the cutover, a source older than PostgreSQL 16 applies replicated rows with superuser privileges. Its check constraints, generated columns or indexes would then run code controlled by non-superusers with those privileges.',
-    help: 'Review the functions listed in the message, and acknowledge the risk if you trust them. Otherwise, drop the objects that use them and recreate the objects after finalization.',
+    help: 'Review the functions listed in the message, and acknowledge the risk if you trust them. Otherwise, upgrade with `--method pg-upgrade`.',
     accept: 'apply-as-superuser',
   },
   PG_FULL_IDENTITY_SCANS: {
     means:
-      'A source older than PostgreSQL 16 has a table larger than 8 MiB with `REPLICA IDENTITY FULL`. After the cutover, reverse replication scans this table sequentially for every updated or deleted row, which delays commits on the target.',
+      'A table larger than 8 MiB replicates with `REPLICA IDENTITY FULL`, and either it has no usable B-tree index or the source is older than PostgreSQL 16. Replication scans this table sequentially for every updated or deleted row, which delays commits after the cutover.',
     help: 'Add a primary key and use it as the replica identity. If rows are rarely updated or deleted, you can acknowledge the risk instead.',
     accept: 'full-identity-scans',
   },
@@ -96,11 +96,11 @@ export const majorUpgradeCodes: Codes = {
   PG_DESTINATION_NOT_EMPTY: {
     means:
       'The target database contains objects, such as tables, schemas, functions, types, extensions, publications, event triggers or large objects. With `copy.from: standby`, this code means that a target node is running or its data directory is not empty.',
-    help: 'Use a newly initialized cluster, or drop the listed objects. With `copy.from: standby`, stop the target node and move the contents of its data directory elsewhere.',
+    help: 'Use a newly initialized cluster, or an empty database. With `copy.from: standby`, stop the target node and move the contents of its data directory elsewhere.',
   },
   PG_LOCALE: {
     means: 'The source and target databases differ in encoding, locale or locale provider.',
-    help: 'Recreate the target database with the `CREATE DATABASE` statement shown in the message.',
+    help: 'Rename the target database, and create another with the `CREATE DATABASE` statement shown in the message.',
   },
   PG_NO_UTF8: {
     means:
@@ -150,17 +150,17 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_NO_REPLICA_IDENTITY: {
     means:
-      'Some tables have no usable replica identity, because the primary key is missing, deferrable or invalid, or the identity is `NOTHING`. `UPDATE` and `DELETE` would fail on these tables once they are published.',
-    help: 'Add a primary key to each listed table, or set `REPLICA IDENTITY FULL`.',
+      'A table has no usable replica identity, because it was created or altered after the upgrade started. `UPDATE` and `DELETE` fail on such a table while it is published.',
+    help: 'On both clusters, set `REPLICA IDENTITY USING INDEX` with a unique index on `NOT NULL` columns, or `REPLICA IDENTITY FULL`.',
   },
   PG_INCOMPARABLE_ROWS: {
     means:
-      'A table with `REPLICA IDENTITY FULL` has a column whose type has no equality operator, such as `json` or `point`. Logical replication cannot apply updates or deletes to this table.',
-    help: 'Use a primary key as the replica identity, or change the column type, for example from `json` to `text`.',
+      'A table that replicates with `REPLICA IDENTITY FULL` has a column whose type has no equality operator, and rollgate cannot supply one. An example is `xml`. Logical replication cannot apply updates or deletes to this table.',
+    help: 'Use a primary key as the replica identity.',
   },
   PG_LOOSE_IDENTITY: {
     means:
-      'A table with `REPLICA IDENTITY FULL` has a column in which distinct values can compare as equal, such as 1.0 and 1.00. A replicated update or delete could affect the wrong row. This applies to `numeric` without a scale, `float`, `interval`, `jsonb` and `citext`.',
+      'A table that replicates with `REPLICA IDENTITY FULL` has a column in which distinct values can compare as equal, such as 1.0 and 1.00. A replicated update or delete could affect the wrong row. This applies to `numeric` without a scale, `float`, `interval`, `jsonb` and `citext`.',
     help: 'Use a primary key as the replica identity. If the table has no ambiguous rows, or they are never updated or deleted, you can acknowledge the risk instead.',
     accept: 'loose-identity',
   },
@@ -181,8 +181,8 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_CODE_OF_OTHERS: {
     means:
-      'A function owned by a non-superuser would run with superuser privileges during the upgrade. This applies to functions used by a domain, operator, range type or cast. It also applies to functions in a check constraint, generated column, index, statistics object or partition key in any of three cases: a superuser owns the table, the call has no column argument, or the function is written in SQL. PostgreSQL can run such functions whenever it plans a query on the table.',
-    help: 'Review the function and transfer its ownership to a superuser, or drop the objects that use it.',
+      'A function owned by a non-superuser could run with superuser privileges during the upgrade. Either a superuser owns the table that uses the function, or PostgreSQL can call the function while it restores the schema or plans a query, for example because all arguments are constants. The message gives the reason for each object.',
+    help: "If a superuser owns the table, transfer the table to the function's owner. Otherwise, review the function and transfer it to a superuser until finalization.",
   },
   PG_CODE_BY_OWNERS_RIGHTS: {
     means:
@@ -240,7 +240,7 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_EXTENSION_MISSING: {
     means: 'An extension that the source database uses is not available on the target cluster.',
-    help: 'Install the extension package on every target node, or drop the extension on the source.',
+    help: 'Install the extension package on every target node.',
   },
   PG_EXTENSION_VERSION: {
     means:
@@ -284,7 +284,7 @@ export const majorUpgradeCodes: Codes = {
   PG_OTHER_DATABASES: {
     means:
       'Other databases in the source cluster contain tables, views, functions or large objects. A major upgrade migrates only the database in `settings.database`.',
-    help: 'Migrate the other databases separately and then drop them on the source, or acknowledge that they remain on the source. The role in `settings.user` can still write to them after the cutover.',
+    help: 'Upgrade all databases with `--method pg-upgrade`, or acknowledge that the other databases remain on the source. The role in `settings.user` can still write to them after the cutover.',
     accept: 'other-databases',
   },
   PG_ROLES_DIFFER: {
@@ -299,8 +299,8 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_DEFAULT_TABLESPACE: {
     means:
-      'The source database has a custom default tablespace, but the target database uses `pg_default`, which may be on a smaller disk.',
-    help: 'Move the target database with `ALTER DATABASE … SET TABLESPACE`, or acknowledge the risk.',
+      'The default tablespace of the source database does not exist on the target. The tables would be created in `pg_default`, which may be on a smaller disk.',
+    help: 'Create the tablespace on the target, or acknowledge the risk.',
     accept: 'default-tablespace',
   },
   PG_SETTINGS_UNKNOWN: {
@@ -348,7 +348,7 @@ export const majorUpgradeCodes: Codes = {
   PG_NOT_CARRIED: {
     means:
       'A table was created during the upgrade by bypassing the event trigger with which rollgate blocks DDL. The table is neither replicated nor validated.',
-    help: "Save the table's rows, drop the table, and recreate it after finalization.",
+    help: 'Roll back and start the upgrade again. If the table has rows on the target, first copy them to the source.',
   },
   WRITE_PAUSE_TOO_SHORT: {
     means:

@@ -17,6 +17,7 @@ import { databaseFact } from './role-settings.js';
 import { rolesFact } from './roles.js';
 import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
+import { restoreTablespace } from './tablespace.js';
 
 /*
  * The last step in rolling back a major upgrade, also run by `rollgate major discard`. The first matching
@@ -80,6 +81,7 @@ export const createDiscard =
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
     await emptyDestination(destination, ctx);
     await destination.withClient(endReadOnlySessions);
+    await restoreTablespace(sessions, destination, ctx);
     await removeUpgradeObjects(sessions, destination, ctx);
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };

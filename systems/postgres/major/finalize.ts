@@ -26,6 +26,7 @@ import { readSideState } from './cutover/side-state.js';
 import { removeDdlGuard } from './ddl-guard.js';
 import { restoreForcedRls } from './row-security.js';
 import { stopStream } from './stream/stream.js';
+import { restoreIdentities } from './identity/override.js';
 
 /*
  * Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback.
@@ -101,8 +102,9 @@ async function releaseAllHeld({ withClient }: Server): Promise<void> {
 }
 
 /**
- * Restores forced row security, then removes the inactive fence triggers, the DDL guard, the held snapshots
- * and finally the bookkeeping schema from a cluster. Replication must already be stopped. Idempotent.
+ * Restores forced row security and the replica identities, then removes the inactive fence triggers, the DDL
+ * guard, the held snapshots and finally the bookkeeping schema from a cluster. Replication must already be
+ * stopped. Idempotent.
  */
 export async function removeUpgradeObjects(
   sessions: Sessions,
@@ -110,6 +112,7 @@ export async function removeUpgradeObjects(
   ctx: EffectContext,
 ): Promise<void> {
   await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
+  await restoreIdentities(server, ctx);
   // A retired source keeps its fence.
   if (!(await server.withClient((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))
     await dropFenceTriggers(server, ctx);
@@ -144,7 +147,7 @@ export async function requireClean(
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
     `could not clean up an unreachable cluster: ${unreachable.message}`,
-    'Retry when the cluster is reachable. If it is permanently lost, no action is needed, because the other cluster was cleaned up. The following may remain on the unreachable cluster: roles set to NOLOGIN, the schema rollgate_migration, the rollgate_ddl_guard event triggers, and slots, publications and subscriptions whose names start with rollgate_forward, rollgate_back or rollgate_look.',
+    'Retry when the cluster is reachable. If it is permanently lost, no action is needed, because the other cluster was cleaned up. The following may remain on the unreachable cluster: roles set to NOLOGIN, temporary replica identities, the schema rollgate_migration, the rollgate_ddl_guard event triggers, and slots, publications and subscriptions whose names start with rollgate_forward, rollgate_back or rollgate_look.',
     { cause: unreachable },
   );
 }

@@ -41,6 +41,7 @@ import {
 import { tableChecks } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
 import { targetOnlySuperusers } from './superusers.js';
+import { identityNotes } from './identity/override.js';
 
 /*
  * Gathers the facts for the plan of a major upgrade from a source to a target cluster (`destination`). An
@@ -85,6 +86,7 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
         notes: [
           ...(await superuserNotes(source, destination)),
           ...(await receiverNotes(source)),
+          ...(await identityNotes(source.client)),
           ...(await synchronousNotes(source, destination)),
         ],
         routineNotes: await fenceNotes(source, destination),

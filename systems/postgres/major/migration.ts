@@ -4,6 +4,7 @@ import {
   messageOf,
   type MigrationFacet,
   type Pair,
+  receiverOf,
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
@@ -41,6 +42,10 @@ import { createListTables } from './tables.js';
 import { createCut } from './validation/cut.js';
 import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
+import { addEqualityOperators } from './identity/equality.js';
+import { copyIdentityRecord, overrideIdentities } from './identity/override.js';
+import { pairPrimaries } from './servers.js';
+import { moveToSourceTablespace } from './tablespace.js';
 
 /*
  * The workflow calls these operations roughly in this order:
@@ -103,6 +108,8 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       // Create the write probe's role before the DDL guard, which would reject its grants.
       await createProbeRole(sessions, pair.source);
       await prepareClusters(sessions, pair, ctx);
+      if (!(await withClient(isSchemaCopied)))
+        await moveToSourceTablespace(sessions, await pairPrimaries(sessions, pair), ctx);
     },
     exportAt: createExport({ sessions, walLimit }),
     tables: createListTables(sessions),
@@ -115,6 +122,9 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     copyRange: (pair, cut, range, ctx) => failOnFullDisk(pair, () => copyRange(pair, cut, range, ctx)),
     ...stream,
     async startStream(pair, direction, options, ctx) {
+      const servers = await pairPrimaries(sessions, pair);
+      if (direction === 'forward') await copyIdentityRecord(servers);
+      await servers[receiverOf(direction)].withClient(addEqualityOperators);
       await stream.startStream(pair, direction, options, ctx);
       // Reverse replication cannot replicate DDL, so block it before clients reach the target.
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
@@ -159,8 +169,8 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
 }
 
 /**
- * Creates the bookkeeping schema on both clusters, records the target's superusers and blocks DDL on the
- * source.
+ * Creates the bookkeeping schema on both clusters, records the target's superusers, and then blocks DDL and
+ * sets the missing replica identities on the source.
  */
 export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
@@ -169,6 +179,7 @@ export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: Effec
   await createBookkeeping(sessions, pair.destination, isLegacy);
   await recordSuperusers(sessions, pair.destination);
   await setDdlGuard(sessions, pair.source, ctx);
+  await overrideIdentities(await locatePrimary(sessions, pair.source), ctx);
 }
 
 /**

@@ -17,6 +17,7 @@ import { dumpSchema, type DumpSection } from './pg-dump.js';
 import { applyConnectionLimit } from './role-settings.js';
 import { copyRoles } from './roles.js';
 import { suspendForcedRls } from './row-security.js';
+import { readExtensionOwners, setExtensionOwners, withExtensionCreator } from './extension-owners.js';
 
 /*
  * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
@@ -36,8 +37,9 @@ export const postData = 'post-data';
 
 /**
  * Keeps the user's event triggers from firing for the restore. The setting exists in PostgreSQL 17 and later.
+ * A bitmap scan that validates a foreign key could run a user's index predicate as a superuser.
  */
-const settings = { event_triggers: 'off' };
+const settings = { event_triggers: 'off', enable_bitmapscan: 'off' };
 
 /**
  * Copies the roles, then restores the pre-data section in one transaction. The post-data section is dumped at
@@ -71,6 +73,7 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const beforeCopy = [...definitions, ...rest.filter(isValidatedCheck)];
   const afterCopy = rest.filter((statement) => !isValidatedCheck(statement));
   await copyRoles(sessions, pair, ctx);
+  const extensions = await source.withClient(readExtensionOwners);
 
   const progress = { statement: 0, of: beforeCopy.length };
   const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
@@ -80,9 +83,11 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       await requireEmpty({ client, cluster: pair.destination, node: destination.node });
       if (!hasPublic) await client.query('DROP SCHEMA IF EXISTS public');
       for (const statement of beforeCopy.filter(isUserStatement)) {
-        await apply(client, statement, destination.node);
+        const sql = await withExtensionCreator(client, statement.sql, extensions);
+        await apply(client, { ...statement, sql }, destination.node);
         progress.statement += 1;
       }
+      await setExtensionOwners(client, extensions);
       // Rows are loaded as the table owner, which forced row security would prevent. The fence keeps clients
       // from writing to the new tables until the cutover.
       await suspendForcedRls(client);

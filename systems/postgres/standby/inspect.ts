@@ -44,6 +44,7 @@ import {
 } from './target-node.js';
 import { slotsFor } from './slots.js';
 import { readHostState } from './work.js';
+import { identityNotes } from '../major/identity/override.js';
 
 /**
  * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
@@ -134,6 +135,7 @@ async function inspect(
     notes: [
       ...wal.notes,
       ...(await receiverNotes(source)),
+      ...(await identityNotes(source.client)),
       ...(libcMismatches.length === 0
         ? []
         : [

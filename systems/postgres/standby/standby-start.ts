@@ -14,6 +14,8 @@ import type { StandbyDependencies } from './target-node.js';
 import { slotsFor } from './slots.js';
 import { createPromote, createStart, createUpgrade } from './upgrade.js';
 import { createDiscard } from './wipe.js';
+import { overrideIdentities } from '../major/identity/override.js';
+import { requireTrustedCode } from '../major/obstacles/code.js';
 
 /**
  * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
@@ -49,13 +51,15 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       // schema changes during the upgrade, also covers roles and grants.
       await createProbeRole(sessions, source);
       await setDdlGuard(sessions, source, ctx);
+      await requireTrustedCode(sessions, source);
+      await overrideIdentities(await locatePrimary(sessions, source), ctx);
     },
     follow: createFollow(deps),
     promote: createPromote(deps),
     upgrade: createUpgrade(deps),
     start: createStart(deps),
     checkIndexes: createCheckIndexes(sessions),
-    // pg_upgrade preserves no statistics before version 18, and never extended statistics.
+    // The upgraded cluster has no planner statistics.
     async gatherStatistics({ destination }, ctx) {
       const primary = await locatePrimary(sessions, destination);
       await longSession(primary, ctx, { name: 'statistics' }, (client) => client.query('ANALYZE'));

@@ -4,8 +4,8 @@
 # renames it to the data directory. A repeated call skips the completed phases. The script prints the settings
 # that the new version does not recognize.
 #
-# In addition to the environment of new.sh, upgrade.ts passes `$JOBS` for pg_upgrade, the psql script
-# `$FENCE_SQL`, and the query `$LOGINS_SQL`, which lists the roles that the fence sets to NOLOGIN.
+# In addition to the environment of new.sh, upgrade.ts passes `$JOBS` and `$NO_STATISTICS` for pg_upgrade, the
+# psql script `$FENCE_SQL`, and the query `$LOGINS_SQL`, which lists the roles that the fence sets to NOLOGIN.
 data_dir=$1 superuser=$2; shift 2
 . ./new.sh
 has_state "$promoted_file" || fail 'the standby has not been promoted'
@@ -18,7 +18,7 @@ if ! has_state "$upgraded_file"; then
   if [ "$(control_value "$old_bin" "$clone_dir" 'Database cluster state')" != 'shut down' ]; then
     start_server "$old_bin" "$clone_dir"; await_sql_condition true; stop_server "$clone_dir"
   fi
-  run_initdb "$superuser" "$@"; run_pg_upgrade "$superuser" --jobs "$JOBS"; write_state "$upgraded_file" yes
+  run_initdb "$superuser" "$@"; run_pg_upgrade "$superuser" --jobs "$JOBS" ${NO_STATISTICS:+--no-statistics}; write_state "$upgraded_file" yes
 fi
 
 # Fence the new cluster. Record the roles first, because the query no longer finds them afterward.

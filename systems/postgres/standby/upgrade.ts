@@ -42,6 +42,7 @@ import { newClusterInput, unknownSettingNotes } from './new-data.js';
 import { requireTargetNode, type StandbyDependencies, findTargetVersion } from './target-node.js';
 import { dropSlots, slotFor } from './slots.js';
 import { readHostState, recordOnHost, runStandbyJob } from './work.js';
+import { readExtensionOwners, setExtensionOwners } from '../major/extension-owners.js';
 
 /*
  * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
@@ -166,6 +167,8 @@ export const createUpgrade =
       env: {
         ...env,
         JOBS: String(jobs),
+        // Importing statistics would run the users' domain constraints as a superuser. ANALYZE follows anyway.
+        NO_STATISTICS: parseInt(target.version, 10) >= 18 ? 'yes' : '',
         LOGINS_SQL: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${fencedRoles}`,
         // The fence must be active before the server first listens for clients.
         FENCE_SQL: [
@@ -249,6 +252,7 @@ export const createStart =
       );
     }
     await createBookkeeping(sessions, destination);
+    const extensions = await onPrimary(sessions, pair.source, readExtensionOwners);
     // Record the roles that the fence set to NOLOGIN in the bookkeeping table. A retry finds the entry and stops.
     await onPrimary(sessions, destination, (client) =>
       transaction(client, async () => {
@@ -256,6 +260,7 @@ export const createStart =
         await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
         // FORCE ROW LEVEL SECURITY would stop logical replication, which applies rows as the table owner.
         await suspendForcedRls(client);
+        await setExtensionOwners(client, extensions);
         await fenceIdleDatabase(client, destination);
       }),
     );

@@ -2,9 +2,10 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
 import { fencedSetting, fenceSchema, guardBypassSetting, bypassDdlGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { queryValues, hasRollgateSchema, pollUntilEmpty } from '../../server/query.js';
+import { hasRollgateSchema } from '../../server/query.js';
 import { isExtensionMember, isUserSchema, ownerComment, relationName } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
+import { alterEachTable, alteringSession } from '../alter-tables.js';
 
 /*
  * Manages the table triggers that reject writes on the inactive cluster of a major upgrade (the method
@@ -70,43 +71,7 @@ export const createTriggersStatement = `DO $$
     FOR pending IN ${unfencedTables} LOOP EXECUTE pending.statement; END LOOP;
   END $$`;
 
-/** Clients queue behind a lock request, so it is abandoned quickly. Autovacuum yields after `deadlock_timeout`. */
-const session = {
-  name: 'fence triggers',
-  settings: {
-    lock_timeout: '100ms',
-    deadlock_timeout: '20ms',
-    synchronous_commit: 'local',
-    session_replication_role: 'replica',
-  },
-};
-
-/**
- * Runs the statements that `pending` selects, each in its own transaction, and repeats those that did not get their lock.
- * @returns the tables that were still locked at the timeout
- */
-function alterEachTable(
-  client: ClientBase,
-  pending: string,
-  timeoutMs: number,
-  ctx: EffectContext,
-): Promise<string[]> {
-  const alter = async (): Promise<string[]> => {
-    await client.query(`DO $$
-      DECLARE pending record;
-      BEGIN
-        FOR pending IN ${pending} LOOP
-          BEGIN
-            EXECUTE pending.statement;
-          EXCEPTION WHEN lock_not_available OR deadlock_detected THEN NULL;
-          END;
-          COMMIT;
-        END LOOP;
-      END $$`);
-    return queryValues(client, pending);
-  };
-  return pollUntilEmpty(alter, { timeoutMs, pollMs: 500 }, ctx);
-}
+const session = alteringSession('fence triggers');
 
 /** Creates the triggers while the database serves clients. Idempotent. @throws FENCE_LATE */
 export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: EffectContext): Promise<void> =>

@@ -1,5 +1,5 @@
 import { escapeLiteral } from 'pg';
-import { rollgatePublications } from '../../server/objects.js';
+import { bookkeeping, rollgatePublications } from '../../server/objects.js';
 import { currentDatabaseOid } from '../../server/query.js';
 import { ddlGuard, isExtensionMember, isUserSchema } from '../bookkeeping.js';
 import { withoutFenceSettings } from '../cutover/database-fence.js';
@@ -45,7 +45,7 @@ const catalogQuery = (
          ${aspects({ comment: comment(catalog, 'o.oid'), ...attributes })} || ${options.acl ?? "'{}'"} AS aspects,
          ${options.parsed ?? 'NULL::jsonb'} AS parsed
     FROM ${catalog} o, pg_identify_object('${catalog}'::regclass, o.oid, 0) i
-   WHERE ${isUserObject(catalog, 'o.oid')} AND ${options.where ?? 'true'}`;
+   WHERE ${isUserObject(catalog, 'o.oid')} AND i.schema IS DISTINCT FROM '${bookkeeping}' AND ${options.where ?? 'true'}`;
 
 /**
  * Returns SQL for the locale of a non-libc collation `o`. PostgreSQL 16 and later store ICU locales as
@@ -201,8 +201,8 @@ const publications: DefinitionQuery = ({ local }) =>
 
 /**
  * The target installs the default version of each extension, which the preflight checks have already compared
- * with the source's. Only a third version is a difference. Owners are not compared, because they cannot be
- * changed and rollgate's role creates the target's extensions.
+ * with the source's. Only a third version is a difference. Owners are not compared, because an upgrade that
+ * an earlier release started has not preserved them.
  */
 const extensions: DefinitionQuery = () => `
   SELECT NULL AS parent, 'extension ' || quote_ident(e.extname) AS object,

@@ -11,6 +11,8 @@ import {
   inspectPrimary,
 } from './check.js';
 import { triggerCheck } from './objects.js';
+import { called, mayRunAnything, typeParts } from './expressions.js';
+import { privilegedCodeCheck } from './privileged-code.js';
 
 /*
  * Preflight checks for the code that runs when a row is written: check constraints, domains, generated
@@ -22,128 +24,8 @@ import { triggerCheck } from './objects.js';
  * waives it. The DDL guard is the set of event triggers that freezes the schema during the upgrade.
  */
 
-/** A FROM clause for the columns (`a`) of the user's tables (`c`). */
-export const userColumns = `${userTables} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped`;
-
-/**
- * The CTE `parts`, which pairs each column type (`root`) with itself and every type nested in it (`oid`).
- * `rngmultitypid` is read through JSON because PostgreSQL 13 has no multiranges.
- */
-export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
-   SELECT DISTINCT a.atttypid, a.atttypid FROM ${userColumns}
-   UNION
-   SELECT p.root, d.oid FROM parts p JOIN pg_type t ON t.oid = p.oid CROSS JOIN LATERAL (
-     SELECT t.typbasetype AS oid WHERE t.typtype = 'd'
-     UNION ALL
-     SELECT t.typelem WHERE t.typcategory = 'A'
-     UNION ALL
-     SELECT r.rngsubtype FROM pg_range r WHERE t.typtype IN ('r', 'm') AND t.oid IN (r.rngtypid, (to_jsonb(r) ->> 'rngmultitypid')::oid)
-     UNION ALL
-     SELECT a.atttypid FROM pg_attribute a
-      WHERE t.typtype = 'c' AND a.attrelid = t.typrelid AND a.attnum > 0 AND NOT a.attisdropped) d)`;
-
-/**
- * SQL patterns for a stored expression tree. The first matches a call of function `f`. The second matches a
- * call with a column argument, which cannot be evaluated without a row.
- */
-const calls = "':(?:op)?funcid ' || f.oid || ' '";
-const callsForRow = `${calls} || '[^{}()]*:args \\((?:\\{CONST [^{}]*\\} )*\\{(?:RELABELTYPE :arg \\{)?(?:VAR|COERCETODOMAINVALUE) '`;
-const countMatches = (pattern: string): string =>
-  `(SELECT count(*) FROM regexp_matches(r.tree, ${pattern}, 'g'))`;
-
-/**
- * Defines two CTEs. `runs` lists each stored expression (`tree`) of a `relation` with its `pg_depend`
- * address: table checks, domain checks, generated columns, indexes, extended statistics and partition keys,
- * in that order. `called` lists each `function` that these call directly. `early` means that merely planning
- * a query on the table may run it, because it is an SQL function, has a call in an argument default, or is
- * called without a column argument. https://www.postgresql.org/docs/18/catalog-pg-depend.html
- */
-const called = `${typeParts},
-   runs(relation, classid, objid, objsubid, tree) AS (
-     SELECT k.conrelid, 'pg_constraint'::regclass, k.oid, 0, k.conbin::text FROM pg_constraint k WHERE k.contype = 'c'
-     UNION ALL
-     SELECT a.attrelid, 'pg_constraint'::regclass, k.oid, 0, k.conbin::text
-       FROM pg_attribute a JOIN parts p ON p.root = a.atttypid JOIN pg_constraint k ON k.contypid = p.oid WHERE a.attnum > 0
-     UNION ALL
-     -- Before 15 it is the column that depends on what its expression calls.
-     SELECT d.adrelid, o.*, d.adbin::text
-       FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum,
-            LATERAL (VALUES ('pg_attrdef'::regclass, d.oid, 0), ('pg_class'::regclass, d.adrelid, d.adnum)) o
-      WHERE a.attgenerated <> ''
-     UNION ALL
-     SELECT i.indrelid, 'pg_class'::regclass, i.indexrelid, 0, concat(i.indexprs, i.indpred) FROM pg_index i
-     UNION ALL
-     SELECT s.stxrelid, 'pg_statistic_ext'::regclass, s.oid, 0, to_jsonb(s) ->> 'stxexprs' FROM pg_statistic_ext s
-     UNION ALL
-     SELECT c.oid, 'pg_class'::regclass, a.relid, 0, p.partexprs::text
-       FROM pg_class c CROSS JOIN pg_partition_ancestors(c.oid) a JOIN pg_partitioned_table p ON p.partrelid = a.relid
-      WHERE c.relkind = 'p' OR c.relispartition),
-   called(relation, function, early) AS (
-     SELECT r.relation, f.oid, bool_or(f.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countMatches(callsForRow)} < greatest(1, ${countMatches(calls)}))
-       FROM runs r
-       JOIN pg_depend d ON d.classid = r.classid AND d.objid = r.objid AND d.objsubid = r.objsubid
-        AND d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
-      -- OFFSET 0 forces one index lookup per dependency. Otherwise the planner can compare each with every function.
-      CROSS JOIN LATERAL (
-        SELECT f.oid, f.proargdefaults, l.lanname FROM pg_proc f JOIN pg_language l ON l.oid = f.prolang
-         WHERE f.oid = CASE WHEN d.refclassid = 'pg_proc'::regclass THEN d.refobjid
-                            ELSE (SELECT oprcode FROM pg_operator WHERE oid = d.refobjid) END OFFSET 0) f
-      GROUP BY 1, 2)`;
-
 /** A FROM clause that joins the user's tables (`c`) with {@link called}. */
 const callers = `${userTables} JOIN called ON called.relation = c.oid`;
-
-/**
- * An SQL condition that matches functions (`f`) that may have side effects or run a caller's query or view,
- * as the XML export functions and some extension functions do.
- * https://www.postgresql.org/docs/18/functions-xml.html#FUNCTIONS-XML-MAPPING
- */
-const mayRunAnything = `(f.provolatile = 'v' OR (f.provolatile = 's'
-  AND (f.pronamespace <> 'pg_catalog'::regnamespace OR f.proname ~ '_to_xml')))`;
-
-/**
- * Selects code that non-superusers control and that would run as a superuser, either because a superuser owns
- * the table or because querying the table is enough to run it.
- */
-const untrustedCode = `${called}
-   SELECT ${relationName} AS name, f.oid::regprocedure::text AS function
-     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND c.relkind IN ('r', 'p') AND ${isUserSchema('n.nspname')}
-     JOIN called ON called.relation = c.oid JOIN pg_roles o ON o.oid = c.relowner
-     JOIN pg_proc f ON f.oid = called.function JOIN pg_roles w ON w.oid = f.proowner AND NOT w.rolsuper
-    WHERE o.rolsuper OR called.early
-   -- The server calls these wherever it computes a value or estimates how many there are.
-   UNION
-   SELECT 'domain ' || t.oid::regtype, f.oid::regprocedure::text
-     FROM pg_constraint k JOIN pg_type t ON t.oid = k.contypid JOIN pg_roles o ON o.oid = t.typowner
-    CROSS JOIN regexp_matches(k.conbin::text, ':(?:op)?funcid ([0-9]+)', 'g') m
-     JOIN pg_proc f ON f.oid = m[1]::oid JOIN pg_roles w ON w.oid = f.proowner
-    WHERE NOT w.rolsuper OR (NOT o.rolsuper AND ${mayRunAnything})
-   UNION
-   SELECT 'operator ' || p.oid::regoperator, f.oid::regprocedure::text
-     FROM pg_operator p JOIN pg_proc f ON f.oid = p.oprcode JOIN pg_roles w ON w.oid = f.proowner JOIN pg_roles o ON o.oid = p.oprowner
-    WHERE NOT w.rolsuper OR (NOT o.rolsuper AND ${mayRunAnything})
-   UNION
-   SELECT 'range ' || r.rngtypid::regtype, f.oid::regprocedure::text
-     FROM pg_range r JOIN pg_proc f ON f.oid IN (r.rngsubdiff, r.rngcanonical) JOIN pg_roles w ON w.oid = f.proowner AND NOT w.rolsuper
-   UNION
-   SELECT 'foreign key ' || quote_ident(k.conname), f.oid::regprocedure::text
-     FROM pg_constraint k JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey)
-     JOIN parts p ON p.root = a.atttypid JOIN pg_cast x ON x.castsource = p.oid AND x.castcontext = 'i'
-     JOIN pg_proc f ON f.oid = x.castfunc JOIN pg_roles w ON w.oid = f.proowner AND NOT w.rolsuper
-    WHERE k.contype = 'f'
-    ORDER BY 1, 2`;
-
-const untrustedCodeCheck = (server: Inspected): UpgradeCheck =>
-  rowCheck<{ name: string; function: string }>(
-    server,
-    'for functions that would run with superuser privileges',
-    untrustedCode,
-    (first, rows) => ({
-      code: 'PG_CODE_OF_OTHERS',
-      message: `objects on ${serverLabel(server)} would run code as a superuser although non-superusers control that code, which allows privilege escalation: ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
-      remedy: `Review the function and run ALTER FUNCTION ${first.function} OWNER TO <superuser>; or drop the objects that use it. If a superuser owns the table and the function takes a column as an argument, you can transfer the table to a non-superuser instead.`,
-    }),
-  );
 
 /**
  * Repeats the privilege escalation checks on the source, to catch objects created after planning. Call it
@@ -152,7 +34,7 @@ const untrustedCodeCheck = (server: Inspected): UpgradeCheck =>
  */
 export const requireTrustedCode = (sessions: Sessions, source: ClusterSpec): Promise<void> =>
   inspectPrimary(sessions, 'source', source, async (server) => {
-    const obstacle = (await untrustedCodeCheck(server).run())[0] ?? (await triggerCheck(server).run())[0];
+    const obstacle = (await privilegedCodeCheck(server).run())[0] ?? (await triggerCheck(server).run())[0];
     if (obstacle) throw new RollgateError('SYSTEM_REFUSED', obstacle.message, obstacle.remedy);
   });
 
@@ -176,7 +58,7 @@ export const applyChecks = (source: Inspected): UpgradeCheck[] => {
       (first, rows) => ({
         code: 'PG_APPLY_AS_SUPERUSER',
         message: `after the cutover, ${serverLabel(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
-        remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, drop the constraints, generated columns or indexes that use it, and recreate them after finalization.`,
+        remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, upgrade with --method pg-upgrade, which does not replicate rows.`,
         acceptAs: 'apply-as-superuser',
       }),
     ),
@@ -252,7 +134,7 @@ const hashedEnums = `${typeParts}
 export function codeChecks(server: Inspected): UpgradeCheck[] {
   const label = serverLabel(server);
   return [
-    untrustedCodeCheck(server),
+    privilegedCodeCheck(server),
     rowCheck<{ name: string; function: string; word: string }>(
       server,
       'for functions that depend on search_path',

@@ -3,7 +3,7 @@ import { type ClusterSpec, listed, messageOf, type Obstacle, type Side } from '.
 import { ifReachable, isUnreachable, locatePrimary, type Server } from '../../server/primary.js';
 import { queryValues, yieldsRows, queryRow, queryRows } from '../../server/query.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
-import { isUserSchema } from '../bookkeeping.js';
+import { isExtensionMember, isUserSchema } from '../bookkeeping.js';
 import { findNonUtf8Objects } from '../definitions/definitions.js';
 import {
   type Inspected,
@@ -90,7 +90,7 @@ export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): Upgr
           code: 'PG_UNKNOWN',
           node: server.node,
           message: `could not inspect database ${name} on ${serverLabel(server)}: ${messageOf(error)}`,
-          remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
+          remedy: `Allow rollgate's role to connect to database ${name}.`,
         });
       }
     }
@@ -100,20 +100,24 @@ export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): Upgr
       code: 'PG_OTHER_DATABASES',
       node: server.node,
       message: `only database ${database} is migrated, but other databases on ${serverLabel(server)} also contain user objects: ${listed(used)}`,
-      remedy: `Migrate the other databases first (for example with pg_dump ${used[0] ?? ''}), then remove them with DROP DATABASE. To leave them on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
+      remedy: `To upgrade all databases together, use --method pg-upgrade. To leave the other databases on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
       acceptAs: 'other-databases',
     });
     return obstacles;
   },
 });
 
+/** The objects of extensions such as `pg_stat_statements` count only if they store rows. */
 const hasUserObjects = (sessions: Sessions, server: Inspected, database: string): Promise<boolean> =>
   findsIn(
     sessions,
     server,
     database,
-    `SELECT WHERE EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')})
-             OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace WHERE ${isUserSchema('n.nspname')})
+    `SELECT WHERE EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+                           WHERE c.relkind NOT IN ('i', 'I', 'c') AND CASE WHEN NOT ${isUserSchema('n.nspname')} THEN false
+                             WHEN ${isExtensionMember('pg_class', 'c.oid')} THEN c.relkind <> 'S' AND pg_relation_size(c.oid) > 0 ELSE true END)
+             OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
+                         WHERE ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_proc', 'p.oid')})
              OR EXISTS (SELECT FROM pg_largeobject_metadata)`,
   );
 
@@ -196,7 +200,7 @@ async function localeObstacles(source: Inspected, destination: Inspected): Promi
   return obstacleOn(destination, {
     code: 'PG_LOCALE',
     message: `database ${a.database} on ${serverLabel(source)} and database ${b.database} on ${serverLabel(destination)} differ in encoding or locale: ${details}`,
-    remedy: `Drop the target database and recreate it to match the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
+    remedy: `Rename the target database with ALTER DATABASE … RENAME TO, and create one that matches the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
   });
 }
 

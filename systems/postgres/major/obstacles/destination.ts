@@ -8,6 +8,7 @@ import { isUserObject, parameterAcl } from '../definitions/definition.js';
 import type { Inspected, UpgradeCheck } from './check.js';
 import { majorOf, obstaclesFrom, serverLabel } from './check.js';
 import { roleObstacles } from './roles.js';
+import { hasTablespace, readDatabaseTablespace } from '../tablespace.js';
 
 /*
  * A major upgrade restores the source's schema and rows into a target cluster (`destination`) that the
@@ -43,16 +44,16 @@ async function checkTablespaces(source: Inspected, destination: Inspected): Prom
   }));
 }
 
-/** Tables in the default tablespace of their database do not name it, so they are created in the destination's default. */
+/** The run moves the target database to the source's default tablespace, which must exist. */
 async function checkDefaultTablespace(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
-  const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
-                      WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
+  const wanted = await readDatabaseTablespace(source.client);
+  if (wanted === undefined || (await hasTablespace(destination.client, wanted))) return [];
   // Any dedicated tablespace keeps the tables out of the data directory, so its name may differ.
-  if ((await queryValues<string>(destination.client, statement)).length > 0) return [];
-  return obstaclesFrom(destination, await queryValues<string>(source.client, statement), (name) => ({
+  if ((await readDatabaseTablespace(destination.client)) !== undefined) return [];
+  return obstaclesFrom(destination, [escapeIdentifier(wanted)], (name) => ({
     code: 'PG_DEFAULT_TABLESPACE',
     message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${serverLabel(destination)}`,
-    remedy: `Run CREATE TABLESPACE ${name} LOCATION '…'; on the target. Then run ALTER DATABASE … SET TABLESPACE ${name}; while connected to a different database. To use the data directory instead, use --accept default-tablespace.`,
+    remedy: `Run CREATE TABLESPACE ${name} LOCATION '…'; on the target. rollgate then moves the target database there. To use the data directory instead, use --accept default-tablespace.`,
     acceptAs: 'default-tablespace',
   }));
 }
@@ -160,10 +161,10 @@ async function checkEmpty(server: ConnectedServer): Promise<Obstacle[]> {
        SELECT 6, 'large object ' || oid FROM pg_largeobject_metadata) o ORDER BY rank, name`,
     [rollgatePublications, ddlGuard],
   );
-  return obstaclesFrom(server, names, (first) => ({
+  return obstaclesFrom(server, names, () => ({
     code: 'PG_DESTINATION_NOT_EMPTY',
     message: `database ${settingsOf(server.cluster).database} on ${serverLabel(server)} is not empty: ${listed(names)}`,
-    remedy: `Use a newly initialized cluster, or drop the listed objects (for example, DROP ${first};). To remove objects left by an earlier major upgrade, run rollgate major discard.`,
+    remedy: `Use a newly initialized cluster, or create an empty database and name it in the target's settings.database. To remove objects left by an earlier major upgrade, run rollgate major discard.`,
   }));
 }
 
@@ -202,7 +203,7 @@ async function checkExtensions(source: Inspected, destination: Inspected): Promi
     ...obstaclesFrom(destination, missing, (absent) => ({
       code: 'PG_EXTENSION_MISSING',
       message: `extensions used by the source are not available on ${serverLabel(destination)}: ${listed(missing.map((e) => `${e.name} ${e.version}`))}`,
-      remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node, or run DROP EXTENSION ${escapeIdentifier(absent.name)}; on the source.`,
+      remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node.`,
     })),
     ...obstaclesFrom(destination, incompatible, () => ({
       code: 'PG_EXTENSION_VERSION',

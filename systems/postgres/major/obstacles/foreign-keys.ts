@@ -54,6 +54,8 @@ export const requireNoOrphans = (
   ctx: EffectContext,
 ): Promise<void> =>
   inspectPrimary(sessions, 'source', source, async (server) => {
+    // A bitmap scan can evaluate the predicate of a partial index, which may call a user's function.
+    await server.client.query('SET enable_bitmapscan = off');
     const deadline = Date.now() + totalTimeoutMs;
     for (const key of await queryRows<ForeignKey>(server.client, foreignKeys)) {
       ctx.heartbeat();
@@ -64,7 +66,7 @@ export const requireNoOrphans = (
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `table ${key.table} on ${serverLabel(server)} has orphaned rows that violate foreign key ${key.name}, so the constraint cannot be created on the target`,
-        `Delete or correct the rows returned by this query: ${key.orphan.replace('SELECT FROM', 'SELECT * FROM').replace(' LIMIT 1', '')}; then retry. Alternatively, roll back, recreate the foreign key as NOT VALID, and start the upgrade again.`,
+        `Correct the rows returned by this query: ${key.orphan.replace('SELECT FROM', 'SELECT * FROM').replace(' LIMIT 1', '')}; then retry. Alternatively, roll back, recreate the foreign key as NOT VALID, and start the upgrade again.`,
       );
     }
   });

@@ -4,6 +4,7 @@ import { settingsOf } from '../../server/sessions.js';
 import { isExtensionMember, relationName, userTables } from '../bookkeeping.js';
 import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
 import { majorOf, nameCheck, serverLabel } from './check.js';
+import { usesFullIdentity } from '../identity/choice.js';
 
 /*
  * A major upgrade replicates from the source to a new target cluster (`destination`), and in reverse after
@@ -27,7 +28,8 @@ const largeBytes = 8 * 1024 ** 2;
  */
 export const oldSourceChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   minorCheck(source),
-  ...(majorOf(source) < 16 ? [fullScanCheck(source), caCheck(source, destination)] : []),
+  fullScanCheck(source),
+  ...(majorOf(source) < 16 ? [caCheck(source, destination)] : []),
   ...(majorOf(source) < 14 ? [removedFeaturesCheck(source, destination)] : []),
 ];
 
@@ -69,8 +71,12 @@ const caCheck = (source: Inspected, { cluster }: Inspected): UpgradeCheck => {
   }));
 };
 
+const lookupIndex = `SELECT FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid JOIN pg_am m ON m.oid = x.relam
+  WHERE i.indrelid = c.oid AND m.amname = 'btree' AND i.indpred IS NULL AND i.indkey[0] <> 0`;
+
 /**
- * A subscriber can use an index for REPLICA IDENTITY FULL only in PostgreSQL 16 and later.
+ * A subscriber can use an index for REPLICA IDENTITY FULL only in PostgreSQL 16 and later. In those versions,
+ * a table without an index is reported only if rollgate chooses that identity.
  * https://www.postgresql.org/docs/16/logical-replication-publication.html
  */
 const fullScanCheck = (server: Inspected): UpgradeCheck =>
@@ -78,15 +84,16 @@ const fullScanCheck = (server: Inspected): UpgradeCheck =>
     server,
     'for large tables with REPLICA IDENTITY FULL',
     `SELECT ${relationName} || ' (' || pg_size_pretty(pg_relation_size(c.oid)) || ')' FROM ${userTables}
-      WHERE CASE c.relreplident WHEN 'f' THEN pg_relation_size(c.oid) > $1 END ORDER BY 1`,
+      WHERE CASE WHEN ${usesFullIdentity} AND ($2 OR (c.relreplident <> 'f' AND NOT EXISTS (${lookupIndex})))
+                 THEN pg_relation_size(c.oid) > $1 END ORDER BY 1`,
     (_, names) => ({
       code: 'PG_FULL_IDENTITY_SCANS',
-      message: `${serverLabel(server)} has ${counted(names.length, 'large table')} with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(server)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
+      message: `${serverLabel(server)} has ${counted(names.length, 'large table')} to replicate with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(server)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
       remedy:
         'Run ALTER TABLE … ADD PRIMARY KEY (…), REPLICA IDENTITY DEFAULT; for each table. If rows are rarely updated or deleted, you can instead acknowledge the risk with --accept full-identity-scans.',
       acceptAs: 'full-identity-scans',
     }),
-    [largeBytes],
+    [largeBytes, majorOf(server) < 16],
   );
 
 /** Selects the functions whose arguments changed from `anyarray` to `anycompatiblearray` in PostgreSQL 14. */

@@ -16,7 +16,7 @@ import { type Inspected, type UpgradeCheck, checkFrom, inspectPrimaries } from '
 import { runChecks, nameCheck, obstaclesFrom, serverLabel } from './check.js';
 import { objectChecks } from './objects.js';
 import { identityCheck, checkSuperuser, serverChecks, synchronousChecks } from './server.js';
-import { tableChecks } from './tables.js';
+import { missingIdentityCheck, tableChecks } from './tables.js';
 
 /*
  * In a cutover (direction `forward`), the source is the sender and the target (`destination`) the receiver of
@@ -62,6 +62,7 @@ function checksFor(
   const senderChecks =
     side === senderOf(direction)
       ? [
+          missingIdentityCheck(sender),
           ...tableChecks(sender, receiver),
           ...codeChecks(sender),
           ...objectChecks(sender),
@@ -125,7 +126,7 @@ const replicatedTablesCheck = (sender: Inspected, receiver: Inspected): UpgradeC
     return obstaclesFrom(sender, missing, (first) => ({
       code: 'PG_NOT_CARRIED',
       message: `${serverLabel(sender)} has ${counted(missing.length, 'table')}, probably created during the upgrade, that will not be replicated to ${serverLabel(receiver)}: ${listed(missing)}`,
-      remedy: `Back up the table's rows. Then run DROP TABLE ${first}; on each cluster that has the table, and restore the table after finalization. Alternatively, roll back and start the upgrade again.`,
+      remedy: `Roll back and start the upgrade again, so that ${first} is included. If the table has rows on the target, first copy them to the source with pg_dump --table.`,
     }));
   },
 });

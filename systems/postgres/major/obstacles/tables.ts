@@ -1,10 +1,11 @@
 import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
-import { queryRows } from '../../server/query.js';
 import { relationName, userTables } from '../bookkeeping.js';
-import { typeParts, userColumns } from './code.js';
-import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
+import { typeParts, userColumns } from './expressions.js';
+import type { Inspected, UpgradeCheck } from './check.js';
 import { majorOf, nameCheck, serverLabel, rowCheck } from './check.js';
+import { identityIndex, isReplicated, tablesWithoutIdentity, usesFullIdentity } from '../identity/choice.js';
+import { columnsWithoutEquality, hasTemporaryEquality } from '../identity/equality.js';
 
 /*
  * Table-level preflight checks for a major upgrade. Each reports one blocker if its query returns rows. The
@@ -32,14 +33,6 @@ const withType = ({ name, type }: Column): string => `${name} (${type})`;
 const column = `format('%s.%I', ${relationName}, a.attname) AS name, format_type(a.atttypid, NULL) AS type`;
 
 /**
- * Selects the replica identity index of table `c`. Deferrable, invalid, partial and expression indexes do not
- * qualify. https://www.postgresql.org/docs/18/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
- */
-const identityIndex = `SELECT i.indrelid, i.indkey FROM pg_index i
-  WHERE i.indrelid = c.oid AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL
-    AND ((c.relreplident = 'd' AND i.indisprimary) OR (c.relreplident = 'i' AND i.indisreplident))`;
-
-/**
  * Selects the columns whose built-in type matches the pattern `types`, even inside an array, range or
  * composite type.
  */
@@ -58,26 +51,14 @@ export function tableChecks(
 ): UpgradeCheck[] {
   const label = serverLabel(server);
   return [
-    // https://www.postgresql.org/docs/18/logical-replication-publication.html#LOGICAL-REPLICATION-PUBLICATION-REPLICA-IDENTITY
-    nameCheck(
-      server,
-      'the replica identities',
-      `SELECT ${relationName} FROM ${userTables}
-        WHERE c.relreplident <> 'f' AND NOT EXISTS (${identityIndex}) ORDER BY 1`,
-      (first, names) => ({
-        code: 'PG_NO_REPLICA_IDENTITY',
-        message: `${label} has ${counted(names.length, 'table')} without a usable replica identity, so UPDATE and DELETE would fail once replication starts: ${listed(names)}`,
-        remedy: `Give each table a valid, non-deferrable primary key as its replica identity (ALTER TABLE ${first} ADD PRIMARY KEY (…);). If a table has no unique columns, run: ALTER TABLE ${first} REPLICA IDENTITY FULL;`,
-      }),
-    ),
-    checkFrom(
+    rowCheck<Column>(
       server,
       'the column types of tables with REPLICA IDENTITY FULL',
-      () => incomparableColumns(server),
+      `${typeParts} SELECT DISTINCT ${column} FROM ${columnsWithoutEquality} WHERE NOT ${hasTemporaryEquality} ORDER BY 1`,
       ({ name }, rows) => ({
         code: 'PG_INCOMPARABLE_ROWS',
-        message: `tables with REPLICA IDENTITY FULL on ${label} have columns without a B-tree or hash equality operator, so UPDATE and DELETE cannot be replicated: ${listed(rows.map(withType))}`,
-        remedy: `Run ALTER TABLE ${tableOf(name)} ADD PRIMARY KEY (…); ALTER TABLE ${tableOf(name)} REPLICA IDENTITY DEFAULT; to identify rows by a key. Alternatively, change the column type, for example from json to text.`,
+        message: `tables that replicate with REPLICA IDENTITY FULL on ${label} have columns without a B-tree or hash equality operator, so UPDATE and DELETE cannot be replicated: ${listed(rows.map(withType))}`,
+        remedy: `Run ALTER TABLE ${tableOf(name)} ADD PRIMARY KEY (…); ALTER TABLE ${tableOf(name)} REPLICA IDENTITY DEFAULT; to identify rows by a key.`,
       }),
     ),
     // Generated columns are not published, so they cannot identify a row. PostgreSQL 18 also rejects them
@@ -85,8 +66,8 @@ export function tableChecks(
     nameCheck(
       server,
       'for generated columns in replica identities',
-      `SELECT format('%s.%I', ${relationName}, a.attname) FROM ${userColumns} AND a.attgenerated <> ''
-        WHERE (c.relreplident = 'f' AND $1)
+      `SELECT format('%s.%I', ${relationName}, a.attname) FROM ${userColumns} AND a.attgenerated <> '' AND ${isReplicated}
+        WHERE (${usesFullIdentity} AND $1)
            OR EXISTS (SELECT FROM (${identityIndex}) k WHERE a.attnum = ANY (k.indkey)) ORDER BY 1`,
       (first, names) => ({
         code: 'PG_GENERATED_IDENTITY',
@@ -100,14 +81,14 @@ export function tableChecks(
     rowCheck<Column>(
       server,
       'for ambiguous replica identities',
-      `${typeParts} SELECT ${column} FROM ${userColumns} AND c.relreplident = 'f' AND a.attgenerated = ''
+      `${typeParts} SELECT ${column} FROM ${userColumns} AND ${usesFullIdentity} AND a.attgenerated = ''
         WHERE EXISTS (SELECT FROM pg_collation l WHERE l.oid = a.attcollation AND NOT l.collisdeterministic)
            OR (NOT (a.atttypid = 'numeric'::regtype AND a.atttypmod >= 0) AND a.atttypid IN (
                  SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid
                   WHERE t.typname IN ('numeric', 'float4', 'float8', 'interval', 'jsonb', 'citext'))) ORDER BY 1`,
       (first, rows) => ({
         code: 'PG_LOOSE_IDENTITY',
-        message: `tables with REPLICA IDENTITY FULL on ${label} have columns in which distinct values compare as equal (such as 1.0 and 1.00), so a replicated UPDATE or DELETE could affect the wrong row: ${listed(rows.map(withType))}`,
+        message: `tables that replicate with REPLICA IDENTITY FULL on ${label} have columns in which distinct values compare as equal (such as 1.0 and 1.00), so a replicated UPDATE or DELETE could affect the wrong row: ${listed(rows.map(withType))}`,
         remedy: `Run ALTER TABLE ${tableOf(first.name)} ADD PRIMARY KEY (…), REPLICA IDENTITY DEFAULT; to identify rows by a key. If the table has no ambiguous rows, or they never change, you can instead acknowledge the risk with --accept loose-identity.`,
         acceptAs: 'loose-identity',
       }),
@@ -209,24 +190,15 @@ export function tableChecks(
   ];
 }
 
-/**
- * Finds the columns that break REPLICA IDENTITY FULL because their type has no default B-tree or hash
- * operator class. It uses the catalogs, because a trial comparison of a domain value, even NULL, would run
- * user-defined code. https://www.postgresql.org/docs/18/logical-replication-restrictions.html
- */
-const incomparableColumns = (server: Inspected): Promise<Column[]> =>
-  queryRows<Column>(
-    server.client,
-    `${typeParts},
-     without AS (
-       SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid
-        WHERE t.typtype NOT IN ('d', 'c') AND t.typcategory <> 'A' AND NOT EXISTS (
-          SELECT FROM pg_opclass o JOIN pg_am m ON m.oid = o.opcmethod
-           WHERE o.opcdefault AND m.amname IN ('btree', 'hash') AND (
-             o.opcintype IN (t.oid, CASE t.typtype WHEN 'e' THEN 'anyenum'::regtype WHEN 'r' THEN 'anyrange'::regtype
-                                         WHEN 'm' THEN to_regtype('anymultirange') END)
-             OR EXISTS (SELECT FROM pg_cast x WHERE x.castsource = t.oid AND x.casttarget = o.opcintype
-                           AND x.castmethod = 'b' AND x.castcontext = 'i'))))
-     SELECT ${column} FROM ${userColumns}
-      WHERE c.relreplident = 'f' AND a.attgenerated = '' AND a.atttypid IN (SELECT root FROM without) ORDER BY 1`,
+/** Finds tables that have lost their replica identity since the upgrade gave every table one. */
+export const missingIdentityCheck = (server: Inspected): UpgradeCheck =>
+  nameCheck(
+    server,
+    'the replica identities',
+    `SELECT ${relationName} FROM ${tablesWithoutIdentity} ORDER BY 1`,
+    (first, names) => ({
+      code: 'PG_NO_REPLICA_IDENTITY',
+      message: `${serverLabel(server)} has ${counted(names.length, 'table')} without a usable replica identity, so UPDATE and DELETE cannot be replicated: ${listed(names)}`,
+      remedy: `Run ALTER TABLE ${first} REPLICA IDENTITY USING INDEX …; with a unique index on NOT NULL columns. If the table has no such index, run: ALTER TABLE ${first} REPLICA IDENTITY FULL;`,
+    }),
   );

@@ -101,6 +101,8 @@ const readSettings: Readonly<Record<string, string>> = {
   datestyle: 'ISO',
   extra_float_digits: '1',
   intervalstyle: 'postgres',
+  // A bitmap scan can evaluate the predicate of a partial index, which may call a user's function.
+  enable_bitmapscan: 'off',
   jit: 'off',
   lc_monetary: 'C',
   quote_all_identifiers: 'off',

@@ -70,6 +70,11 @@ const traps = `
   );
   CREATE INDEX ON public.bait ((public.trap('an index', id)));
   CREATE INDEX ON public.bait (id) WHERE public.trap('a partial index', id);
+  CREATE FUNCTION public.checked(id int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $f$
+    BEGIN RETURN public.trap('an SQL function', id); END $f$;
+  CREATE FUNCTION public.wrapped(id int) RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT public.checked(id)';
+  CREATE FUNCTION public.standard(id int) RETURNS boolean LANGUAGE sql IMMUTABLE RETURN public.wrapped(id + 1);
+  CREATE INDEX ON public.bait (public.standard(length(word))) WHERE public.wrapped(id);
   CREATE STATISTICS public.watched ON (public.trap('statistics', id)), id FROM public.bait;
   CREATE TABLE public.split (id int, word text) PARTITION BY LIST ((public.trap('a partition key', id)));
   CREATE TABLE public.split_all PARTITION OF public.split DEFAULT;
@@ -102,10 +107,14 @@ const early = [
   "ALTER TABLE public.bait ADD COLUMN early boolean GENERATED ALWAYS AS (public.trap('a generated column')) STORED",
   "CREATE TABLE public.early (id int) PARTITION BY RANGE ((id + public.trap('a partition key')::int))",
   "CREATE DOMAIN public.quiet AS int CHECK (public.trap('a domain of no column')); CREATE INDEX ON public.bait ((id::public.quiet))",
-  "CREATE DOMAIN public.asked AS int CHECK (public.trap('a domain', VALUE)); CREATE TABLE public.bound (d public.asked) PARTITION BY LIST (d)",
+  "CREATE DOMAIN public.asked AS int CHECK (public.trap('a domain', VALUE)); CREATE TABLE public.bound (d public.asked) PARTITION BY LIST (d); CREATE TABLE public.one PARTITION OF public.bound FOR VALUES IN (1)",
+  "CREATE DOMAIN public.asked AS int CHECK (public.checked(VALUE)); CREATE VIEW public.literal AS SELECT '{1}'::public.asked[] IS NULL",
+  'CREATE INDEX ON public.bait (public.checked(id + NULL))',
+  "CREATE FUNCTION public.fixed(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1'; CREATE INDEX ON public.bait (public.checked(public.fixed(id)))",
+  "CREATE FUNCTION public.second(int, int) RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT public./**/CHECKED($2)'; CREATE INDEX ON public.bait (public.second(id, 1))",
   'CREATE DOMAIN public.deadly AS int CHECK (pg_terminate_backend(VALUE, 0))',
-  "CREATE FUNCTION public.same(int, int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $f$ BEGIN RETURN public.trap('an estimate'); END $f$; CREATE OPERATOR public.=!= (FUNCTION = public.same, LEFTARG = int, RIGHTARG = int, RESTRICT = eqsel)",
-  'CREATE OPERATOR public.=!= (FUNCTION = pg_terminate_backend, LEFTARG = int, RIGHTARG = bigint)',
+  "CREATE FUNCTION public.same(int, int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $f$ BEGIN RETURN public.trap('an estimate'); END $f$; CREATE OPERATOR public.=!= (FUNCTION = public.same, LEFTARG = int, RIGHTARG = int, RESTRICT = eqsel); CREATE INDEX ON public.bait (id) WHERE id OPERATOR(public.=!=) 1",
+  'CREATE OPERATOR public.=!= (FUNCTION = pg_terminate_backend, LEFTARG = int, RIGHTARG = bigint); ALTER TABLE public.parent ADD CHECK (id OPERATOR(public.=!=) 0) NOT VALID',
   "CREATE FUNCTION public.far(int, int) RETURNS float8 LANGUAGE plpgsql IMMUTABLE AS $f$ BEGIN PERFORM public.trap('a range'); RETURN 1; END $f$; CREATE TYPE public.span AS RANGE (subtype = int, subtype_diff = public.far)",
   "CREATE TYPE public.num AS ENUM ('one'); CREATE FUNCTION public.number(public.num) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $f$ BEGIN PERFORM public.trap('a cast'); RETURN 1; END $f$; CREATE CAST (public.num AS int) WITH FUNCTION public.number(public.num) AS IMPLICIT; CREATE TABLE public.child (up public.num REFERENCES public.parent)",
   "CREATE FUNCTION public.later(int, boolean DEFAULT public.trap('a default')) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $f$ BEGIN RETURN true; END $f$; CREATE INDEX ON public.bait (id) WHERE public.later(id)",
@@ -177,7 +186,8 @@ it.each(early)(
       'source',
       'CREATE TABLE public.parent (id int PRIMARY KEY); INSERT INTO public.parent VALUES (1)',
     );
-    await as('mallory', 'source', trap);
+    // An untrusted domain or operator would also get this index rejected, and hide a missing check.
+    await as('mallory', 'source', `DROP INDEX public.bait_standard_idx; ${trap}`);
     await trapped();
     const { obstacles } = await createMigration(sessions).inspect(pair, ctx);
     expect(obstacles.map((o) => o.code)).toContain(

@@ -72,7 +72,7 @@ const blockerCases: readonly BlockerCase[] = [
     make: 'CREATE TABLE late (id int PRIMARY KEY)',
     undo: 'DROP TABLE late',
     told: '"public"."late"',
-    remedy: 'DROP TABLE "public"."late";',
+    remedy: 'start the upgrade again',
   },
   {
     code: 'PG_NO_REPLICA_IDENTITY',

@@ -204,54 +204,11 @@ const blockerCases: readonly BlockerCase[] = [
     acceptAs: 'server-settings',
     reload: true,
   },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: 'CREATE TABLE keyless (id int); CREATE TABLE "Odd ""name" (id int)',
-    undo: 'DROP TABLE keyless, "Odd ""name"',
-    told: ['2 tables', 'source (pg-1)', 'public.keyless', 'public."Odd ""name"'],
-    remedy: 'ALTER TABLE public."Odd ""name" REPLICA IDENTITY FULL;',
-  },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: 'CREATE TABLE refused (id int PRIMARY KEY); ALTER TABLE refused REPLICA IDENTITY NOTHING',
-    undo: 'DROP TABLE refused',
-    told: ['1 table ', 'public.refused'],
-    remedy: 'ALTER TABLE public.refused REPLICA IDENTITY FULL;',
-  },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: 'CREATE TABLE late (id int PRIMARY KEY DEFERRABLE)',
-    undo: 'DROP TABLE late',
-    told: ['public.late'],
-    remedy: 'ALTER TABLE public.late ADD PRIMARY KEY',
-  },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: `CREATE TABLE lost (id int NOT NULL); CREATE UNIQUE INDEX lost_id ON lost (id); ALTER TABLE lost REPLICA IDENTITY USING INDEX lost_id; DROP INDEX lost_id`,
-    undo: 'DROP TABLE lost',
-    told: ['public.lost'],
-    remedy: 'ALTER TABLE public.lost ADD PRIMARY KEY',
-  },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: `CREATE TABLE invalid (id int PRIMARY KEY)\nUPDATE pg_index SET indisvalid = false WHERE indexrelid = 'invalid_pkey'::regclass`,
-    undo: 'DROP TABLE invalid',
-    told: ['public.invalid'],
-    remedy: 'ALTER TABLE public.invalid ADD PRIMARY KEY',
-    also: 'PG_INVALID_INDEXES',
-  },
-  {
-    code: 'PG_NO_REPLICA_IDENTITY',
-    make: `CREATE TABLE parts (id int) PARTITION BY LIST (id); CREATE TABLE parts_1 PARTITION OF parts FOR VALUES IN (1)`,
-    undo: 'DROP TABLE parts',
-    told: ['1 table ', 'public.parts_1'],
-    remedy: 'ALTER TABLE public.parts_1 ADD PRIMARY KEY',
-  },
-  ...(['json', 'point', 'xml', 'box', 'point[]', 'json_pair'] as const).map((type) => ({
+  ...(['xml', 'xml[]', 'xml_pair'] as const).map((type) => ({
     code: 'PG_INCOMPARABLE_ROWS',
-    make: `CREATE TYPE json_pair AS (a int, b json); CREATE TABLE fuzzy (id int, "what not" ${type}); ALTER TABLE fuzzy REPLICA IDENTITY FULL`,
-    undo: 'DROP TABLE fuzzy; DROP TYPE json_pair',
-    told: [`public.fuzzy."what not" (${type === 'json_pair' ? 'public.json_pair' : type})`],
+    make: `CREATE TYPE xml_pair AS (a int, b xml); CREATE TABLE fuzzy (id int, "what not" ${type}); ALTER TABLE fuzzy REPLICA IDENTITY FULL`,
+    undo: 'DROP TABLE fuzzy; DROP TYPE xml_pair',
+    told: [`public.fuzzy."what not" (${type === 'xml_pair' ? 'public.xml_pair' : type})`],
     remedy:
       'ALTER TABLE public.fuzzy ADD PRIMARY KEY (…); ALTER TABLE public.fuzzy REPLICA IDENTITY DEFAULT;',
   })),
@@ -264,7 +221,7 @@ const blockerCases: readonly BlockerCase[] = [
   },
   {
     code: 'PG_GENERATED_IDENTITY',
-    make: 'CREATE TABLE made (a int, b int GENERATED ALWAYS AS (a + 1) STORED); ALTER TABLE made REPLICA IDENTITY FULL',
+    make: 'CREATE TABLE made (a int, b int GENERATED ALWAYS AS (a + 1) STORED)',
     undo: 'DROP TABLE made',
     told: ['public.made.b'],
     remedy: 'ALTER TABLE public.made REPLICA IDENTITY USING INDEX',
@@ -479,7 +436,7 @@ const blockerCases: readonly BlockerCase[] = [
     make,
     undo,
     told: ['database postgres', name],
-    remedy: `DROP ${name};`,
+    remedy: 'settings.database',
   })),
   {
     code: 'PG_ROLES_DIFFER',
@@ -802,19 +759,20 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
 
   it('PG_OTHER_DATABASES: reports another database only if it is not empty', async () => {
     await run('source', 'CREATE DATABASE crm\nCREATE DATABASE bare');
+    await run('source', 'CREATE EXTENSION pg_stat_statements', 'crm');
     expect((await inspectPair()).obstacles).toEqual([]);
     await run('source', 'CREATE TABLE t (id int)', 'crm');
     const found = only(await inspectPair());
     expect(found).toMatchObject({ code: 'PG_OTHER_DATABASES', node: 'pg-1', acceptAs: 'other-databases' });
     expect(found.message).toMatch(/database postgres .*: crm$/);
-    expect(found.remedy).toContain('pg_dump crm');
+    expect(found.remedy).toContain('--method pg-upgrade');
     await run('source', 'DROP DATABASE crm WITH (FORCE)');
     // A limit of -2 marks the database as invalid, so PostgreSQL rejects connections to it.
     await run('source', "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'bare'");
     const unknown = only(await inspectPair());
     expect(unknown).toMatchObject({ code: 'PG_UNKNOWN', node: 'pg-1' });
     expect(unknown.message).toContain('database bare on the source (pg-1)');
-    expect(unknown.remedy).toContain('DROP DATABASE "bare";');
+    expect(unknown.remedy).toContain('database bare');
     await run('source', 'DROP DATABASE bare');
   });
 
@@ -926,15 +884,15 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     expect(found.remedy).toContain('SET max_locks_per_transaction = 14;');
   });
 
-  it('PG_DEFAULT_TABLESPACE: the source database is in a tablespace, and the destination database is not', async () => {
+  it('PG_DEFAULT_TABLESPACE: the source database is in a tablespace that the target lacks', async () => {
     const move = (side: Side, to: string) =>
       run(side, `ALTER DATABASE postgres SET TABLESPACE ${to}`, 'template1');
     const sides = ['source', 'destination'] as const;
-    for (const side of sides)
-      await run(side, "SET allow_in_place_tablespaces = on\nCREATE TABLESPACE big LOCATION ''");
+    const create = "SET allow_in_place_tablespaces = on\nCREATE TABLESPACE big LOCATION ''";
+    await run('source', create);
     await move('source', 'big');
     expect(only(await inspectPair())).toMatchObject({ code: 'PG_DEFAULT_TABLESPACE', node: 'new-1' });
-    await move('destination', 'big');
+    await run('destination', create);
     expect((await inspectPair()).obstacles).toEqual([]);
     for (const side of sides) {
       await move(side, 'pg_default');
