@@ -1,0 +1,97 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { loadScript } from '../../../../shell/load-script.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
+
+let stub: StubHost;
+const at = (path: string): string => join(stub.directory, path);
+const load = (name: string): string => loadScript(import.meta.url, `../../../../systems/postgres/${name}.sh`);
+const workDirs = (): string[] => readdirSync(stub.directory).filter((name) => name.includes('throwaway'));
+
+function run(name: string, args: readonly string[], more: Readonly<Record<string, string>> = {}) {
+  const env = {
+    desk: stub.directory,
+    PATH: process.env['PATH'],
+    TMPDIR: stub.directory,
+    REMOVE_SCRIPT: load('scratch/remove'),
+    BOOTSTRAP_CONNINFO: 'host=socket',
+    SYSTEM_IDENTIFIER: '7',
+    SOURCE_PASSWORD: 'secret',
+    NEEDED_KB: '1',
+    MODE: 'copy',
+    SAMPLE_BYTES: '1',
+    ...more,
+  };
+  return spawnSync('sh', ['-c', load(name), 'sh', ...args], { env, encoding: 'utf8' });
+}
+const restore = (env?: Record<string, string>) => run('scratch/restore', [at('bin'), 'shop'], env);
+const trial = () => run('in-place/checks/trial', [at('data'), at('bin'), at('bin'), 'shop']);
+const stubRestore = (script: string) =>
+  stub.stand(
+    'pg_restore',
+    `case $1 in --list) echo '1; 2 3 VIEW public v app' ;; --no-owner) ${script} ;; esac`,
+  );
+
+describe.runIf(process.platform === 'linux')('the scripts for throwaway instances', () => {
+  beforeEach(() => {
+    stub = createStubHost();
+    for (const tool of ['pg_dump', 'pg_dumpall', 'pg_upgrade']) stub.stand(tool);
+    stubRestore('true');
+    stub.stand('psql', 'case $* in *system_identifier*) echo 7 ;; esac');
+    stub.stand('initdb', 'mkdir "$2"');
+    const server = `for (const signal of ['SIGINT', 'SIGQUIT']) process.on(signal, () => process.exit());
+      fs.writeFileSync('postmaster.pid', process.pid + os.EOL + 'ready'); setTimeout(() => {}, 30000)`;
+    stub.stand(
+      'postgres',
+      `env >"$desk/env"; printf $$ >"$desk/pid"; cd "$2" && exec ${process.execPath} -e "${server}"`,
+    );
+  });
+  afterEach(() => stub.remove());
+
+  it('hides the password from the instance, and does not restore the same schema twice', () => {
+    const [digest = ''] = restore().stdout.split('\n');
+    expect(readFileSync(at('env'), 'utf8')).not.toContain('secret');
+    expect(restore({ RESTORED_DIGEST: digest })).toMatchObject({ status: 0, stdout: `${digest}\n` });
+    expect(workDirs()).toEqual([]);
+  });
+
+  it('prints the errors of a restore', () => {
+    stubRestore(`printf 'pg_restore: error: no column\\nerrors ignored on restore' >&2; exit 1`);
+    expect(restore().stdout).toContain('rollgate-database\npg_restore: error: no column\n');
+  });
+
+  it('stops and removes the instance after the script is killed', async () => {
+    stubRestore('kill -s KILL $PPID');
+    expect(restore().signal).toBe('SIGKILL');
+    await expect.poll(workDirs, { timeout: 10_000 }).toEqual([]);
+    expect(existsSync(`/proc/${readFileSync(at('pid'), 'utf8')}/cwd`)).toBe(false);
+  });
+
+  it('rejects another server, and removes only marked directories that a host crash left', () => {
+    stub.write('rollgate-throwaway.marked/throwaway', '');
+    stub.write('rollgate-throwaway.others/file', '');
+    expect(restore({ SYSTEM_IDENTIFIER: '8' }).status).toBe(1);
+    expect(workDirs()).toEqual(['rollgate-throwaway.others']);
+  });
+
+  it('does nothing without enough disk space', () => {
+    expect(restore({ NEEDED_KB: '999999999999' }).status).toBe(1);
+    expect(stub.calls()).toEqual([]);
+  });
+
+  it('times a trial, and reports the details of a failed one', () => {
+    expect(trial().stdout).toMatch(/^check \d+\nupgrade \d+\nstart \d+\nwrite \d+\n$/);
+    stub.stand('pg_upgrade', 'echo public.orders >new/tables.txt; exit 1');
+    expect(trial()).toMatchObject({ status: 1, stderr: 'public.orders\n' });
+    expect(workDirs()).toEqual([]);
+  });
+
+  it('tests the transfer modes of each directory without leaving files', () => {
+    stub.write('data/PG_VERSION', '14');
+    const { stdout } = run('in-place/checks/disks', [at('data'), at('18/main'), at('data')]);
+    expect(stdout).toMatch(/^(\d+ \d+ copy link( clone)?\n){2}$/);
+    expect(readdirSync(at('data'))).toEqual(['PG_VERSION']);
+  });
+});
