@@ -40,7 +40,7 @@ beforeAll(async () => {
   job = { cluster: real.cluster, to: '18', layout: { primary: 'pg-1', mode: 'copy', replicas: [] } };
   shared = join(real.sample.directory, 'shared');
   mkdirSync(shared);
-  chmodSync(shared, 0o777);
+  for (const directory of [shared, join(real.sample.directory, 'pg-1')]) chmodSync(directory, 0o777);
   const settings = {
     archive_mode: 'on',
     archive_command: versionedArchive(),
@@ -68,6 +68,7 @@ test('both blue/green plans report an object that the new version rejects', asyn
     artifacts: [],
   });
   const empty = await createEmptyDestination(real.sample, { name: 'empty', nodes: 1 });
+  const pgDump = `${running.cluster.artifacts['18.4']?.path ?? ''}/bin/pg_dump`;
   await sql(incompatibleView);
   try {
     for (const [name, { cluster }] of [
@@ -75,7 +76,7 @@ test('both blue/green plans report an object that the new version rejects', asyn
       ['standbyStart', empty],
     ] as const) {
       const view = await requireFacet(real.system, name).inspect(
-        { source: real.cluster, destination: cluster },
+        { source: real.cluster, destination: { ...cluster, settings: { ...cluster.settings, pgDump } } },
         real.ctx,
       );
       const rejected = view.obstacles.find((o) => o.code === 'PG_SCHEMA_INCOMPATIBLE');
