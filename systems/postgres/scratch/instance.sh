@@ -44,7 +44,7 @@ connect_to_source() {
 # `dump_schema BINDIR DATABASE OPTION...` has a short lock timeout, because other sessions can queue behind it.
 dump_schema() {
   dump_bin=$1 dump_database=$2; shift 2
-  on_source "$dump_database" "$dump_bin/pg_dump" --schema-only --format=custom --quote-all-identifiers --no-subscriptions --no-sync --lock-wait-timeout=2000 "$@"
+  on_source "$dump_database" "$dump_bin/pg_dump" --schema-only --format=custom --quote-all-identifiers --no-subscriptions --no-tablespaces --no-sync --lock-wait-timeout=2000 "$@"
 }
 
 # `create_instance BINDIR old|new INITDB_OPTION...`
@@ -67,5 +67,5 @@ start_instance() {
 # `on_instance ROLE DATABASE COMMAND...` runs a client tool on the running instance.
 on_instance() {
   instance_role=$1 instance_database=$2; shift 2
-  PGUSER=$instance_role PGDATABASE=$instance_database PGOPTIONS='-c search_path=pg_catalog' "$@" --no-password --dbname "host=$socket port=5432" 7<"$work_dir"
+  PGUSER=$instance_role PGDATABASE=$instance_database PGOPTIONS='-c search_path=pg_catalog -c default_transaction_read_only=off' "$@" --no-password --dbname "host=$socket port=5432" 7<"$work_dir"
 }

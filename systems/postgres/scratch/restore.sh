@@ -25,7 +25,7 @@ run_sql() { on_instance "$SUPERUSER" "$1" "$bin/psql" -Xq -v ON_ERROR_STOP=1 -v 
 # `restore ROLE TYPES [-v]` restores the entries of the given types, or with -v all others.
 restore() {
   grep -aE ${3:+"$3"} "^[0-9]+; [0-9]+ [0-9]+ ($2) " entries >selected || return 0
-  on_instance "$1" "$database" "$bin/pg_restore" --no-owner --no-tablespaces --use-list selected "$number.dump" 2>errors && return
+  on_instance "$1" "$database" "$bin/pg_restore" --no-owner --no-tablespaces --verbose --use-list selected "$number.dump" 2>errors && return
   grep -aq 'errors ignored on restore' errors || fail "$(tail -n 3 errors)"
   grep -aE '^pg_restore: (from TOC entry|error)' errors | head -n 40
   return 1

@@ -150,6 +150,7 @@ test('an upgrade ends with statistics, current extensions and a separate archive
   await sql(`COPY (SELECT WHERE false) TO PROGRAM 'mkdir -p ${shared}/disk/space'`);
   await sql(`CREATE TABLESPACE space LOCATION '${shared}/disk/space'`);
   await sql(`CREATE DATABASE "a='b c" TEMPLATE template0 ENCODING LATIN1 LOCALE 'C' TABLESPACE space`);
+  await sql(`ALTER DATABASE "a='b c" SET default_transaction_read_only = on`);
   await sql(
     "CREATE EXTENSION hstore VERSION '1.4'; SELECT lo_create(0); CREATE TABLE placed (id int) TABLESPACE space",
   );
