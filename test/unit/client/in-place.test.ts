@@ -89,7 +89,7 @@ it.each([
 it.each([
   ['method: pg_upgrade', 'spec.method'],
   ['', 'spec.method'],
-  ['method: pg-upgrade\n  destination: other', 'spec.destination'],
+  ['method: pg-upgrade\n  destination: other', 'spec'],
 ])('reports one problem for %j in a document', (line, path) => {
   const text = source(example).text.replace('method: pg-upgrade', line);
   expect(() => parseSpecs([source(file), { file: example, text }])).toThrow(
