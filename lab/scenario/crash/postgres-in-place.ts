@@ -5,6 +5,7 @@ import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
 import { runOn, type ScenarioSteps } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
+import { newDisk } from '../../postgres/storage.js';
 
 /** Returns the crash scenarios (see `scenario.ts`) for an in-place upgrade of three nodes from PostgreSQL 14 to 18. */
 export const postgresInPlaceCrashes = (): Record<
@@ -70,7 +71,12 @@ const scenario = (end: CrashExpectation, during = finalize): CrashScenario =>
     run: (steps) =>
       runOn(
         {
-          make: (where) => createSampleCluster({ ...where, version: '14.23', artifacts: ['18.4'] }),
+          async make(where) {
+            const sample = await createSampleCluster({ ...where, version: '14.23', artifacts: ['18.4'] });
+            // This also lets the server's user create directories next to its data directory.
+            await newDisk(sample);
+            return sample;
+          },
           start: (client, cluster) =>
             client.startInPlaceUpgrade({
               cluster,

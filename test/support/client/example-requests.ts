@@ -69,7 +69,8 @@ function clustersFor(file: string): Document[] {
 export const exampleRequests = documents
   .filter(({ document }) => document.kind !== 'Cluster')
   .map(({ file, text, document }) => {
-    const type = document.kind.replace(/^./, (first) => first.toLowerCase()) as keyof Workflows;
+    const kind = document.spec['method'] === 'pg-upgrade' ? 'InPlaceUpgrade' : document.kind;
+    const type = kind.replace(/^./, (first) => first.toLowerCase()) as keyof Workflows;
     const clusters = clustersFor(file);
     const stages = ((document.spec['stages'] ?? []) as string[]).flatMap(
       (name) => documents.findLast((other) => other.document.metadata.name === name)?.document ?? [],
