@@ -12,7 +12,12 @@ const logicalLimits = [
   'PG_OTHER_DATABASES',
   'PG_NO_REPLICA_IDENTITY',
   'PG_LOOSE_IDENTITY',
-  'PG_CODE_OF_OTHERS',
+  'PG_INCOMPARABLE_ROWS',
+  'PG_GENERATED_IDENTITY',
+  'PG_APPLY_AS_SUPERUSER',
+  'PG_HASHED_ENUMS',
+  'PG_LARGE_OBJECTS',
+  'PG_UNLOGGED_TABLES',
 ];
 
 /** Adds the test restore of the schema, and the recommended method, to the inspection of a blue/green upgrade. */
