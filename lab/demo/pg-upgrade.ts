@@ -124,6 +124,8 @@ async function playFaults(stage: DemoStage): Promise<boolean> {
 }
 
 async function comparePauses(stage: DemoStage): Promise<boolean> {
+  printHeading('Upgrade without faults');
+  const [passed, report] = await underLoad(stage, 'orders', (sample) => upgrade(stage, sample));
   printHeading('Baseline: a plain pg_upgrade --link script');
   const [, baseline] = await underLoad(stage, 'baseline', async (sample) => {
     for (const [description, run] of plainUpgradeSteps(sample)) {
@@ -133,8 +135,6 @@ async function comparePauses(stage: DemoStage): Promise<boolean> {
     }
     await sleep(2000);
   });
-  printHeading('Upgrade without faults');
-  const [passed, report] = await underLoad(stage, 'orders', (sample) => upgrade(stage, sample));
   const ratio = report.writeGapMs / baseline.writeGapMs;
   return (
     printChecks([

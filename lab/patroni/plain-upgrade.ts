@@ -14,7 +14,7 @@ const variables = `cd /var/lib/postgresql
 old=${dataDirOf(14)} new=${dataDirOf(18)} old_bin=/usr/lib/postgresql/14/bin new_bin=/usr/lib/postgresql/18/bin
 config=/etc/patroni/config.yml`;
 const pgUpgrade = '$new_bin/pg_upgrade --link --jobs 2 -b $old_bin -B $new_bin -d $old -D $new';
-const psql = '$new_bin/psql -XAt -h /var/run/postgresql';
+const psql = '$old_bin/psql -XAt -h /var/run/postgresql';
 
 const asRoot = (machines: readonly number[], script: string) =>
   Promise.all(machines.map((machine) => onMachine(machine, script)));
