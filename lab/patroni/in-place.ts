@@ -39,7 +39,7 @@ export const upgradeTo18 = (cluster: string, fields?: object): InPlaceUpgradeSpe
     to: '18',
     transferMode: 'link',
     jobs: 2,
-    cutover: { maxWritePause: '100s' },
+    cutover: { maxWritePause: '85s' },
     probe: { writers: 2, interval: '50ms' },
     ...fields,
   });

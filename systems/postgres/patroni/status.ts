@@ -2,6 +2,15 @@ import { z } from 'zod';
 
 /* Schemas for the responses of the Patroni REST API, and predicates on them. */
 
+const Tag = z.union([z.boolean(), z.string(), z.number()]).nullish();
+const Tags = z.looseObject({
+  nofailover: Tag,
+  failover_priority: Tag,
+  nosync: Tag,
+  sync_priority: Tag,
+  replicatefrom: z.string().optional(),
+});
+
 /**
  * The response to `GET /patroni`, which describes one node.
  * https://patroni.readthedocs.io/en/latest/rest_api.html#monitoring-endpoint
@@ -16,6 +25,7 @@ export const NodeStatus = z.looseObject({
   watchdog_failed: z.boolean().optional(),
   server_version: z.number().optional(),
   database_system_identifier: z.string().optional(),
+  tags: Tags.optional(),
   /** The standbys that stream from this node. */
   replication: z
     .array(z.looseObject({ application_name: z.string().nullish(), state: z.string().nullish() }))
@@ -24,8 +34,6 @@ export const NodeStatus = z.looseObject({
   patroni: z.looseObject({ version: z.string(), scope: z.string(), name: z.string().optional() }),
 });
 export type NodeStatus = z.infer<typeof NodeStatus>;
-
-const Tag = z.union([z.boolean(), z.string(), z.number()]).nullish();
 
 /** The response to `GET /cluster`, which is the cluster state in the DCS. */
 export const ClusterStatus = z.looseObject({
@@ -41,15 +49,7 @@ export const ClusterStatus = z.looseObject({
       pending_restart: z.boolean().optional(),
       /** The pending changes by setting name, since Patroni 3.3.0. */
       pending_restart_reason: z.record(z.string(), z.unknown()).optional(),
-      tags: z
-        .looseObject({
-          nofailover: Tag,
-          failover_priority: Tag,
-          nosync: Tag,
-          sync_priority: Tag,
-          replicatefrom: z.string().optional(),
-        })
-        .optional(),
+      tags: Tags.optional(),
     }),
   ),
   scheduled_switchover: z
@@ -96,7 +96,7 @@ export const isStrict = (settings: DynamicConfig): boolean => isOn(settings.sync
  * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
  */
 const priorityOf = { nofailover: 'failover_priority', nosync: 'sync_priority' } as const;
-export function hasTag({ tags }: Member, tag: keyof typeof priorityOf): boolean {
+export function hasTag({ tags }: Pick<Member, 'tags'>, tag: keyof typeof priorityOf): boolean {
   const priority = Number(tags?.[priorityOf[tag]] ?? 1);
   return Boolean(tags?.[tag] ?? priority <= 0);
 }

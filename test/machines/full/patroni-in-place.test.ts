@@ -74,6 +74,9 @@ it('upgrades in place under Patroni, which leaves the spare alone after a reboot
     async after({ sample }, { state }) {
       expect(outcomeOf(state), runLog(state)).toBe('completed');
       await expectHealthy(sample, 18, runLog(state));
+      expect(
+        await onMachine(1, "journalctl -u patroni | sed -n '/starting PostgreSQL 18/,$p'"),
+      ).not.toContain('"synchronous_standby_names" removed');
       expect((await readFiles()).join()).not.toMatch(/nostream|create_replica_methods/);
       expect(
         await runSql(1, 'postgres', 'SELECT slot_name, active FROM pg_replication_slots ORDER BY 1'),

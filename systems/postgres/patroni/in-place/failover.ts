@@ -3,7 +3,6 @@ import { sleep } from '../../../../util/poll.js';
 import { ifReachable, locatePrimary } from '../../server/primary.js';
 import { patchConfig, readDynamicConfig } from '../dynamic-config.js';
 import { loopGraceMs } from '../maintenance.js';
-import { NodeStatus } from '../status.js';
 import { controlMember, type Dependencies } from './member.js';
 
 /*
@@ -33,7 +32,7 @@ export async function suspendFailover(
     cluster.nodes.map(async ({ id }) => {
       const member = controlMember(deps, cluster, id, ctx);
       await member.wake();
-      const isPaused = async () => (await client.get(cluster, id, '/patroni', NodeStatus)).pause === true;
+      const isPaused = async () => (await member.readStatus()).pause === true;
       await member.waitFor('enter maintenance mode', isPaused);
     }),
   );

@@ -11,7 +11,7 @@ import type { GrowthDependencies } from '../../growth/joiner.js';
 import { ifReachable, serverOf } from '../../server/primary.js';
 import type { PatroniClient } from '../client.js';
 import { triggerHaLoop } from '../dynamic-config.js';
-import { ClusterStatus, isLeader } from '../status.js';
+import { ClusterStatus, isLeader, NodeStatus } from '../status.js';
 
 export type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
@@ -41,6 +41,7 @@ export function controlMember(deps: Dependencies, cluster: ClusterSpec, id: Node
     server: serverOf(deps.sessions, cluster, id),
     requireCluster,
     readCluster,
+    readStatus: () => client.get(cluster, id, '/patroni', NodeStatus),
     waitFor,
     wake: () => triggerHaLoop(client, cluster, id),
     post: (path: string) => client.send(cluster, id, 'POST', path, {}, actionTimeoutMs),

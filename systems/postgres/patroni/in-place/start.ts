@@ -46,7 +46,8 @@ export async function startMembers(
   } finally {
     await Promise.all(startingReplicas);
   }
-  if (await overrideStandbyCount(primary, 0)) await reload(primary);
+  if (await overrideStandbyCount(primary, 0))
+    await primary.server.withClient((client) => client.query('SELECT pg_reload_conf()'));
 }
 
 /** Starts Patroni and, in maintenance mode, its server. Otherwise, Patroni is in control and may have failed over. */
@@ -84,9 +85,6 @@ async function becomeLeader(member: MemberControl): Promise<void> {
   });
 }
 
-const reload = ({ server }: MemberControl) =>
-  server.withClient((client) => client.query('SELECT pg_reload_conf()'));
-
 /** Waits until the replicas stream and, in synchronous mode, Patroni has set `synchronous_standby_names`. */
 async function awaitReplication(
   primary: MemberControl,
@@ -94,19 +92,22 @@ async function awaitReplication(
   isSyncMode: boolean,
 ): Promise<void> {
   const { ctx, server } = primary;
-  const { members } = await primary.requireCluster();
-  const eligible = members.filter((m) => replicas.some(({ id }) => id === m.name) && !hasTag(m, 'nosync'));
+  // Patroni tags a member `nosync` during a restart, and the DCS still has that tag until the next HA loop.
+  const statuses = await Promise.all(replicas.map((replica) => ifReachable(replica.readStatus())));
+  const needsStandby = isSyncMode && statuses.some((status) => status && !hasTag(status, 'nosync'));
   const connect = async (replica: MemberControl): Promise<boolean> => {
     const streaming = "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'";
     if (await replica.server.withClient((client) => yieldsRows(client, streaming))) return true;
-    // If the replica connected before its slot existed, the reload skips `wal_retrieve_retry_interval`.
-    await Promise.all([replica.wake(), reload(replica)]);
+    // If the replica connected before its slot existed, a reload skips `wal_retrieve_retry_interval`. An earlier
+    // reload could read `postgresql.conf` while Patroni is writing it.
+    const retry = "SELECT pg_reload_conf() WHERE current_setting('primary_conninfo') <> ''";
+    if (!(await replica.server.withClient((client) => yieldsRows(client, retry)))) await replica.wake();
     return false;
   };
   const isReady = async (): Promise<boolean> => {
     if (!(await Promise.all(replicas.map((replica) => ifReachable(connect(replica))))).every(Boolean))
       return false;
-    if (!isSyncMode || eligible.length === 0) return true;
+    if (!needsStandby) return true;
     await primary.wake();
     const selected = `SELECT FROM pg_file_settings
       WHERE name = 'synchronous_standby_names' AND sourcefile = current_setting('config_file')`;
