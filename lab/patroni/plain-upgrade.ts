@@ -72,6 +72,7 @@ async function convertReplica(): Promise<void> {
   await asPostgres(
     [1],
     `sed -E 's/"pause": true/"pause": false/' $old/patroni.dynamic.json >$new/patroni.dynamic.json
+    cp $old/postgresql.{base,auto}.conf $new
     rsync -e 'ssh -o StrictHostKeyChecking=accept-new' --archive --delete --hard-links --size-only --no-inc-recursive \\
       --exclude /14/patroni/pg_wal 14 18 ${machineAddress(2)}:/var/lib/postgresql`,
   );
@@ -106,7 +107,7 @@ export function plainUpgradeSteps(sample: PatroniCluster): [string, () => Promis
       'Run pg_upgrade --link --jobs 2. Meanwhile, stop Patroni, edit its files and run patronictl remove',
       () => Promise.all([asPostgres([1], pgUpgrade), resetPatroni(sample.cluster.name)]),
     ],
-    ['Convert n2 with rsync --hard-links', convertReplica],
+    ['Copy the configuration, and convert n2 with rsync --hard-links', convertReplica],
     ['Start Patroni on n1, and wait for the primary', startPatroni(1, 'NOT pg_is_in_recovery()')],
     [
       'Start Patroni on n2, and trigger HA loops until n2 is synchronous',
