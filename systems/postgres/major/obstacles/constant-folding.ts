@@ -105,6 +105,8 @@ function dependsOnRow(node: TreeNode, scope: Scope): boolean {
       return true;
     case 'PARAM':
       return scope.hasRowParameters;
+    case 'SUBSCRIPTINGREF':
+      return nodesField(node, 'refexpr').some(depends);
     case 'ARRAY':
     case 'ARRAYEXPR':
       return nodesField(node, 'elements').some(depends);

@@ -51,7 +51,7 @@ const schema = `
     name text GENERATED ALWAYS AS (witness(doc ->> 'name')) STORED, CONSTRAINT "Key" UNIQUE (id) INCLUDE (tag));
   CREATE INDEX ON keyed (plain(witness(coalesce(name, '') || id::text)));
   CREATE TABLE "odd $$ name" (id int UNIQUE, doc json, list json[], area box, shape polygon, path jsonpath);
-  CREATE INDEX ON "odd $$ name" (witness(id::text));
+  CREATE INDEX ON "odd $$ name" (witness(list[1]::text));
   CREATE TABLE muted (id int PRIMARY KEY); ALTER TABLE muted REPLICA IDENTITY NOTHING;
   CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE);
   CREATE TABLE split (id int NOT NULL UNIQUE) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF split DEFAULT;
