@@ -185,7 +185,9 @@ it('installs a new major version and its extensions without restarting the old s
   redHat.publishWithDependency('18.4', 'liburing');
   await runOnHost('dnf', 'clean', 'all');
   expect(await majors.check(change, ctx)).toEqual([]);
+  await runOnHost('dnf', 'versionlock', 'add', 'postgresql17-server');
   await majors.install(change, ctx);
+  expect(await runOnHost('dnf', 'versionlock', 'list')).toContain('postgresql18-server');
   const packages = ['postgresql17-server', 'postgresql18-server', 'postgresql18-contrib'];
   expect(await runOnHost('rpm', '-q', '--qf', '%{VERSION} ', ...packages)).toBe('17.5 18.4 18.4 ');
   expect(existsSync(join(redHat.root, 'restarted'))).toBe(false);

@@ -120,7 +120,7 @@ const installExtension = `
     dpkg-deb -b $v $v.deb
     { cat $v/DEBIAN/control; echo "Filename: ./$v.deb"; stat -c 'Size: %s' $v.deb; echo "SHA256: $(sha256sum $v.deb | cut -c-64)"; echo; } >>Packages
   done
-  echo 'deb [trusted=yes] file:/srv/extra ./' >>/etc/apt/sources.list; dpkg -i 17.deb`;
+  echo 'deb [trusted=yes] file:/srv/extra ./' >>/etc/apt/sources.list; dpkg -i 17.deb; apt-mark hold postgresql-17`;
 
 it("upgrades Debian's layout after a rollback, although the primary's host loses power", async () => {
   await createMachineCluster({ name, directory });
@@ -164,9 +164,9 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
   });
   await expectAfterReboot('18.4');
   const facts = `pg_lsclusters -h | cut -c-7; ${sql('SHOW ssl_key_file')}; ${sql('SELECT map_name FROM pg_ident_file_mappings')}
-    dpkg-query -W -f '\${db:Status-Status}' postgresql-18-sample; find /var/lib/postgresql -name '*.rollgate-run'`;
+    dpkg-query -W -f '\${Status}' postgresql-18-sample; find /var/lib/postgresql -name '*.rollgate-run'`;
   expect(await onHosts(facts)).toEqual(
-    hosts.map(() => '18 main\n/etc/postgresql/18/main/server.key\nadmins\ninstalled'),
+    hosts.map(() => '18 main\n/etc/postgresql/18/main/server.key\nadmins\nhold ok installed'),
   );
 });
 

@@ -31,7 +31,7 @@ export interface NodeMajors {
   /** Selects the version that a service shared by both versions starts. */
   select(change: MajorChange, version: 'old' | 'new', ctx: EffectContext): Promise<void>;
   /** Enables the service of only that version at boot. */
-  enable(change: MajorChange, version: 'old' | 'none' | 'new', ctx: EffectContext): Promise<void>;
+  enable(change: MajorChange, version: 'old' | 'new', ctx: EffectContext): Promise<void>;
   /** Makes the service manager read its configuration again. */
   reload(change: MajorChange, ctx: EffectContext): Promise<void>;
 }

@@ -1,6 +1,6 @@
 import { declaredRelease } from '../../../core/plan/major-artifact.js';
 import type { MajorChange } from '../../../core/ports/node/majors.js';
-import { addPackagesCommand, exactPackages, rootCommands, rootRules } from '../access.js';
+import { addPackagesCommand, exactPackages, holdCommands, rootCommands, rootRules } from '../access.js';
 import { withMajor } from '../next-major.js';
 import { exactRpms } from '../package/dnf-commands.js';
 import { asPattern, type RootCommand } from '../root-command.js';
@@ -57,6 +57,9 @@ export const addPackages = (host: InstalledHostSettings, packages: readonly stri
     ? addPackagesCommand(packages)
     : ['dnf', 'install', '-y', '--disableexcludes=main', '--setopt=install_weak_deps=False', ...packages];
 
+export const pinPackages = (host: InstalledHostSettings, names: readonly string[]): RootCommand[] =>
+  holdCommands(host.package, names).filter((command) => !command.includes('delete'));
+
 /** Returns the new server's packages, with exact versions if the cluster file declares a release. */
 export function serverPackages(
   host: InstalledHostSettings,
@@ -95,11 +98,12 @@ export function majorCommands(
   if (kind === 'apt') commands.push(['apt-get', 'update'], ...suppressMainCluster, allowMainCluster);
   if (kind === 'apt' || kind === 'dnf') {
     commands.push(addPackages(host, serverPackages(host, change).specs));
+    commands.push(...pinPackages(host, [...serverPackages(host, change).names, ...extensions]));
     commands.push(...extensions.map((name) => addPackages(host, [name])));
   }
   const units = unitsOf(host, change);
   if (!units) return commands;
-  for (const unit of [units.old, units.new])
+  for (const unit of units.old === units.new ? [] : [units.old, units.new])
     commands.push(bootCommand('enable', unit), bootCommand('disable', unit));
   for (const suffix of unitSuffixes) {
     commands.push(...adaptUnit(units, suffix, 'new'));

@@ -35,13 +35,9 @@ export function createMajors(node: NodeSpec, bind: (ctx: EffectContext) => Insta
     },
     async enable(change, version, ctx) {
       const units = unitsOf(settings(), change);
-      if (!units) return;
-      const wanted = version === 'none' ? [] : [units[version]];
-      const others = [...new Set([units.old, units.new])].filter((unit) => !wanted.includes(unit));
-      await changeUnits(bind(ctx), [
-        ...others.map((unit) => bootCommand('disable', unit)),
-        ...wanted.map((unit) => bootCommand('enable', unit)),
-      ]);
+      if (!units || units.old === units.new) return;
+      const other = version === 'new' ? units.old : units.new;
+      await changeUnits(bind(ctx), [bootCommand('disable', other), bootCommand('enable', units[version])]);
     },
     async reload(change, ctx) {
       if (unitsOf(settings(), change)) await changeUnits(bind(ctx), [reloadUnits]);

@@ -5,11 +5,13 @@ import { outputLines, taggedValues } from '../../../shell/output.js';
 import { requireSuccess } from '../errors.js';
 import type { InstalledNode } from '../node.js';
 import { installAsRoot, installFailed, runInstaller, stagingFailed } from '../package/installer.js';
+import { findPinned } from '../package/pins.js';
 import { quoteCommand } from '../permissions.js';
 import {
   addPackages,
   allowMainCluster,
   counterparts,
+  pinPackages,
   serverPackages,
   suppressMainCluster,
 } from './commands.js';
@@ -95,6 +97,9 @@ export async function installPackages(host: InstalledNode, change: MajorChange):
   if (blocker) throw installFailed(host, blocker.message, blocker.remedy);
   const batches = [serverPackages(host, change).specs, ...extensions.map((name) => [name])];
   const commands = batches.map((packages) => addPackages(host, packages));
+  // Otherwise, a system upgrade could restart a server that the operator had protected against that.
+  if ((await findPinned(host, [host.package.name])).length > 0)
+    commands.push(...pinPackages(host, [...serverPackages(host, change).names, ...extensions]));
   const { code, output } =
     host.package.kind === 'apt'
       ? await runInstaller(

@@ -7,6 +7,14 @@ import { checkPermissions } from '../permissions.js';
 
 const versionLockScript = loadScript(import.meta.url, './locked.sh');
 
+/** Returns those of the packages that have an apt hold or a dnf version lock. */
+export async function findPinned(host: InstalledNode, names: readonly string[]): Promise<string[]> {
+  const script =
+    host.package.kind === 'dnf' ? `${versionLockScript}\nversion_locked_rpms "$@"` : 'apt-mark showhold';
+  const pinned = outputLines(await host.query('list the held packages', script, names));
+  return names.filter((name) => pinned.includes(name));
+}
+
 /**
  * Checks that the SSH user can pin packages again after an upgrade. apt releases the hold on a package that
  * it installs, and a dnf lock names the old version. Without a new pin, the next system upgrade could change
@@ -20,12 +28,8 @@ export async function packagePinObstacles(
   // Only the apt and dnf installers have a package `name`.
   const names = 'name' in installer ? packageNames(artifacts) : [];
   if (names.length === 0) return [];
-  const [script, listCommand] =
-    installer.kind === 'dnf'
-      ? [`${versionLockScript}\nversion_locked_rpms "$@"`, 'dnf versionlock list']
-      : ['apt-mark showhold', 'apt-mark showhold'];
-  const pinned = outputLines(await host.query('list the held packages', script, names));
-  const held = names.filter((name) => pinned.includes(name));
+  const listCommand = installer.kind === 'dnf' ? 'dnf versionlock list' : 'apt-mark showhold';
+  const held = await findPinned(host, names);
   const missing = held.length === 0 ? [] : await checkPermissions(host, holdCommands(installer, held));
   return missing.map((o) => ({
     ...o,

@@ -8,9 +8,11 @@ set_mode() {
 }
 umask 022
 # Disable before enabling, so that a crash cannot leave both enabled.
-if [ "$version" != new ] && [ -e "${new_config%/*}/.rollgate-created" ]; then set_mode "$new_config" manual; fi
-if [ "$version" = old ]; then set_mode "$old_config" auto; else set_mode "$old_config" manual; fi
-[ "$version" = new ] || exit 0
+if [ "$version" = old ]; then
+  if [ -e "${new_config%/*}/.rollgate-created" ]; then set_mode "$new_config" manual; fi
+  set_mode "$old_config" auto; exit
+fi
+set_mode "$old_config" manual
 set_mode "$new_config" auto
 # Debian's `psql` and `pg_dump` wrappers would otherwise select the old cluster, which has the same port.
 if [ -e "$old_config" ]; then mv "$old_config" "$old_config.rollgate-old" && flush "${old_config%/*}"; fi

@@ -50,7 +50,7 @@ async function switchTo(node: UpgradeNode, version: 'old' | 'new'): Promise<void
 }
 
 /** Lets only that version start at boot, provided that the node started at boot before the upgrade. */
-export async function startAtBoot(node: UpgradeNode, version: 'old' | 'none' | 'new'): Promise<void> {
+export async function startAtBoot(node: UpgradeNode, version: 'old' | 'new'): Promise<void> {
   const { old, paths, change, startMode, wasEnabled } = node;
   if (!old.host.has('majors')) return;
   if (startMode !== undefined) {

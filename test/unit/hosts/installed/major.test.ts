@@ -35,7 +35,7 @@ const standUnits = ({ files = '', command = 'pg_ctlcluster', state = 'inactive' 
 beforeEach(() => {
   stub = createStubHost();
   stub.login('root', 0);
-  for (const name of ['apt-get', 'dpkg', 'install', 'sync', 'cp', 'find']) stub.stand(name);
+  for (const name of ['apt-get', 'apt-mark', 'dpkg', 'install', 'sync', 'cp', 'find']) stub.stand(name);
   stub.stand('rm', 'case $* in */etc/*) ;; *) exec /bin/rm "$@" ;; esac');
   stub.stand('pg_conftool', 'echo off');
   stub.stand('dpkg-query', "echo 'postgresql-17: /a.so'; echo 'postgresql-17-cron:amd64: /b.so'");

@@ -60,7 +60,7 @@ const deps: HostDeps = {
 
 function createNode(data: string, configDir: string, config: string) {
   stub.write(`${data}/PG_VERSION`, '17\n');
-  stub.write(`${data}/pg_wal/segment`, '');
+  for (const name of ['pg_wal', 'pg_replslot']) stub.write(`${data}/${name}/file`, '');
   const file = stub.write(`${configDir}/postgresql.conf`, config);
   stub.write(
     `${data}/postmaster.opts`,
