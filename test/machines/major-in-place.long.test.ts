@@ -41,7 +41,10 @@ async function upgrade(to: string, code: number, hooks: Record<string, () => Pro
   const run = start('upgrade', file, `--to=${to}`, '--method=pg-upgrade', '--max-write-pause=5m', '--yes');
   let output = '';
   for (const stream of [run.child.stdout, run.child.stderr])
-    stream.on('data', (chunk: Buffer) => (output += chunk.toString()));
+    stream.on('data', (chunk: Buffer) => {
+      output += chunk.toString();
+      console.log(chunk.toString().trimEnd());
+    });
   try {
     for (const step of ['cutover', 'finalize']) {
       const planHash = () => new RegExp(`--step ${step} --plan-hash (\\w+)`).exec(output)?.[1];
@@ -56,7 +59,6 @@ async function upgrade(to: string, code: number, hooks: Record<string, () => Pro
     }
     return await exits(code, run);
   } finally {
-    console.log(output);
     run.child.kill();
   }
 }
@@ -74,6 +76,7 @@ case $* in *--check* | *--version*) exit ;; esac
 X`,
   );
 
+const failedUnits = () => onHosts("systemctl list-units --failed --no-legend 'postgresql*' 'pg*'");
 const reboot = (n: number) => cutPower(n).then(() => boot(n));
 const runningMajors = `for p in $(pgrep -x postgres); do readlink /proc/$p/exe || :; done | grep -oE '[0-9]{2}' | sort -u`;
 
@@ -82,7 +85,7 @@ async function expectAfterReboot(version: string): Promise<void> {
   await Promise.all(hosts.map(reboot));
   await expect.poll(() => onHosts(sql('SHOW server_version'))).toEqual(hosts.map(() => version));
   expect(await onHosts(runningMajors)).toEqual(hosts.map(() => version.slice(0, 2)));
-  expect(await onHosts("systemctl --failed --no-legend 'postgresql*' 'pg*'")).toEqual(['', '', '']);
+  expect(await failedUnits()).toEqual(['', '', '']);
   const summary = sql('SELECT count(*), sum(i) FROM t');
   const expected = await onMachine(1, `${sql('UPDATE t SET i = i + 1')}; ${summary}`);
   expect(expected).toMatch(/^1000\|/);
@@ -91,9 +94,10 @@ async function expectAfterReboot(version: string): Promise<void> {
 
 /** Replaces the sudo rules of each host with exactly those that `host-access` prints. */
 async function grantAccess(...flags: string[]): Promise<void> {
-  const { stdout } = await start('host-access', file, ...flags, '-o', 'json').ended;
-  for (const { nodes, text } of JSON.parse(stdout) as { nodes: string[]; text: string }[])
-    for (const id of nodes) await onMachine(Number(id.at(-1)), grantAccessScript(text));
+  const { stdout } = await start('host-access', file, ...flags).ended;
+  for (const rules of stdout.split('\n\n'))
+    for (const [, n] of rules.matchAll(/ n(\d)\b/g))
+      await onMachine(Number(n), grantAccessScript(`${rules}\n`));
 }
 
 beforeEach(async () => {
@@ -103,9 +107,11 @@ beforeEach(async () => {
   worker = start('worker', '--artifacts', join(directory, 'artifacts'));
   await onHosts(installClient);
 });
-afterEach(async () => {
+afterEach(async ({ task }) => {
   worker.child.kill();
   await worker.ended;
+  const logs = "tail -n 12 /var/log/postgresql/*; journalctl -n 20 -u 'postgresql*' -u 'pg*'";
+  if (task.result?.state === 'fail') console.log((await onHosts(`set +e; ${logs}`)).join('\n'));
   await resetMachines();
   await rm(directory, { recursive: true });
 });
@@ -157,6 +163,8 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
     },
     async finalize() {
       await powerLoss;
+      // Only the spare has not been switched yet.
+      expect((await failedUnits()).filter(Boolean).length).toBeLessThanOrEqual(1);
       // The spare must not serve outdated rows.
       await Promise.all([2, 3].map(reboot));
       expect((await onHosts(runningMajors)).sort()).toEqual(['', '18', '18']);

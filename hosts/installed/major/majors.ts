@@ -5,10 +5,10 @@ import { statePaths } from '../data-files.js';
 import type { InstalledNode } from '../node.js';
 import { checkPermissions } from '../permissions.js';
 import { InstalledHostSettings } from '../settings.js';
-import { bootCommand, majorCommands, reloadUnits } from './commands.js';
+import { bootCommand, majorCommands } from './commands.js';
 import { checkPackages, installPackages } from './packages.js';
 import { homeOf, unitsOf, upgradedSettings } from './settings.js';
-import { adaptUnits, changeUnits, unitObstacles, verifyNewUnit } from './units.js';
+import { adaptUnits, changeUnits, reloadAndReset, unitObstacles, verifyNewUnit } from './units.js';
 
 /** Implements the `NodeMajors` interface for an installed host. */
 export function createMajors(node: NodeSpec, bind: (ctx: EffectContext) => InstalledNode): NodeMajors {
@@ -40,7 +40,8 @@ export function createMajors(node: NodeSpec, bind: (ctx: EffectContext) => Insta
       await changeUnits(bind(ctx), [bootCommand('disable', other), bootCommand('enable', units[version])]);
     },
     async reload(change, ctx) {
-      if (unitsOf(settings(), change)) await changeUnits(bind(ctx), [reloadUnits]);
+      const units = unitsOf(settings(), change);
+      if (units) await reloadAndReset(bind(ctx), units);
     },
   };
 }

@@ -25,6 +25,15 @@ export async function changeUnits(host: InstalledNode, commands: readonly RootCo
   requireSuccess(host, 'change the systemd units', await runFenced(host, script, 60_000));
 }
 
+/** Debian's unit counts as failed after its server was stopped by a signal, which would alert the host's monitoring. */
+export async function reloadAndReset(host: InstalledNode, units: Units): Promise<void> {
+  const script = 'for unit; do if systemctl is-failed -q "$unit"; then echo "$unit"; fi; done';
+  const failed = outputLines(
+    await host.query('list the failed units', script, [...new Set([units.old, units.new])]),
+  );
+  await changeUnits(host, [...failed.map((unit) => ['systemctl', 'reset-failed', unit]), reloadUnits]);
+}
+
 const inspectUnits = (host: InstalledNode, units: Units): Promise<string> =>
   host.query(`inspect unit ${units.old}`, inspectScript, [
     units.old,
