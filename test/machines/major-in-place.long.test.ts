@@ -94,7 +94,7 @@ async function expectAfterReboot(version: string): Promise<void> {
 
 /** Replaces the sudo rules of each host with exactly those that `host-access` prints. */
 async function grantAccess(...flags: string[]): Promise<void> {
-  const { stdout } = await start('host-access', file, ...flags).ended;
+  const stdout = await exits(0, start('host-access', '-f', file, ...flags));
   for (const rules of stdout.split('\n\n'))
     for (const [, n] of rules.matchAll(/ n(\d)\b/g))
       await onMachine(Number(n), grantAccessScript(`${rules}\n`));

@@ -27,12 +27,14 @@ export const unitSuffixes = ['.service', '.service.d'];
 export const unitPath = (unit: string, suffix: string): string =>
   `/etc/systemd/system/${unit.replace(/\.service$/, '')}${suffix}`;
 
+const pathPattern = (path: string): string => path.split('/').map(asPattern).join('/');
+
 /** Returns the commands that adapt the operator's unit file or drop-ins to a version. */
 export function adaptUnit(units: Units, suffix: string, version: 'old' | 'new'): RootCommand[] {
   const [source, target] = [unitPath(units.old, suffix), unitPath(units.new, suffix)];
   const edits = units.paths.flatMap(([old, next]) => [
     '-e',
-    version === 'new' ? `s|${asPattern(old)}|${next}|g` : `s|${asPattern(next)}|${old}|g`,
+    version === 'new' ? `s|${pathPattern(old)}|${next}|g` : `s|${pathPattern(next)}|${old}|g`,
   ]);
   return [
     // `-u` preserves a file that the operator has written for the new version.

@@ -113,6 +113,15 @@ describe('R-HOST-4: host-access', () => {
     expect(root.filter((line) => line.endsWith('ALL') || line.includes('*'))).toEqual([]);
   });
 
+  it('adds the rules of an in-place major upgrade', async () => {
+    const flags = ['host-access', '-f', file, '--package', 'postgresql-18-cron'];
+    const { stdout } = await rollgate([...flags, '--to', '18']);
+    expect(stdout).toContain('systemctl start --no-block postgresql@18-main\n');
+    expect(stdout).toMatch(/apt-get install .* postgresql-18-cron\n/);
+    expect(await rollgate(flags)).toMatchObject({ code: 2 });
+    expect(await rollgate([...flags, '--to', '18.4'])).toMatchObject({ code: 2 });
+  });
+
   it('includes permissions for routers on shared and dedicated hosts', async () => {
     const routing = [
       { kind: 'haproxy', machine: host.machine },
