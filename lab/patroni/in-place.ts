@@ -5,7 +5,7 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { boot, cutPower, grantAccessScript, onMachine, resetMachines } from '../machines/machine.js';
 import { machineOf } from '../machines/postgres-cluster.js';
 import { shop } from '../postgres/shop.js';
-import { createPatroniCluster, type PatroniCluster } from './cluster.js';
+import { createPatroniCluster, dataDirOf, type PatroniCluster } from './cluster.js';
 
 /** Creates a Patroni cluster on PostgreSQL 14 whose hosts permit an in-place upgrade to 18. */
 export async function createInPlaceCluster(where: {
@@ -44,9 +44,12 @@ export const upgradeTo18 = (cluster: string, fields?: object): InPlaceUpgradeSpe
     ...fields,
   });
 
-/** Waits until `pg_upgrade` restores the schema on n1. The trial does that too, so call this after the trial. */
+/** Waits until `pg_upgrade` restores the schema on n1. Unlike in a trial, the old data is fenced by then. */
 export const untilConverting = (): Promise<string> =>
-  onMachine(1, "timeout 120 sh -c 'until pgrep -x pg_restore; do sleep 0.05; done'");
+  onMachine(
+    1,
+    `timeout 300 sh -c 'until [ ! -e ${dataDirOf(14)}/PG_VERSION ] && pgrep -x pg_restore; do sleep 0.05; done'`,
+  );
 
 export async function powerCycle(machine: number): Promise<void> {
   await cutPower(machine);
