@@ -223,19 +223,15 @@ export const majorUpgradeCodes: Codes = {
       'Some tables are hash-partitioned on an enum column. Enum values hash differently on each cluster, so rows would map to different partitions on the target.',
     help: 'Repartition the tables with `PARTITION BY LIST`, or hash-partition them on a different column.',
   },
-  PG_UNLOGGED_TABLES: {
-    means: 'The database has unlogged tables, which logical replication does not support.',
-    help: 'Run `ALTER TABLE … SET LOGGED` for each table, or drop the tables and recreate them after finalization.',
-  },
   PG_OID_COLUMNS: {
     means:
-      'Some columns store object identifiers (types such as `oid`, `regclass` and `aclitem`). The same OID can refer to a different object on the target cluster.',
+      'Some columns store object identifiers (types such as `regclass` and `aclitem`). The same OID can refer to a different object on the target cluster.',
     help: 'Change the columns to store object names or application-defined IDs.',
   },
   PG_EXTENSION_TABLES: {
     means:
-      'Tables that belong to extensions contain rows. These rows are not copied, because `CREATE EXTENSION` recreates the tables on the target.',
-    help: 'Acknowledge the risk if the tables contain only data installed by the extension, or if you will copy your rows manually. If the rows are not needed, remove them with `TRUNCATE`.',
+      'Tables that belong to extensions contain rows. These rows are not copied, because the extensions do not declare the tables as configuration tables.',
+    help: 'Acknowledge the risk if the tables contain only data installed by the extension, or if you will copy your rows manually.',
     accept: 'extension-tables',
   },
   PG_EXTENSION_MISSING: {
@@ -247,14 +243,6 @@ export const majorUpgradeCodes: Codes = {
       "The target would install a different version of an extension, and there is no update path to that version from the source's version.",
     help: 'Install the same extension version on the target, or run `ALTER EXTENSION … UPDATE` on the source. If both versions use compatible data formats, you can acknowledge the risk instead.',
     accept: 'extension-version',
-  },
-  PG_LARGE_OBJECTS: {
-    means: 'The database has large objects, which logical replication does not support.',
-    help: 'Move the contents of the large objects into `bytea` columns, then delete the large objects.',
-  },
-  PG_MATERIALIZED_VIEWS: {
-    means: 'The database has materialized views, whose contents are not replicated.',
-    help: 'Save the definition of each materialized view, drop the view, and recreate it after finalization.',
   },
   PG_FOREIGN_TABLES: {
     means: 'The database has foreign tables, which are not migrated.',
@@ -352,7 +340,7 @@ export const majorUpgradeCodes: Codes = {
   },
   WRITE_PAUSE_TOO_SHORT: {
     means:
-      'The servers respond too slowly for the cutover to complete within `cutover.maxWritePause`. The cutover would interrupt clients and then be canceled.',
+      'The servers respond too slowly, or the database has too much data that is not replicated, for the cutover to complete within `cutover.maxWritePause`. The cutover would interrupt clients and then be canceled.',
     help: 'Run the workers closer to both clusters, or raise `cutover.maxWritePause` to the value in the message.',
     see: 'docs/systems/postgres-major-cutover.md',
   },

@@ -5,6 +5,7 @@ import { benchActions } from './actions/bench.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
+import { benchManyTables } from './migration/tables.js';
 import { benchNodes } from './nodes.js';
 import { benchPatroni, upgradeUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
@@ -18,6 +19,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   release: benchRelease,
   migration: benchMigration,
   commits: benchCommits,
+  tables: benchManyTables,
   major: benchStarts,
   actions: benchActions,
   plan: benchPlan,

@@ -48,6 +48,8 @@ export interface SampleClusterOptions {
    * false.
    */
   readonly logical?: boolean;
+  /** Additional entries for `postgresql.conf`. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
   /** Enables data checksums. Defaults to true. */
   readonly checksums?: boolean;
   /** The versions to declare in the cluster file in addition to `version`. Defaults to 17.5 and 17.10. */
@@ -81,12 +83,16 @@ export async function createSampleCluster(options: SampleClusterOptions = {}): P
   await writeFile(join(directory, 'cluster.yaml'), clusterDocument(spec));
   const sample = await openSampleCluster(directory);
   try {
-    await build(sample, {
-      version,
-      synchronous,
-      logical: options.logical ?? false,
-      checksums: options.checksums ?? true,
-    });
+    await build(
+      sample,
+      {
+        version,
+        synchronous,
+        logical: options.logical ?? false,
+        checksums: options.checksums ?? true,
+      },
+      options.settings,
+    );
     return sample;
   } catch (error) {
     await sample.destroy();
@@ -97,6 +103,7 @@ export async function createSampleCluster(options: SampleClusterOptions = {}): P
 async function build(
   sample: SampleCluster,
   options: { version: SampleVersion; synchronous: string | null; logical: boolean; checksums: boolean },
+  extraSettings: SampleClusterOptions['settings'] = {},
 ): Promise<void> {
   const { cluster, directory } = sample;
   const { version, checksums, ...settings } = options;
@@ -105,7 +112,10 @@ async function build(
   if (!first || !artifact?.path) throw new Error('a sample cluster needs a node and an artifact');
   const owner = await resolveOwner(layoutOf(first));
   const confOf = (node: NodeSpec) =>
-    postgresqlConf({ id: node.id, port: portOf(node), version, nodes: cluster.nodes.length, ...settings });
+    postgresqlConf({ id: node.id, port: portOf(node), version, nodes: cluster.nodes.length, ...settings }) +
+    Object.entries(extraSettings)
+      .map(([name, value]) => `\n${name} = '${value}'\n`)
+      .join('');
   for (const node of cluster.nodes) await mkdir(layoutOf(node).directory, { mode: 0o755 });
 
   const password = sample.connection(first.id).password;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
 import type { SampleVersion } from './binaries.js';
-import { createSampleCluster } from './cluster.js';
+import { createSampleCluster, type SampleClusterOptions } from './cluster.js';
 import { createEmptyDestination } from './empty-destination.js';
 import type { SampleCluster } from './sample-cluster.js';
 
@@ -24,6 +24,7 @@ export interface SamplePairOptions {
   readonly name?: string;
   /** The parent directory of both clusters. By default, each gets a new temporary directory. */
   readonly directory?: string;
+  readonly settings?: SampleClusterOptions['settings'];
 }
 
 export interface SamplePair {
@@ -56,6 +57,7 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
       version,
       nodes,
       logical: true,
+      settings: options.settings,
       artifacts: version === '17.5' ? ['17.5', '17.10'] : [version],
       // A single node has no standby to acknowledge its commits.
       ...((nodes === 1 || synchronous === null) && { synchronous: null }),

@@ -77,6 +77,13 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
       `Any commits on ${destination.name} that were not yet replicated to ${source.name} are lost`,
     );
   }
+  if (survival.unreplicated !== undefined) {
+    addEvent(
+      run,
+      'failure',
+      `Any changes since the cutover to data that is not replicated are lost (${survival.unreplicated})`,
+    );
+  }
   for (const name of survival.uncertain) {
     run.state.leftUndone.push({
       what: `sequence ${name} was not advanced because no column owns it, so it may repeat values that ${destination.name} already issued`,

@@ -51,7 +51,7 @@ export interface MigrationView {
   readonly goneFrom?: Readonly<Record<string, string>>;
   readonly tables: readonly TableSize[];
   readonly sequences: number;
-  /** The minimum write pause of a cutover, estimated from the measured latency. */
+  /** The minimum write pause of a cutover, estimated from the latency and the data that is not replicated. */
   readonly shortestWritePauseMs?: number;
   /** Information for the operator that does not block the run. */
   readonly notes?: readonly string[];
@@ -224,6 +224,8 @@ export interface SourceRecovery {
   readonly node: NodeId;
   /** The sequences whose next value the target may already have issued. The source cannot determine this. */
   readonly uncertain: readonly string[];
+  /** Describes the data that is not replicated, and therefore lacks all changes since the cutover. */
+  readonly unreplicated?: string | undefined;
   /** The time according to the worker's clock. */
   readonly at: string;
 }

@@ -118,8 +118,8 @@ function findRefusals({ pair, migration, view, obstacles }: MigrationPlanInput):
   if (neededMs > migration.cutover.maxWritePause) {
     refusals.push({
       code: 'WRITE_PAUSE_TOO_SHORT',
-      message: `based on the measured latency, the cutover would pause writes for at least ${neededMs} ms, but cutover.maxWritePause is ${duration(migration.cutover.maxWritePause)}`,
-      remedy: `Run the workers closer to both clusters, or set cutover.maxWritePause to ${Math.ceil((2 * neededMs) / 1000)}s.`,
+      message: `based on the measured latency and any data that is not replicated, the cutover would pause writes for at least ${neededMs} ms, but cutover.maxWritePause is ${duration(migration.cutover.maxWritePause)}`,
+      remedy: `Run the workers closer to both clusters if the latency is high, or set cutover.maxWritePause to ${Math.ceil((2 * neededMs) / 1000)}s.`,
     });
   }
   // A failed login of the write probe is irrelevant if the probe is disabled.

@@ -9,7 +9,7 @@ import { connectTemporal } from '../../../temporal/connection.js';
 import { wireDependencies } from '../../../worker/wiring.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
-import { createSamplePair } from '../../postgres/sample-pair.js';
+import { createSamplePair, type SamplePairOptions } from '../../postgres/sample-pair.js';
 import { startTemporal } from '../../temporal.js';
 import { superviseWorker } from '../../worker-process.js';
 
@@ -37,7 +37,12 @@ export interface BenchStage {
   /** Prints a progress line to standard error. */
   say(line: string): void;
   /** Creates a cluster pair, populates the source with `fill`, runs `body` and destroys the pair. */
-  withPair<T>(name: string, fill: Fill, body: (pair: BenchPair) => Promise<T>): Promise<T>;
+  withPair<T>(
+    name: string,
+    fill: Fill,
+    body: (pair: BenchPair) => Promise<T>,
+    settings?: SamplePairOptions['settings'],
+  ): Promise<T>;
   /** Registers a run so that its probe (the test writers) is stopped even if the run does not finish. */
   trackRun(runId: string): void;
 }
@@ -74,7 +79,8 @@ export async function onBenchStage<T>(
       say,
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
-      withPair: (name, fill, use) => withPair({ name, fill, directory: join(work, name), signal }, use),
+      withPair: (name, fill, use, settings) =>
+        withPair({ name, fill, directory: join(work, name), signal, settings }, use),
       trackRun: (runId) => void cleanUp.push(() => probe.stop(runId, sampleContext)),
     });
   } finally {
@@ -84,11 +90,16 @@ export async function onBenchStage<T>(
 }
 
 async function withPair<T>(
-  { name, fill, directory, signal }: { name: string; fill: Fill; directory: string; signal: AbortSignal },
+  {
+    fill,
+    directory,
+    signal,
+    ...options
+  }: SamplePairOptions & { fill: Fill; directory: string; signal: AbortSignal },
   use: (pair: BenchPair) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
-  const pair = await createSamplePair({ name, directory });
+  const pair = await createSamplePair({ ...options, directory });
   try {
     const pgDump = await samplePgDump();
     const withPgDump = (cluster: ClusterSpec): ClusterSpec => ({
@@ -159,12 +170,14 @@ interface BenchSettings {
   readonly cuts: number;
   /** The number of cutovers, each followed by a rollback. */
   readonly switches: number;
+  /** The number of tables in the benchmark `tables`. */
+  readonly tables: number;
 }
 
-const defaults: BenchSettings = { rows: 1_250_000, rounds: 5, cuts: 20, switches: 10 };
+const defaults: BenchSettings = { rows: 1_250_000, rounds: 5, cuts: 20, switches: 10, tables: 10_000 };
 
 /**
- * Reads `ROLLGATE_BENCH_ROWS`, `_ROUNDS`, `_CUTS` and `_SWITCHES`.
+ * Reads `ROLLGATE_BENCH_ROWS`, `_ROUNDS`, `_CUTS`, `_SWITCHES` and `_TABLES`.
  * @throws Error if a value is not a positive integer
  */
 export function benchSettings(env: Readonly<Record<string, string | undefined>>): BenchSettings {
@@ -176,7 +189,13 @@ export function benchSettings(env: Readonly<Record<string, string | undefined>>)
     if (Number.isSafeInteger(value) && value > 0) return value;
     throw new Error(`${variable} is "${given}", but must be a positive integer`);
   };
-  return { rows: read('rows'), rounds: read('rounds'), cuts: read('cuts'), switches: read('switches') };
+  return {
+    rows: read('rows'),
+    rounds: read('rounds'),
+    cuts: read('cuts'),
+    switches: read('switches'),
+    tables: read('tables'),
+  };
 }
 
 /**

@@ -20,6 +20,7 @@ import { longSession } from './long-session.js';
 import type { Servers } from './servers.js';
 import { replicatedTables } from './stream/publication.js';
 import { subscribedFact } from './stream/subscription.js';
+import { unreplicatedRelations } from './unreplicated/catalog.js';
 
 /*
  * Supports the initial copy with a pool of lanes. A lane is a pair of sessions, one on each cluster, that
@@ -200,6 +201,9 @@ export async function resetTargetFor(
     // empty.
     if ((await readFact(client, 'pre-data')) !== undefined) {
       const tables = (await replicatedTables(client)).map((t) => t.table);
+      // An unlogged table can reference these tables, and must then be truncated with them.
+      for (const { name, kind } of await unreplicatedRelations(client))
+        if (kind === 'unlogged table') tables.push(name);
       // Keep the user's TRUNCATE triggers from firing. They exist if the schema was already completed.
       await client.query('SET LOCAL session_replication_role = replica');
       if (tables.length > 0)

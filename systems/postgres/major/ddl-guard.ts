@@ -14,8 +14,9 @@ import { ddlGuard, exclusiveTransaction, createBookkeeping } from './bookkeeping
 /**
  * Blocks DDL in the database. Idempotent.
  *
- * The triggers are ENABLE ALWAYS, so `session_replication_role` does not bypass them. TRUNCATE and REINDEX
- * remain allowed, as is DDL on temporary objects (except triggers, rules, policies and CONCURRENTLY).
+ * The triggers are ENABLE ALWAYS, so `session_replication_role` does not bypass them. TRUNCATE, REINDEX,
+ * REFRESH MATERIALIZED VIEW and changes to the owners and privileges of large objects remain allowed, as is
+ * DDL on temporary objects (except triggers, rules, policies and CONCURRENTLY).
  * https://www.postgresql.org/docs/18/event-trigger-definition.html
  *
  * Event triggers do not fire for roles, databases, tablespaces, ALTER SYSTEM, other event triggers, VACUUM
@@ -90,7 +91,7 @@ const deferredTags =
  * Matches commands on an existing object in a session that has no temporary objects. They are rejected at the
  * start, before they wait for a lock and block other sessions.
  */
-const nothingTemporary = `tg_tag ~ '^(ALTER|COMMENT|GRANT|REVOKE)' AND NOT EXISTS (SELECT FROM pg_depend
+const nothingTemporary = `tg_tag ~ '^(ALTER|COMMENT)' AND NOT EXISTS (SELECT FROM pg_depend
   WHERE refclassid = 'pg_namespace'::regclass AND refobjid = pg_my_temp_schema())`;
 
 /** Matches whitespace, a semicolon or an SQL comment. */
@@ -117,19 +118,40 @@ const hasUnlistedChanges = `CASE
      WHERE age(xmin) <= 0 AND typnamespace <> pg_my_temp_schema() AND NOT pg_is_other_temp_schema(typnamespace))
   ELSE false END`;
 
+/** Excludes the commands that leave the schema unchanged. The cutover copies the data that they change. */
+const mayChangeSchema = "tg_tag NOT IN ('REINDEX', 'REFRESH MATERIALIZED VIEW', 'ALTER LARGE OBJECT')";
+
+/** Matches the call stack of the ALTER TABLE that a concurrent refresh runs internally, in any language. */
+const internalAlter = String.raw`^[^\n]*\n[^\n"\u00ab\u00bb]*["\u00ab\u00bb]\s?ALTER TABLE pg_temp(_\d+)?\.pg_temp_\d+_2 ADD COLUMN newdata pg_temp(_\d+)?\.pg_temp_\d+\s?["\u00ab\u00bb]`;
+
+/**
+ * The commands of a function that runs during a refresh are not reported when they end, so they are rejected
+ * at the start. A refresh is a security-restricted operation, in which UNLISTEN fails. Drops are reported.
+ */
+const detectUnreported = `
+  IF tg_event = 'ddl_command_start' AND tg_tag !~ '^DROP' THEN
+    BEGIN
+      UNLISTEN ${ddlGuard};
+    EXCEPTION WHEN insufficient_privilege THEN
+      GET DIAGNOSTICS stack = PG_CONTEXT;
+      is_unreported := stack !~ ${escapeLiteral(internalAlter)};
+    END;
+  END IF;`;
+
 /** https://www.postgresql.org/docs/18/functions-event-triggers.html */
 const triggers: readonly Trigger[] = [
   {
     name: ddlGuard,
     event: 'ddl_command_start',
-    forbidden: `tg_tag <> 'REINDEX' AND (tg_tag !~ '${deferredTags}' OR ${nothingTemporary}
+    forbidden: `${mayChangeSchema} AND (tg_tag !~ '${deferredTags}' OR is_unreported OR ${nothingTemporary}
            OR current_query() ~* ${escapeLiteral(concurrently)})`,
   },
   {
     name: `${ddlGuard}_end`,
     event: 'ddl_command_end',
     // GRANT and REVOKE report an uppercase `object_type` and no schema.
-    forbidden: `tg_tag <> 'REINDEX' AND (${hasUnlistedChanges} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
+    forbidden: `${mayChangeSchema} AND NOT EXISTS (SELECT FROM pg_event_trigger_ddl_commands() WHERE object_type = 'LARGE OBJECT')
+           AND (${hasUnlistedChanges} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
            WHERE schema_name IS DISTINCT FROM 'pg_temp' AND object_type NOT IN ('TABLE', 'SEQUENCE')))`,
   },
   {
@@ -137,23 +159,27 @@ const triggers: readonly Trigger[] = [
     event: 'sql_drop',
     // PostgreSQL does not flag the rule of a temporary view or the cast of a temporary range type as
     // temporary.
-    forbidden: `EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
+    forbidden: `${mayChangeSchema} AND EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
            WHERE (is_temporary OR address_names[1] ~ '^pg_temp([.]|$)') IS NOT TRUE)`,
   },
 ];
 
+/** An owner's function can run in rollgate's session, so the bypass also requires a superuser as `current_user`. */
 const functionBody = (runId: string, forbidden: string): string => `
+DECLARE
+  stack text;
+  is_unreported boolean := false;
 BEGIN
   IF current_setting('${guardBypassSetting}', true) = 'on'
-     AND (SELECT rolsuper FROM pg_roles WHERE rolname = session_user) THEN
+     AND (SELECT bool_and(rolsuper) FROM pg_roles WHERE rolname IN (session_user, current_user)) THEN
     RETURN;
-  END IF;
+  END IF;${detectUnreported}
   IF ${forbidden} THEN
     RAISE EXCEPTION USING
       ERRCODE = 'object_not_in_prerequisite_state',
       MESSAGE = format('%s is not allowed until the major upgrade of this database (rollgate run %s) is finalized or discarded',
                        tg_tag, ${escapeLiteral(runId)}),
-      HINT = 'Logical replication does not replicate schema changes. Temporary tables, TRUNCATE and REINDEX are still allowed.';
+      HINT = 'Logical replication does not replicate schema changes. Temporary tables, TRUNCATE, REINDEX and REFRESH MATERIALIZED VIEW are still allowed.';
   END IF;
 END`;
 

@@ -18,6 +18,7 @@ import { rolesFact } from './roles.js';
 import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
 import { restoreTablespace } from './tablespace.js';
+import { unlinkCopiedLargeObjects } from './unreplicated/large-objects.js';
 
 /*
  * The last step in rolling back a major upgrade, also run by `rollgate major discard`. The first matching
@@ -79,6 +80,7 @@ export const createDiscard =
     await stopStream(sessions, pair, 'back', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
+    await longSession(destination, ctx, { name: 'discard' }, unlinkCopiedLargeObjects);
     await emptyDestination(destination, ctx);
     await destination.withClient(endReadOnlySessions);
     await restoreTablespace(sessions, destination, ctx);

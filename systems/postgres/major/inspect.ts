@@ -42,6 +42,7 @@ import { tableChecks } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
 import { targetOnlySuperusers } from './superusers.js';
 import { identityNotes } from './identity/override.js';
+import { estimateUnreplicated, type UnreplicatedEstimate } from './unreplicated/estimate.js';
 
 /*
  * Gathers the facts for the plan of a major upgrade from a source to a target cluster (`destination`). An
@@ -77,7 +78,7 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
       };
       // The remaining checks need superuser access and the catalogs of a supported version.
       if (fatal.length > 0) return { ...blockedView(fatal), ...view };
-      const { tables, sequences, obstacles } = await measureContent(source);
+      const { tables, sequences, unreplicated, obstacles } = await measureContent(source);
       ctx.heartbeat();
       return {
         ...view,
@@ -85,12 +86,14 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
         goneFrom: fixedInVersions(source),
         notes: [
           ...(await superuserNotes(source, destination)),
+          ...unreplicated.notes,
           ...(await receiverNotes(source)),
           ...(await identityNotes(source.client)),
           ...(await synchronousNotes(source, destination)),
         ],
         routineNotes: await fenceNotes(source, destination),
-        shortestWritePauseMs: await shortestWritePauseMs(source.client, destination.client),
+        shortestWritePauseMs:
+          unreplicated.pauseMs + (await shortestWritePauseMs(source.client, destination.client)),
         tables,
         sequences,
         observedAt: new Date().toISOString(),
@@ -199,16 +202,21 @@ async function findObstacles(
  * Reads the table sizes and the number of sequences. Reading a size can time out on a lock, which becomes a
  * blocker.
  */
-export async function measureContent(
-  server: Inspected,
-): Promise<{ tables: TableSize[]; sequences: number; obstacles: Obstacle[] }> {
+export async function measureContent(server: Inspected): Promise<{
+  tables: TableSize[];
+  sequences: number;
+  unreplicated: UnreplicatedEstimate;
+  obstacles: Obstacle[];
+}> {
   let tables: TableSize[] = [];
   let sequences = 0;
+  let unreplicated: UnreplicatedEstimate = { pauseMs: 0, notes: [] };
   const obstacles = await runChecks(server, [
     {
       what: 'the table sizes',
       async run() {
         tables = await replicatedTables(server.client);
+        unreplicated = await estimateUnreplicated(server.client);
         return [];
       },
     },
@@ -225,5 +233,5 @@ export async function measureContent(
       },
     },
   ]);
-  return { tables, sequences, obstacles };
+  return { tables, sequences, unreplicated, obstacles };
 }

@@ -46,6 +46,7 @@ import { addEqualityOperators } from './identity/equality.js';
 import { copyIdentityRecord, overrideIdentities } from './identity/override.js';
 import { pairPrimaries } from './servers.js';
 import { moveToSourceTablespace } from './tablespace.js';
+import { synchronizeFromActive } from './unreplicated/synchronize.js';
 
 /*
  * The workflow calls these operations roughly in this order:
@@ -117,6 +118,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       failOnFullDisk(pair, async () => {
         await createSchema(sessions, pair, ctx);
         await setDdlGuard(sessions, pair.destination, ctx);
+        await synchronizeFromActive(sessions, pair, 'extensions', ctx);
       }),
     finishSchema: (pair, ctx) => failOnFullDisk(pair, () => finishSchema(sessions, pair, ctx)),
     copyRange: (pair, cut, range, ctx) => failOnFullDisk(pair, () => copyRange(pair, cut, range, ctx)),
@@ -125,6 +127,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       const servers = await pairPrimaries(sessions, pair);
       if (direction === 'forward') await copyIdentityRecord(servers);
       await servers[receiverOf(direction)].withClient(addEqualityOperators);
+      await synchronizeFromActive(sessions, pair, 'bulk', ctx);
       await stream.startStream(pair, direction, options, ctx);
       // Reverse replication cannot replicate DDL, so block it before clients reach the target.
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);

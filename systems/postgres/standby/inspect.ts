@@ -105,7 +105,7 @@ async function inspect(
   };
   const versionBlockers = checkVersions(source, destination);
   if (versionBlockers.length > 0) return { ...blockedView(versionBlockers), ...view };
-  const { tables, sequences, obstacles } = await measureContent(source);
+  const { tables, sequences, unreplicated, obstacles } = await measureContent(source);
   const hostBlockers = (
     await Promise.all(targets.map((node) => targetHostObstacles(deps, pair, primary, node)))
   ).flat();
@@ -123,7 +123,7 @@ async function inspect(
     tables,
     sequences,
     goneFrom: fixedInVersions(source),
-    shortestWritePauseMs: await shortestWritePauseMs(source.client),
+    shortestWritePauseMs: unreplicated.pauseMs + (await shortestWritePauseMs(source.client)),
     obstacles: [
       ...obstacles,
       ...(await runChecks(source, checks)),
@@ -134,6 +134,7 @@ async function inspect(
     ],
     notes: [
       ...wal.notes,
+      ...unreplicated.notes,
       ...(await receiverNotes(source)),
       ...(await identityNotes(source.client)),
       ...(libcMismatches.length === 0

@@ -17,7 +17,7 @@ async function execute(sample: SampleCluster, ...statements: string[]): Promise<
 }
 
 describe.concurrent('R-MIG-4: blockers are checked again during a migration', () => {
-  it("blocks the cutover on new large objects or unlogged tables, and reports the target's at failback", async () => {
+  it("blocks the cutover on new publications or tables, and reports the target's at failback", async () => {
     const result = await runMigrationScenario({
       migration: {
         approvals: { before: ['validate/cutover'] },
@@ -31,40 +31,34 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
           'the comparison waits',
           (s) => awaitedApproval(s)?.step === 'validate/cutover',
         );
-        await execute(source, 'SELECT lo_create(4711)');
+        await execute(source, 'SET event_triggers = off', 'CREATE PUBLICATION feed');
         await handle.approve({ ...by, planHash: plan?.hash });
         const first = await until('it is blocked', (s) => s.status.kind === 'blocked');
         expect(currentFailure(first)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cutover' });
-        expect(currentFailure(first)?.message).toMatch(/PG_LARGE_OBJECTS: the source \(pg-1\) has 1 /);
-        expect(currentFailure(first)?.remedy).toContain('lo_unlink');
-        await execute(source, 'SELECT lo_unlink(4711)');
+        expect(currentFailure(first)?.message).toMatch(/PG_PUBLICATIONS: the source \(pg-1\) has 1 /);
+        expect(currentFailure(first)?.remedy).toContain('DROP PUBLICATION');
+        await execute(source, 'SET event_triggers = off', 'DROP PUBLICATION feed');
         await handle.retry(by);
 
         await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
-        await execute(
-          source,
-          'SET event_triggers = off',
-          'CREATE UNLOGGED TABLE shop.cache (id int PRIMARY KEY)',
-        );
+        await execute(source, 'SET event_triggers = off', 'CREATE TABLE shop.cache (id int PRIMARY KEY)');
         await handle.approve({ ...by, planHash: plan?.hash });
         const second = await until('it is blocked again', (s) => s.status.kind === 'blocked');
         expect(currentFailure(second)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
-        expect(currentFailure(second)?.message).toContain('PG_UNLOGGED_TABLES');
+        expect(currentFailure(second)?.message).toContain('PG_NOT_CARRIED');
         expect(migrationIn(second)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
         await execute(source, 'SET event_triggers = off', 'DROP TABLE shop.cache');
         await handle.retry(by);
 
         await until('B is observed', (s) => migrationIn(s)?.observedSince !== undefined);
-        await execute(destination, 'SELECT lo_create(815)', 'CREATE ROLE late');
+        await execute(destination, 'SET event_triggers = off', 'CREATE PUBLICATION feed', 'CREATE ROLE late');
         // The next periodic check is minutes away.
         await handle.rollback(by);
         const back = await until('A takes the writes', (s) => s.status.kind === 'blocked');
         expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
-        expect(currentFailure(back)?.message).toMatch(
-          /: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/,
-        );
+        expect(currentFailure(back)?.message).toMatch(/: PG_PUBLICATIONS: the target \(new-1\) has 1 [^;]*$/);
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
-        await execute(destination, 'SELECT lo_unlink(815)');
+        await execute(destination, 'SET event_triggers = off', 'DROP PUBLICATION feed');
         await handle.retry(by);
         const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
         expect(currentFailure(differs)?.message).toContain('role late: only on target');

@@ -18,10 +18,10 @@ import {
   unknown,
 } from '../../../../core/index.js';
 import { primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
-import { yieldsRows, scalar, transaction } from '../../server/query.js';
+import { yieldsRows, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable, hasBookkeeping, markerTable, readFact, writeFact } from '../bookkeeping.js';
-import { largeObjectsRemedy } from '../obstacles/objects.js';
+import { countUnlistedLargeObjects } from '../unreplicated/large-objects.js';
 import { restoreForcedRls, suspendForcedRls } from '../row-security.js';
 import { onBothSides, streamPrimaries } from '../servers.js';
 import { unmute } from '../stream/muting.js';
@@ -86,7 +86,8 @@ interface CutOverOptions {
 /**
  * Enables writes on the receiver. A repeated call returns the recorded result.
  *
- * 1. Verify that the sender is still fenced and has no stray writes, and read its sequences and roles.
+ * 1. Verify that the sender is still fenced and has no stray writes, and read its roles and any sequences
+ *    that the fence has not copied.
  * 2. Mute the sender's publication, so that it does not send replicated rows back. Wait until Patroni's
  *    standbys have that change, and check for stray writes again.
  * 3. Activate the receiver in one transaction; see {@link enableWrites}.
@@ -113,7 +114,7 @@ export async function cutOver(
     const verified = await requireFenced(client, sender.node, direction, expected, decodeMs);
     return {
       ...verified,
-      sequences: await readSequences(client),
+      sequences: verified.fence.sequences === undefined ? await readSequences(client) : [],
       clients: await readClientRoles(client, verified.fence),
     };
   });
@@ -140,7 +141,7 @@ export async function cutOver(
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
     direction,
-    sequences: sequences.length,
+    sequences: fence.sequences ?? sequences.length,
     fence: identity,
     validation: validation.id,
   };
@@ -173,17 +174,10 @@ async function requireFenced(
   const connected = await sessionsWithoutLogin(client);
   if (connected.length > 0)
     throw fenceVoidError(`clients are still connected to the fenced node ${node}: ${connected.join(', ')}`);
-  const largeObjects =
-    (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
-  // Large objects are not replicated, but they do not block a failback, which must remain possible. The run
-  // reports the target's large objects afterward, and keeps them.
-  if (direction === 'forward' && largeObjects > 0) {
-    throw new RollgateError(
-      'FENCE_VOID',
-      `cutover canceled: found ${counted(largeObjects, 'new large object')} on ${node}, and large objects are not replicated`,
-      `Clients were not switched to the target. ${largeObjectsRemedy}`,
-    );
-  }
+  // Decoding does not show large objects. The next attempt copies any that are found here.
+  const largeObjects = await countUnlistedLargeObjects(client);
+  if (largeObjects > 0)
+    throw fenceVoidError(`${counted(largeObjects, 'new large object')} bypassed the fence on ${node}`);
   // Check before muting. Writes found at this point were still replicated, so none is lost.
   const checkedXid = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
   // Repair statements are returned only if the database fence is no longer intact.
@@ -281,7 +275,7 @@ async function enableWrites(
       throw fenceVoidError(
         `${node} is missing the last write replicated before the fence at LSN ${opened.fence.position}, possibly because the node crashed`,
       );
-    await writeSequences(client, sequences);
+    if (sequences.length > 0) await writeSequences(client, sequences);
     const { fence: receiverFence } = await readSideState(client, side);
     // A target that has never been active has no fence record. Its list was saved when the roles were copied.
     const logins = receiverFence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));

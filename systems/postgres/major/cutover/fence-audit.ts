@@ -14,6 +14,7 @@ import { fenceIdleDatabase, fenceRepairSql, recordedFenceMethod } from './databa
 import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from './foreign-writes.js';
 import { readSideState } from './side-state.js';
 import { openWriters } from './stray-writes.js';
+import { inventory as largeObjectInventory } from '../unreplicated/large-objects.js';
 
 /*
  * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
@@ -89,7 +90,7 @@ async function audit(
   }
   const unpublished = side === 'source' ? await findUnpublishedData(client) : [];
   if (unpublished.length > 0) {
-    const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}.`;
+    const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}. Keep the large objects that are listed in ${largeObjectInventory}, which were migrated.`;
     return bypassed(unpublished, describeWrites(unpublished), steps);
   }
   const repair = await fenceRepairSql(client);

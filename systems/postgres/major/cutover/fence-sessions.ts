@@ -31,6 +31,9 @@ import {
   readClusterIdentity,
   readSideState,
 } from './side-state.js';
+import { unreplicatedRelations } from '../unreplicated/catalog.js';
+import { hasLargeObjects } from '../unreplicated/large-objects.js';
+import { hasUnreplicatedData, synchronize } from '../unreplicated/synchronize.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
@@ -59,7 +62,7 @@ export interface FenceSessions {
   /** A unique ID that distinguishes this attempt from earlier and concurrent ones. */
   readonly attempt: string;
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
-  /** The published tables, which the fence locks. */
+  /** The migrated tables, which the fence locks. */
   readonly tables: readonly string[];
   /** The table of marker rows, whose arrival proves that the receiver has caught up. */
   readonly markers: string;
@@ -72,6 +75,8 @@ export interface FenceSessions {
   readonly priorFence: FenceFact | undefined;
   /** The identity of the receiver, which is recorded with the fence. */
   readonly receiverIdentity: ClusterIdentity;
+  /** Runs the last pass over the data that is not replicated, if there is any. `close` and `abort` cancel it. */
+  readonly synchronizeUnreplicated: () => Promise<void>;
   /** Closes the sessions, which releases the table locks. Idempotent. */
   close(): Promise<void>;
   /**
@@ -131,6 +136,10 @@ export async function openFenceSessions(
   );
   if (method === 'triggers') await createFenceTriggers(sender, limits.timeoutMs, ctx);
 
+  const unreplicated = await sender.withClient(unreplicatedRelations);
+  const hadUnreplicatedData = await hasUnreplicatedData(sender, receiver);
+
+  const closed = new AbortController();
   const opened: { end(): Promise<void> }[] = [];
   const track = async <T extends { end(): Promise<void> }>(opening: Promise<T>): Promise<T> => {
     const session = await opening;
@@ -139,6 +148,7 @@ export async function openFenceSessions(
   };
   let closing: Promise<unknown> | undefined;
   const close = async (): Promise<void> => {
+    closed.abort();
     closing ??= Promise.allSettled(opened.map((session) => session.end()));
     await closing;
   };
@@ -172,13 +182,20 @@ export async function openFenceSessions(
       sender,
       receiver,
       receiverIdentity,
-      tables,
+      // A materialized view cannot be locked, so a running refresh ends with its session.
+      tables: [...tables, ...unreplicated.filter((r) => r.kind !== 'materialized view').map((r) => r.name)],
       markers,
       exemptRoles,
       method,
       snapshotName,
       priorFence,
       attempt,
+      async synchronizeUnreplicated() {
+        // Creating the first large object needs no DDL, so it can happen until the clients are gone.
+        if (!hadUnreplicatedData && !(await hasLargeObjects(onSender.client))) return;
+        const signal = AbortSignal.any([ctx.signal, closed.signal]);
+        await synchronize({ sender, receiver }, direction, 'fence', { ...ctx, signal });
+      },
       async close() {
         // The watchdog ignores a disconnect, so terminate it. If that fails, it exits when its lifetime ends.
         await terminate(onSender.client, [watchdog.pid], 0).catch(() => undefined);

@@ -21,7 +21,7 @@ export async function shortestWritePauseMs(...clients: readonly ClientBase[]): P
  * Takes the fastest of several samples, so that a momentary delay does not reject a cutover. A sample within
  * 1 ms was not delayed, so it ends the measurement.
  */
-async function roundTripMs(client: ClientBase): Promise<number> {
+export async function roundTripMs(client: ClientBase): Promise<number> {
   let fastest = Infinity;
   for (let sample = 0; sample < 8 && fastest > 1; sample++) {
     const startedAt = performance.now();

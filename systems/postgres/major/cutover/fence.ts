@@ -25,6 +25,8 @@ import { fenceFact, type FenceFact, type FenceIdentity, permitFact } from './sid
 import { waitForStandbyFlush } from './standbys.js';
 import { idIfLast, prepareAuditSlot } from './stray-writes.js';
 import { unfence } from './unfence.js';
+import { catchUpUnreplicated } from './fence-unreplicated.js';
+import { type SequenceCopy, startSequenceCopy } from './sequence-changes.js';
 
 /*
  * The first half of the cutover or failback of a major upgrade. It fences the sender (the cluster that has
@@ -67,7 +69,7 @@ export interface FenceOptions {
  *    The same commit activates the database fence, which stops the roles that keep `LOGIN`.
  * 3. Terminate the client sessions. Roles are server-wide, so this affects every database.
  * 4. Write a marker row, wait until the receiver has applied it, and hold a snapshot of each cluster for
- *    validation.
+ *    validation. Copy the last changes to sequences and other data that is not replicated.
  * 5. Record the final LSN on the sender, then store a permit on the receiver that allows its activation.
  *
  * https://www.postgresql.org/docs/17/role-attributes.html
@@ -78,9 +80,11 @@ export async function fence(
   sessions: Sessions,
   pair: Pair,
   direction: Direction,
-  options: FenceOptions,
+  requested: FenceOptions,
   ctx: EffectContext,
 ): Promise<SideFence> {
+  const maxWritePauseMs = await catchUpUnreplicated(sessions, pair, direction, requested, ctx);
+  const options = { ...requested, maxWritePauseMs };
   const deadline = Date.now() + options.timeoutMs;
   const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
   // A resumed fence has already disabled logins.
@@ -94,13 +98,23 @@ export async function fence(
     // Fails if a write was committed while the sender's publication was disabled, and so was never
     // replicated.
     await requireAllSent(prepared.onSender, prepared.sender.node, direction);
+    // A resumed fence already blocks writes, so it leaves the sequences to `cutOver`.
+    const sequences = prepared.priorFence
+      ? undefined
+      : await startSequenceCopy(prepared.onSender, prepared.onReceiver, receiverOf(direction));
     const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
     let lockDeadline = deadline;
     if (options.hold && !prepared.priorFence) {
       lockDeadline = await pauseClients(prepared, options, deadline, ctx);
       hasInterruptedClients = true;
     }
-    return await applyFence(prepared, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
+    return await applyFence(
+      prepared,
+      direction,
+      { ...options, onStep, checkMs, sequences },
+      lockDeadline,
+      ctx,
+    );
   } catch (error) {
     // Revert after any error, so that clients do not have to wait for an operator.
     await prepared
@@ -231,7 +245,12 @@ async function pauseClients(
 async function applyFence(
   prepared: FenceSessions,
   direction: Direction,
-  { maxWritePauseMs: pauseMs, onStep, checkMs }: FenceOptions & Pick<FenceFact, 'checkMs'>,
+  {
+    maxWritePauseMs: pauseMs,
+    onStep,
+    checkMs,
+    sequences,
+  }: FenceOptions & { checkMs: number; sequences: SequenceCopy | undefined },
   deadline: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
@@ -246,8 +265,8 @@ async function applyFence(
     return startedAt + pauseMs - Date.now();
   };
   // Limit each step to the remaining pause, in case a server stops responding.
-  const step = <T>({ node }: Server, action: () => Promise<T>): Promise<T> =>
-    withinPause(node, requireTimeLeft(), action);
+  const step = async <T>({ node }: Server, action: () => Promise<T>): Promise<T> =>
+    withinPause(`${node} did not respond`, requireTimeLeft(), action);
   await onStep?.('tables-locked');
   const fact = await step(sender, () =>
     disableLogins(prepared, direction, new Date(startedAt).toISOString(), requireTimeLeft()),
@@ -262,16 +281,36 @@ async function applyFence(
   const [position, senderId] = await step(sender, () =>
     Promise.all([writeMarker(onSender, markers, marker), holders.sender.take()]),
   );
-  if (!(await step(receiver, () => waitForMarker(onReceiver, markers, marker, requireTimeLeft(), ctx))))
+  const [hasCaughtUp, changes = []] = await Promise.all([
+    step(receiver, () => waitForMarker(onReceiver, markers, marker, requireTimeLeft(), ctx)),
+    sequences && step(sender, () => sequences.readChanges()),
+  ]);
+  if (!hasCaughtUp)
     throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
-  const receiverId = await step(receiver, () => holders.receiver.take());
+  const leftMs = requireTimeLeft();
+  const [receiverId] = await Promise.all([
+    step(receiver, () => holders.receiver.take()),
+    withinPause(
+      'the copy of the data that is not replicated did not finish',
+      leftMs,
+      prepared.synchronizeUnreplicated,
+    ),
+  ]);
   await onStep?.('caught-up');
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
   // The absence of `marker` identifies a legacy upgrade, whose publication must not be muted.
-  const completion = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
-  await step(sender, () => recordPosition(onSender, direction, fact, completion));
+  const completion = {
+    position,
+    checkMs,
+    sequences: sequences?.count(),
+    ...(markers !== legacyMarkerTable && { marker }),
+  };
+  await Promise.all([
+    step(sender, () => recordPosition(onSender, direction, fact, completion)),
+    sequences && step(receiver, () => sequences.write(changes)),
+  ]);
   await step(sender, () => requireStandbys(prepared, direction, requireTimeLeft(), ctx));
   const [senderHeld, receiverHeld] = await Promise.all([
     step(sender, () => holders.sender.confirm(onSender, requireTimeLeft(), ctx)),
@@ -373,7 +412,7 @@ async function recordPosition(
   onSender: ClientBase,
   direction: Direction,
   fact: FenceFact,
-  reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs'>,
+  reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs' | 'sequences'>,
 ): Promise<void> {
   await transaction(onSender, async () => {
     // Match the attempt, so that a fence that was lifted or replaced is not updated.
@@ -411,14 +450,14 @@ const fenceChangedError = (): RollgateError =>
   );
 
 /** @throws SYSTEM_UNREACHABLE if `action` does not finish in time */
-async function withinPause<T>(node: string, timeoutMs: number, action: () => Promise<T>): Promise<T> {
+async function withinPause<T>(failure: string, timeoutMs: number, action: () => Promise<T>): Promise<T> {
   const timer = new AbortController();
   // The margin lets a step with the same time limit report its own, more specific error first.
   const timeout = delay(timeoutMs + graceMs / 4, undefined, { signal: timer.signal }).then(() => {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `${node} did not respond within the remaining ${timeoutMs} ms of the write pause`,
-      `Check ${node} and its network connection to the workers. rollgate retries automatically.`,
+      `${failure} within the remaining ${timeoutMs} ms of the write pause`,
+      'Check both primaries and their network connection to the workers. rollgate retries automatically.',
     );
   });
   try {

@@ -9,6 +9,7 @@ import { readSlot } from '../stream/publication.js';
 import { readSubscription } from '../stream/subscription.js';
 import { readSideState } from './side-state.js';
 import { changedRelations, flushForDecoding } from './stray-writes.js';
+import { countUnlistedLargeObjects } from '../unreplicated/large-objects.js';
 
 /*
  * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot `rollgate_look` stays on the
@@ -79,18 +80,18 @@ export async function findForeignWrites(
 }
 
 /**
- * Lists the large objects and unpublished tables on the source, which decoding does not show. A cutover
+ * Lists the new large objects and unpublished tables on the source, which decoding does not show. A cutover
  * requires that there are none, so they bypassed the fence.
  */
-export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
+export const findUnpublishedData = async (source: ClientBase): Promise<string[]> =>
   queryValues(
     source,
-    `SELECT 'pg_largeobject' WHERE EXISTS (SELECT FROM pg_largeobject_metadata)
+    `SELECT 'pg_largeobject' WHERE $2
      UNION ALL
      SELECT ${relationName} FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       WHERE c.oid NOT IN (SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $1)
         AND EXISTS (SELECT FROM pg_publication WHERE pubname = $1) AND pg_relation_size(c.oid) > 0`,
-    [auditPublication('forward')],
+    [auditPublication('forward'), (await countUnlistedLargeObjects(source)) > 0],
   );
 
 const jsonToLsn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;

@@ -17,6 +17,7 @@ import {
 import { endReadOnlySessions } from './database-fence.js';
 import { readSideState } from './side-state.js';
 import { liftFence } from './unfence.js';
+import { describeUnreplicated } from '../unreplicated/estimate.js';
 
 /*
  * Disaster recovery for a major upgrade whose target cluster (`destination`) was lost after the cutover. At
@@ -53,6 +54,7 @@ export async function openSurvivor(
   const survival = {
     node: source.node,
     uncertain: sequences.map((entry) => entry.name).filter((name) => !ownedNames.has(name)),
+    unreplicated: await source.withClient(describeUnreplicated),
     at: new Date().toISOString(),
   };
   // rollgate's bookkeeping schema is dropped last, so its absence means that an earlier attempt has finished.

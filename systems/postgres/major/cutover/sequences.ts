@@ -1,6 +1,7 @@
 import type { ClientBase } from 'pg';
 import { RollgateError } from '../../../../core/index.js';
 import { isExtensionMember, isUserSchema } from '../bookkeeping.js';
+import { isExtensionConfig } from '../unreplicated/catalog.js';
 
 /*
  * Logical replication does not replicate sequences, so the cutover copies their values while writes are
@@ -16,6 +17,12 @@ export interface SequenceValue {
   readonly called: boolean;
 }
 
+export interface SequenceState extends SequenceValue {
+  readonly oid: number;
+  /** The last value issued, without headroom, or `null` if `called` is false. */
+  readonly last: string | null;
+}
+
 /** The number of values to skip, so that none is issued twice even if the fenced cluster loses its most recent WAL. */
 const headroom = 32n;
 
@@ -26,25 +33,27 @@ export interface SequenceBounds {
 }
 
 /**
- * The current value of every user sequence, with headroom. Call this after all client sessions have ended, because
- * table locks do not block `nextval`.
+ * The current value of every user sequence, or of those among `oids`, with headroom. The values are final only after
+ * all client sessions have ended, because table locks do not block `nextval`.
  * https://www.postgresql.org/docs/17/logical-replication-restrictions.html
  */
-export async function readSequences(client: ClientBase): Promise<SequenceValue[]> {
-  const { rows } = await client.query<SequenceBounds & { name: string; last: string | null }>(
-    `SELECT format('%I.%I', n.nspname, c.relname) AS name, s.seqincrement::text AS increment,
+export async function readSequences(client: ClientBase, oids?: readonly number[]): Promise<SequenceState[]> {
+  const { rows } = await client.query<SequenceBounds & Pick<SequenceState, 'oid' | 'name' | 'last'>>(
+    `SELECT format('%I.%I', n.nspname, c.relname) AS name, c.oid, s.seqincrement::text AS increment,
             s.seqmin::text AS min, s.seqmax::text AS max, pg_sequence_last_value(c.oid)::text AS last
        FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-      WHERE c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_class', 'c.oid')}
+      WHERE c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND ($1::oid[] IS NULL OR c.oid = ANY ($1) AND s.seqrelid = ANY ($1))
+        AND (${isExtensionConfig} OR NOT ${isExtensionMember('pg_class', 'c.oid')})
       ORDER BY 1`,
+    [oids ?? null],
   );
   // `pg_sequence_last_value` returns NULL while `is_called` is false.
   const uncalledNames = rows.filter((row) => row.last === null).map((row) => row.name);
   const uncalled = await readUncalled(client, uncalledNames);
   return rows.map((row) =>
     row.last === null
-      ? { name: row.name, value: uncalled.get(row.name) ?? row.min, called: false }
-      : { name: row.name, value: withHeadroom(row, BigInt(row.last)), called: true },
+      ? { ...row, value: uncalled.get(row.name) ?? row.min, called: false }
+      : { ...row, value: withHeadroom(row, BigInt(row.last)), called: true },
   );
 }
 

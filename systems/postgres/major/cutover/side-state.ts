@@ -1,5 +1,5 @@
-import type { ClientBase } from 'pg';
-import type { Direction, Position, Side } from '../../../../core/index.js';
+import type { ClientBase, QueryResult } from 'pg';
+import { type Direction, type Position, RollgateError, type Side } from '../../../../core/index.js';
 import { bookkeeping } from '../../server/objects.js';
 import { queryRow } from '../../server/query.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
@@ -56,6 +56,8 @@ export interface FenceFact {
    * The name of the final marker row, recorded with `position`. A legacy upgrade has none and is never muted.
    */
   readonly marker?: string;
+  /** The number of sequences that the fence has copied, recorded with `position`. Without it, `cutOver` copies them. */
+  readonly sequences?: number | undefined;
   /** The timeout of the check for writes behind the fence, derived from a trial before the fence, ms. */
   readonly checkMs?: number;
   /** The LSN from which the cluster's changes are no longer published. See mute-sender.ts. */
@@ -113,6 +115,26 @@ export async function readSideState(client: ClientBase, side: Side): Promise<Sid
   );
   const open = fence === null && (side === 'source' || opened !== null);
   return { ...(fence && { fence }), ...(opened && { opened }), open };
+}
+
+/**
+ * Keeps a cluster from being activated until the caller's transaction ends, so that a delayed worker cannot
+ * overwrite the data of clients.
+ * @throws FENCE_VOID if the cluster accepts writes or has a permit to do so
+ */
+export async function lockInactive(client: ClientBase, side: Side): Promise<void> {
+  const results = (await client.query(
+    `LOCK TABLE ${factTable} IN SHARE MODE;
+     SELECT name FROM ${factTable} WHERE name IN ('${fenceFact(side)}', '${openedFact(side)}', '${permitFact(side)}')`,
+  )) as unknown as QueryResult<{ name: string }>[];
+  const facts = new Set(results.at(-1)?.rows.map(({ name }) => name));
+  const isInactive = facts.has(fenceFact(side)) || (side === 'destination' && !facts.has(openedFact(side)));
+  if (isInactive && !facts.has(permitFact(side))) return;
+  throw new RollgateError(
+    'FENCE_VOID',
+    'did not copy data to the other cluster, because another process is switching writes to it or has already done so',
+    'Another worker may be running this upgrade. Check rollgate status, then retry.',
+  );
 }
 
 export const readClusterIdentity = (client: ClientBase): Promise<ClusterIdentity> =>

@@ -27,9 +27,8 @@ const queries: readonly DefinitionQuery[] = [...relationQueries, ...databaseQuer
  * Implements the schema comparison, which reads both catalogs and returns one message for each difference. It
  * covers what `pg_dump` and `pg_dumpall` write, except:
  *
- * - rows, sequence values and the `LOGIN` attribute;
- * - security labels, large objects, subscriptions and prepared transactions, which the preflight checks
- *   reject;
+ * - rows, large objects, sequence values and the `LOGIN` attribute;
+ * - security labels, subscriptions and prepared transactions, which the preflight checks reject;
  * - changed privileges on built-in objects and extension members.
  *
  * Definitions come from the `pg_get_…def` functions, and spelling.ts decides whether two texts are

@@ -1,4 +1,3 @@
-import { escapeLiteral } from 'pg';
 import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
 import { rollgatePublications } from '../../server/objects.js';
@@ -31,9 +30,6 @@ export const triggerCheck = (server: Inspected): UpgradeCheck =>
     }),
   );
 
-export const largeObjectsRemedy =
-  'Copy each large object into a bytea column with lo_get(), then delete the large objects: SELECT lo_unlink(oid) FROM pg_largeobject_metadata;';
-
 /**
  * Returns the preflight checks for objects that logical replication cannot migrate, or that would act on the
  * subscriber. The following are known to be safe and are not checked:
@@ -48,28 +44,10 @@ export const largeObjectsRemedy =
  */
 export function objectChecks(server: Inspected): UpgradeCheck[] {
   const label = serverLabel(server);
-  const relationsOfKind = (kind: 'm' | 'f'): string =>
-    `SELECT ${relationName} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-      WHERE c.relkind = '${kind}' AND ${isUserSchema('n.nspname')} ORDER BY 1`;
+  const foreignTables = `SELECT ${relationName} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+      WHERE c.relkind = 'f' AND ${isUserSchema('n.nspname')} ORDER BY 1`;
   return [
-    // https://www.postgresql.org/docs/18/logical-replication-restrictions.html
-    nameCheck(
-      server,
-      'for large objects',
-      'SELECT oid::text FROM pg_largeobject_metadata ORDER BY oid',
-      (_, oids) => ({
-        code: 'PG_LARGE_OBJECTS',
-        message: `${label} has ${counted(oids.length, 'large object')}, which cannot be replicated: ${listed(oids)}`,
-        remedy: largeObjectsRemedy,
-      }),
-    ),
-    // A materialized view holds the result of its last REFRESH, which is not replicated.
-    nameCheck(server, 'for materialized views', relationsOfKind('m'), (first, names) => ({
-      code: 'PG_MATERIALIZED_VIEWS',
-      message: `${label} has ${counted(names.length, 'materialized view')}, which cannot be replicated: ${listed(names)}`,
-      remedy: `Save the view definition (SELECT pg_get_viewdef(${escapeLiteral(first)}::regclass);). Then run DROP MATERIALIZED VIEW ${first}; and recreate the view after finalization.`,
-    })),
-    nameCheck(server, 'for foreign tables', relationsOfKind('f'), (first, names) => ({
+    nameCheck(server, 'for foreign tables', foreignTables, (first, names) => ({
       code: 'PG_FOREIGN_TABLES',
       message: `${label} has ${counted(names.length, 'foreign table')}, which cannot be migrated: ${listed(names)}`,
       remedy: `Save the table definition, run DROP FOREIGN TABLE ${first}; and recreate the table after finalization.`,

@@ -6,6 +6,7 @@ import type { Inspected, UpgradeCheck } from './check.js';
 import { majorOf, nameCheck, serverLabel, rowCheck } from './check.js';
 import { identityIndex, isReplicated, tablesWithoutIdentity, usesFullIdentity } from '../identity/choice.js';
 import { columnsWithoutEquality, hasTemporaryEquality } from '../identity/equality.js';
+import { isExtensionConfig } from '../unreplicated/catalog.js';
 
 /*
  * Table-level preflight checks for a major upgrade. Each reports one blocker if its query returns rows. The
@@ -135,24 +136,13 @@ export function tableChecks(
             }),
           ),
         ]),
-    // Changes to unlogged tables are not in the WAL.
-    // https://www.postgresql.org/docs/18/sql-createpublication.html
-    nameCheck(
-      server,
-      'for unlogged tables',
-      `SELECT ${relationName} FROM ${userTables} WHERE c.relpersistence = 'u' ORDER BY 1`,
-      (first, names) => ({
-        code: 'PG_UNLOGGED_TABLES',
-        message: `${label} has ${counted(names.length, 'unlogged table')}, which cannot be replicated: ${listed(names)}`,
-        remedy: `Run ALTER TABLE ${first} SET LOGGED; or drop the table and recreate it after finalization.`,
-      }),
-    ),
-    // An OID is meaningful only in its own cluster. `aclitem` values contain role OIDs.
+    // An OID is meaningful only in its own cluster. `aclitem` values contain role OIDs. Plain `oid`
+    // columns are allowed, because they normally refer to large objects, which keep their OIDs.
     // https://www.postgresql.org/docs/18/datatype-oid.html
     rowCheck<Column>(
       server,
       'for columns that store OIDs',
-      columnsOfTypes('reg.*|oid|aclitem'),
+      columnsOfTypes('reg.*|aclitem'),
       ({ name }, rows) => ({
         code: 'PG_OID_COLUMNS',
         message: `${label} has ${counted(rows.length, 'column')} with OIDs, which would refer to different objects on the other cluster: ${listed(rows.map(withType))}`,
@@ -179,11 +169,11 @@ export function tableChecks(
          FROM ${userTables}
          JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
          JOIN pg_extension e ON e.oid = d.refobjid
-        WHERE pg_relation_size(d.objid) > 0 ORDER BY 1`,
+        WHERE NOT ${isExtensionConfig} AND pg_relation_size(d.objid) > 0 ORDER BY 1`,
       (first, rows) => ({
         code: 'PG_EXTENSION_TABLES',
-        message: `extension tables on ${label} contain rows that would not be copied, because CREATE EXTENSION recreates these tables on the target: ${listed(rows.map((t) => `${t.name} (${t.extension})`))}`,
-        remedy: `If the extension installed these rows, or you will copy them manually after finalization, acknowledge the risk with --accept extension-tables. If the rows are not needed, run: TRUNCATE ${first.name};`,
+        message: `extension tables on ${label} contain rows that would not be copied, because their extensions do not declare them as configuration tables: ${listed(rows.map((t) => `${t.name} (${t.extension})`))}`,
+        remedy: `If the extension installed the rows of ${first.name} and any other listed table, or you will copy them manually after finalization, acknowledge the risk with --accept extension-tables.`,
         acceptAs: 'extension-tables',
       }),
     ),

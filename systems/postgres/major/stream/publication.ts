@@ -35,7 +35,7 @@ const quoted = (table: string): string => table.split('.').map(escapeIdentifier)
 /**
  * Returns the tables that are copied, replicated and validated, with their current sizes. Partitions are
  * included. Extension tables are excluded because CREATE EXTENSION populates them, as are unlogged and
- * temporary tables, which cannot be replicated.
+ * temporary tables, which cannot be replicated. See unreplicated/synchronize.ts for their rows.
  */
 export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
   const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}

@@ -96,7 +96,7 @@ const columnRef = (column: TableColumn): string => `t.${escapeIdentifier(column.
  * Transaction-local settings that make the text of a value independent of the server and the role.
  * https://www.postgresql.org/docs/17/runtime-config-client.html
  */
-const readSettings: Readonly<Record<string, string>> = {
+export const readSettings: Readonly<Record<string, string>> = {
   bytea_output: 'hex',
   datestyle: 'ISO',
   extra_float_digits: '1',

@@ -54,17 +54,10 @@ interface BlockerCase {
 /** These blockers can appear on whichever cluster is the publisher. */
 const blockerCases: readonly BlockerCase[] = [
   {
-    code: 'PG_LARGE_OBJECTS',
-    make: 'SELECT lo_create(4711)',
-    undo: 'SELECT lo_unlink(4711)',
-    told: '4711',
-    remedy: 'SELECT lo_unlink',
-  },
-  {
-    code: 'PG_UNLOGGED_TABLES',
-    make: 'CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)',
-    undo: 'DROP TABLE cache',
-    told: 'public.cache',
+    code: 'PG_PUBLICATIONS',
+    make: 'CREATE PUBLICATION feed',
+    undo: 'DROP PUBLICATION feed',
+    told: 'feed',
     remedy: "SET rollgate.migration = 'on'",
   },
   {
@@ -243,7 +236,7 @@ describe('R-MIG-4: blockers that appear during a migration are detected before t
   it('still detects blockers on the target after reverse replication has stopped', async () => {
     await two.stream.stopStream(two.pair, 'back', two.ctx);
     expect(await findBlockers('back')).toEqual([]);
-    await two.sql('destination', 'SELECT lo_create(815)');
-    expect((await findBlockers('back')).map((o) => o.code)).toEqual(['PG_LARGE_OBJECTS']);
+    await two.sql('destination', 'SET rollgate.migration = on; CREATE PUBLICATION feed');
+    expect((await findBlockers('back')).map((o) => o.code)).toEqual(['PG_PUBLICATIONS']);
   });
 });

@@ -248,16 +248,9 @@ const blockerCases: readonly BlockerCase[] = [
     told: ['1 table ', 'public.sealed (app)'],
     remedy: 'GRANT ALL ON public.sealed TO app;',
   },
-  {
-    code: 'PG_UNLOGGED_TABLES',
-    make: 'CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)',
-    undo: 'DROP TABLE cache',
-    told: ['1 unlogged table', 'public.cache'],
-    remedy: 'ALTER TABLE public.cache SET LOGGED;',
-  },
-  ...(['oid', 'regclass', 'regrole[]', 'aclitem', 'ref', 'holder'] as const).map((type) => ({
+  ...(['regclass', 'regrole[]', 'aclitem', 'ref', 'holder'] as const).map((type) => ({
     code: 'PG_OID_COLUMNS',
-    make: `CREATE DOMAIN ref AS oid; CREATE TYPE holder AS (a int, b ref[]); CREATE TABLE points (id int PRIMARY KEY, "to" ${type})`,
+    make: `CREATE DOMAIN ref AS regproc; CREATE TYPE holder AS (a int, b ref[]); CREATE TABLE points (id int PRIMARY KEY, "to" ${type})`,
     undo: 'DROP TABLE points; DROP TYPE holder; DROP DOMAIN ref',
     told: ['1 column ', `public.points."to" (${['ref', 'holder'].includes(type) ? 'public.' : ''}${type})`],
     remedy: 'ALTER TABLE public.points ALTER COLUMN "to" TYPE text;',
@@ -275,22 +268,8 @@ const blockerCases: readonly BlockerCase[] = [
     make: 'CREATE TABLE known (id int PRIMARY KEY); INSERT INTO known VALUES (1); ALTER EXTENSION pgcrypto ADD TABLE known',
     undo: 'ALTER EXTENSION pgcrypto DROP TABLE known; DROP TABLE known',
     told: ['public.known (pgcrypto)'],
-    remedy: 'TRUNCATE public.known;',
+    remedy: '--accept extension-tables',
     acceptAs: 'extension-tables',
-  },
-  {
-    code: 'PG_LARGE_OBJECTS',
-    make: 'SELECT lo_create(4711)',
-    undo: 'SELECT lo_unlink(4711)',
-    told: ['1 large object', '4711'],
-    remedy: 'SELECT lo_unlink(oid) FROM pg_largeobject_metadata;',
-  },
-  {
-    code: 'PG_MATERIALIZED_VIEWS',
-    make: 'CREATE MATERIALIZED VIEW sums AS SELECT 1 AS n',
-    undo: 'DROP MATERIALIZED VIEW sums',
-    told: ['1 materialized view', 'public.sums'],
-    remedy: 'DROP MATERIALIZED VIEW public.sums;',
   },
   {
     code: 'PG_FOREIGN_TABLES',

@@ -481,8 +481,7 @@ describe('R-SAFE-4: cutover with an invalid fence', () => {
 
   it('SYSTEM_REFUSED: the target stays fenced if a sequence is missing', async () => {
     await two.sql('destination', 'ALTER SEQUENCE "Never Used" RENAME TO gone');
-    const proof = await fenceSource();
-    await expect(tryCutover(proof)).rejects.toMatchObject({
+    await expect(fenceSource()).rejects.toMatchObject({
       code: 'SYSTEM_REFUSED',
       message: expect.stringContaining('"Never Used"') as string,
     });

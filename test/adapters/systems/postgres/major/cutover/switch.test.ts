@@ -21,17 +21,19 @@ describe('R-MIG-2: cutover and failback under load', () => {
     expect(await readLogins(two, 'source')).toEqual(before);
   });
 
-  it('does not cut over if a large object was created after planning', async () => {
+  it('copies a large object that is created just before the fence, and rejects one behind it', async () => {
     const { stream, change, pair, ctx } = two;
-    await two.sql('source', 'SELECT lo_create(4711)');
+    const hold = async (): Promise<void> => void (await two.sql('source', 'SELECT lo_create(4710)'));
     await stream.startStream(pair, 'back', { synchronous: false }, ctx);
-    const fence = await change.fence(pair, 'forward', limits, ctx);
+    const fence = await change.fence(pair, 'forward', { ...limits, hold }, ctx);
+    expect(await two.sql('destination', 'SELECT oid FROM pg_largeobject_metadata')).toEqual([{ oid: 4710 }]);
+    await two.sql('source', 'SELECT lo_create(4711)');
     await expect(change.cutOver(pair, 'forward', fence, validated('forward'), ctx)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('1 new large object') as string,
     });
     expect(await change.open(pair, ctx)).toMatchObject({ destination: { kind: 'known', value: false } });
-    await two.sql('source', 'SELECT lo_unlink(4711)');
+    await two.sql('source', 'SELECT lo_unlink(4710), lo_unlink(4711)');
     await change.unfence(pair, 'forward', ctx);
     await stream.stopStream(pair, 'back', ctx);
   });
