@@ -123,13 +123,15 @@ export async function readSideState(client: ClientBase, side: Side): Promise<Sid
  * @throws FENCE_VOID if the cluster accepts writes or has a permit to do so
  */
 export async function lockInactive(client: ClientBase, side: Side): Promise<void> {
+  // An uncommitted row with the name of the permit makes its writer wait, even if the row is deleted again.
   const results = (await client.query(
-    `LOCK TABLE ${factTable} IN SHARE MODE;
-     SELECT name FROM ${factTable} WHERE name IN ('${fenceFact(side)}', '${openedFact(side)}', '${permitFact(side)}')`,
+    `INSERT INTO ${factTable} VALUES ('${permitFact(side)}', 'null') ON CONFLICT DO NOTHING;
+     DELETE FROM ${factTable} WHERE name = '${permitFact(side)}' AND value = 'null';
+     SELECT name FROM ${factTable} WHERE name IN ('${fenceFact(side)}', '${openedFact(side)}')`,
   )) as unknown as QueryResult<{ name: string }>[];
   const facts = new Set(results.at(-1)?.rows.map(({ name }) => name));
   const isInactive = facts.has(fenceFact(side)) || (side === 'destination' && !facts.has(openedFact(side)));
-  if (isInactive && !facts.has(permitFact(side))) return;
+  if (isInactive && results[0]?.rowCount === 1) return;
   throw new RollgateError(
     'FENCE_VOID',
     'did not copy data to the other cluster, because another process is switching writes to it or has already done so',

@@ -19,6 +19,8 @@ import {
   type CutoverPair,
   validated,
 } from './cutover-pair.js';
+import { lockInactive } from '../../../../../../systems/postgres/major/cutover/side-state.js';
+import { transaction } from '../../../../../../systems/postgres/server/query.js';
 
 let two: CutoverPair;
 let before: Record<string, boolean>;
@@ -476,6 +478,18 @@ describe('R-SAFE-4: cutover with an invalid fence', () => {
       message: expect.stringContaining('psql') as string,
     });
     await there.end();
+    await unfence();
+  });
+
+  it('FENCE_VOID: copying data to the target and permitting its activation exclude each other', async () => {
+    const onTarget = (body: () => Promise<void>) =>
+      two.sessions.withClient(two.pair.destination, 'new-1', (client) =>
+        transaction(client, () => lockInactive(client, 'destination').then(body)),
+      );
+    const permit = `SET lock_timeout = 20; INSERT INTO rollgate_migration.fact VALUES ('permit/destination', '1') ON CONFLICT DO NOTHING`;
+    await onTarget(() => expect(two.sql('destination', permit)).rejects.toMatchObject({ code: '55P03' }));
+    await fenceSource();
+    await expect(onTarget(() => Promise.resolve())).rejects.toMatchObject({ code: 'FENCE_VOID' });
     await unfence();
   });
 
