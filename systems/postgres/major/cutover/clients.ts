@@ -224,6 +224,13 @@ export const graceMs = 200;
 export const blocksShareLock = `l.mode IN ('RowExclusiveLock', 'ShareUpdateExclusiveLock', 'ShareRowExclusiveLock',
   'ExclusiveLock', 'AccessExclusiveLock')`;
 
+/** Loads the tables into the session's catalog caches, without locks, so that {@link blockWriters} is fast. */
+export async function preloadTables(client: ClientBase, tables: readonly string[]): Promise<void> {
+  await client.query('SELECT count(pg_relation_filenode(to_regclass(name))) FROM unnest($1::text[]) name', [
+    tables,
+  ]);
+}
+
 /**
  * Takes a SHARE lock on every table, which lets running write transactions finish and blocks new ones. It
  * first waits for long transactions, so that no writer queues behind them. The locking transaction stays
@@ -239,7 +246,8 @@ export async function blockWriters(
   ctx: EffectContext,
 ): Promise<number> {
   // Writers queue behind a pending lock, so each attempt gets only a fraction of the allowed write pause.
-  const timeoutMs = Math.max(10, Math.min(100, Math.floor(limits.pauseMs / 4)));
+  // Locking thousands of tables takes time even if no lock is contended.
+  const timeoutMs = Math.max(10, Math.floor(Math.min(100 + tables.length / 50, limits.pauseMs / 4)));
   const list = tables.map((table) => `ONLY ${table}`).join(', ');
   let requestedAt = 0;
   const tryLock = async (): Promise<boolean> => {

@@ -13,6 +13,7 @@ import {
   graceMs,
   blockWriters,
   loginRoles,
+  preloadTables,
   setLogIn,
   waitForOldWriters,
 } from './clients.js';
@@ -102,6 +103,7 @@ export async function fence(
     const sequences = prepared.priorFence
       ? undefined
       : await startSequenceCopy(prepared.onSender, prepared.onReceiver, receiverOf(direction));
+    await preloadTables(prepared.locker, prepared.tables);
     const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
     let lockDeadline = deadline;
     if (options.hold && !prepared.priorFence) {
