@@ -13,6 +13,7 @@ stop_private_servers() {
 
 remove_build() { rm -rf "$build_dir" ${new_wal:+"$new_wal"} "$work_dir"/links/pg_tblspc/*/"PG_${to}_"* || exit; }
 
+# shellcheck disable=SC2120 # The function sets its own arguments.
 run_initdb() {
   remove_build; eval "set -- $initdb_options"
   "$new_bin/initdb" --pgdata "$build_dir" --username "$superuser" --auth trust ${new_wal:+"--waldir=$new_wal"} "$@" >/dev/null || exit

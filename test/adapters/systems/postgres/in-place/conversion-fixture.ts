@@ -22,7 +22,7 @@ export async function conversionFixture(
   options: SampleClusterOptions = {},
 ) {
   const artifacts = options.artifacts ?? ['18.4'];
-  const real = await realCluster({ version: '14.23', ...options, artifacts });
+  const real = await realCluster({ version: '14.23', ...options, artifacts }, []);
   onTestFinished(() => real.dispose());
   const { cluster, ctx } = real;
   const to = String(parseInt(artifacts[0] ?? '', 10));

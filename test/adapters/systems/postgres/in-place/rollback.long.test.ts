@@ -75,7 +75,7 @@ test('a single node rolls back from unarchived WAL, a failed or running pg_upgra
     code: 'EFFECT_OVERTAKEN',
   });
   await until('pg_upgrade runs a server', async () =>
-    existsSync(`${f.dataOf('pg-1')}.rollgate-build/postmaster.pid`),
+    existsSync(`${f.dataOf('pg-1')}.rollgate-new-18.rollgate-build/postmaster.pid`),
   );
   await facet.rollBack(job, { ...ctx, token: 2 });
   await superseded;
