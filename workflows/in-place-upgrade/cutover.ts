@@ -1,6 +1,6 @@
 import { formatMs } from '../../core/format.js';
 import { changedCluster } from '../../core/kinds/in-place-upgrade/cluster-changes.js';
-import { act, actLong, callerWith } from '../engine/activities.js';
+import { actLong, actToPlan, callerWith } from '../engine/activities.js';
 import { Deferred, Interrupted } from '../engine/failure.js';
 import { unpinIdentities } from '../engine/identities.js';
 import { withProgress } from '../engine/progress.js';
@@ -23,8 +23,9 @@ const actDuringOutage = callerWith({
  * nor a custom check can delay the recovery.
  */
 export async function cutOver(run: InPlaceRun): Promise<void> {
+  addEvent(run, 'migration', 'Repeating the preflight checks and preparing the cutover');
   await awaitHealthy(run);
-  await interruptible(run, () => act('checkInPlace', 'Repeat the preflight checks', inputOf(run)));
+  await interruptible(run, () => actToPlan('checkInPlace', 'Repeat the preflight checks', inputOf(run)));
   run.state.inPlace.stage = 'undecided';
   try {
     await prepareAndConvert(run);

@@ -14,7 +14,14 @@ import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { workflowResult } from '../engine/outcome.js';
-import { acceptPlan, attemptPrepare, ensurePlan, initialProgress, needsPrepare } from '../engine/prepare.js';
+import {
+  acceptPlan,
+  attemptPrepare,
+  createScratch,
+  ensurePlan,
+  initialProgress,
+  needsPrepare,
+} from '../engine/prepare.js';
 import { startRollback } from '../engine/record.js';
 import { createRun, newState, type Procedure } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
@@ -79,8 +86,12 @@ function iterate(run: InPlaceRun): Promise<StepResult | 'complete'> {
 
 async function recover(run: InPlaceRun): Promise<void> {
   // A run that performed the cutover already has its locks, and one of its hosts may be down.
-  if (!isStepDone(run, 'prepare')) await lockNodes(run);
-  if ((await reconcile(run)) === 'restored') procedure.rollBack(run, 'failure');
+  const isNewRun = !isStepDone(run, 'prepare');
+  if (isNewRun) await lockNodes(run);
+  if ((await reconcile(run)) === 'opened') return;
+  procedure.rollBack(run, 'failure');
+  // Adopt the earlier run's test tables, so that this run attempts a final write and then removes them.
+  if (isNewRun) await createScratch(run);
 }
 
 type Step = readonly [id: string, title: string, body: (run: InPlaceRun) => Promise<void>];

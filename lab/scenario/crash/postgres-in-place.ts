@@ -1,17 +1,16 @@
+import { Client } from '@temporalio/client';
 import { awaitedApproval } from '../../../core/index.js';
 import { InPlaceUpgradeSpec } from '../../../core/spec.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
-import { runOn, type ScenarioSteps } from '../run.js';
+import { runOn, type ScenarioContext, type ScenarioSteps } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
 import { newDisk } from '../../postgres/storage.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 
 /** Returns the crash scenarios (see `scenario.ts`) for an in-place upgrade of three nodes from PostgreSQL 14 to 18. */
-export const postgresInPlaceCrashes = (): Record<
-  'in-place' | 'in-place-back' | 'in-place-resumed',
-  CrashScenario
-> => ({
+export const postgresInPlaceCrashes = (): Record<string, CrashScenario> => ({
   'in-place': scenario({
     title: 'an in-place upgrade from PostgreSQL 14 to 18',
     activities: [
@@ -32,14 +31,27 @@ export const postgresInPlaceCrashes = (): Record<
       outcome: 'rolled-back',
     },
     async (context) => {
-      await context.until('the cutover starts', (s) => s.step === 'cutover');
-      await until('a node has stopped', () =>
-        inspectNodes(context.sample).then(
-          () => false,
-          () => true,
-        ),
-      );
+      await awaitOutage(context);
       await context.handle.rollback({ by: 'the test' });
+    },
+  ),
+  'in-place-terminated': scenario(
+    {
+      title: 'an in-place upgrade that is terminated during the outage, and rolled back by the next run',
+      activities: ['reconcileInPlace'],
+      outcome: 'rolled-back',
+      // The second run starts no probe.
+      proven: false,
+    },
+    async (context) => {
+      const { connection, namespace } = await connectTemporal();
+      try {
+        await awaitOutage(context);
+        await new Client({ connection, namespace }).workflow.getHandle(context.handle.workflowId).terminate();
+      } finally {
+        await connection.close();
+      }
+      await context.startAgain();
     },
   ),
   'in-place-resumed': scenario(
@@ -58,6 +70,16 @@ export const postgresInPlaceCrashes = (): Record<
   ),
 });
 
+async function awaitOutage(context: ScenarioContext): Promise<void> {
+  await context.until('the cutover starts', (s) => s.step === 'cutover');
+  await until('a node has stopped', () =>
+    inspectNodes(context.sample).then(
+      () => false,
+      () => true,
+    ),
+  );
+}
+
 const finalize: NonNullable<ScenarioSteps['during']> = async (context) => {
   const { plan } = await context.until(
     'finalization needs approval',
@@ -66,8 +88,9 @@ const finalize: NonNullable<ScenarioSteps['during']> = async (context) => {
   await context.handle.approve({ by: 'the test', planHash: plan?.hash });
 };
 
-const scenario = (end: CrashExpectation, during = finalize): CrashScenario =>
+const scenario = (end: CrashExpectation & { readonly proven?: false }, during = finalize): CrashScenario =>
   crashScenario<SampleCluster>(end, {
+    proven: end.proven,
     run: (steps) =>
       runOn(
         {
@@ -77,18 +100,19 @@ const scenario = (end: CrashExpectation, during = finalize): CrashScenario =>
             await newDisk(sample);
             return sample;
           },
-          start: (client, cluster) =>
-            client.startInPlaceUpgrade({
-              cluster,
-              inPlace: InPlaceUpgradeSpec.parse({
-                name: 'u',
-                method: 'pg-upgrade',
-                cluster: cluster.name,
-                to: '18',
-                cutover: { approval: false, maxWritePause: '10m' },
-                probe: { writers: 2, interval: '100ms' },
-              }),
-            }),
+          async start(client, cluster) {
+            const inPlace = InPlaceUpgradeSpec.parse({
+              name: 'u',
+              method: 'pg-upgrade',
+              cluster: cluster.name,
+              to: '18',
+              cutover: { approval: false, maxWritePause: '10m' },
+              probe: { writers: 2, interval: '100ms' },
+            });
+            await until('a worker is polling', async () => (await client.workers()).length > 0);
+            const { hash } = await client.planInPlaceUpgrade({ cluster, inPlace });
+            return client.startInPlaceUpgrade({ cluster, inPlace, expectPlan: hash });
+          },
         },
         { ...steps, during, inventory: true },
       ),

@@ -203,9 +203,10 @@ describe.concurrent('an in-place major upgrade', () => {
 
   it('rolls back a cluster that a terminated run left stopped', async () => {
     const model = new InPlaceModel();
-    [model.recorded, model.clients.wait] = ['prepared', true];
+    [model.recorded, model.clients.wait, model.scratch] = ['prepared', true, true];
     for (const node of model.nodes) node.running = false;
     expectRestored(model, await upgraded(model));
+    expect(model.scratch).toBe(false);
   });
 
   it('continues as new with the upgraded cluster', async () => {
