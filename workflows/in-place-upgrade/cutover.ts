@@ -91,6 +91,7 @@ function recordOpened(run: InPlaceRun): void {
   retarget(run);
   const pause = pausedMs === undefined ? '' : ` (paused for at most ${formatMs(pausedMs)})`;
   addEvent(run, 'migration', `Writes resumed on version ${state.spec.inPlace.to}${pause}`);
+  for (const node of state.nodes) node.startedAt = state.steps.at(-1)?.startedAt;
   for (const node of [primary, ...replicas]) setNodeStatus(run, node, 'complete');
   if (changedCluster(state))
     state.followUps = [

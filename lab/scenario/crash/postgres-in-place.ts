@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { Client } from '@temporalio/client';
 import { awaitedApproval } from '../../../core/index.js';
 import { InPlaceUpgradeSpec } from '../../../core/spec.js';
@@ -6,7 +8,7 @@ import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
 import { runOn, type ScenarioContext, type ScenarioSteps } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
-import { newDisk } from '../../postgres/storage.js';
+import { dataOf, newDisk } from '../../postgres/storage.js';
 import { connectTemporal } from '../../../temporal/connection.js';
 
 /** Returns the crash scenarios (see `scenario.ts`) for an in-place upgrade of three nodes from PostgreSQL 14 to 18. */
@@ -72,12 +74,8 @@ export const postgresInPlaceCrashes = (): Record<string, CrashScenario> => ({
 
 async function awaitOutage(context: ScenarioContext): Promise<void> {
   await context.until('the cutover starts', (s) => s.step === 'cutover');
-  await until('a node has stopped', () =>
-    inspectNodes(context.sample).then(
-      () => false,
-      () => true,
-    ),
-  );
+  const pidFiles = context.cluster.nodes.map(({ id }) => join(dataOf(context.sample, id), 'postmaster.pid'));
+  await until('all nodes have stopped', () => Promise.resolve(!pidFiles.some((file) => existsSync(file))));
 }
 
 const finalize: NonNullable<ScenarioSteps['during']> = async (context) => {
