@@ -225,6 +225,10 @@ it('upgrades custom units and directories after a rollback, and then installs a 
   document.setIn(['spec', 'artifacts', '17.10'], release('17.10'));
   await writeFile(file, document.toString());
   await grantAccess();
-  await exits(0, start('upgrade', file, '--to=17.10', '--yes'));
+  const minor = start('upgrade', file, '--to=17.10', '--yes');
+  // A blocked run waits for an operator, so print its events while it runs.
+  for (const stream of [minor.child.stdout, minor.child.stderr])
+    stream.on('data', (chunk: Buffer) => console.log(chunk.toString().trimEnd()));
+  await exits(0, minor);
   expect(await onHosts(sql('SHOW server_version'))).toEqual(hosts.map(() => '17.10'));
 });
