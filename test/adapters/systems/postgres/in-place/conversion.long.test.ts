@@ -163,3 +163,16 @@ test('a single node recovers from crashes before and during pg_upgrade, and cann
   await f.expectServing(18);
   expect(await f.value('pg-1', 'SHOW data_checksums')).toBe('off');
 }, 240_000);
+
+test('the plan rejects overrides of the login gate, and a WAL link into the data directory', async () => {
+  const f = await conversionFixture({ mode: 'copy', replicas: [] }, { nodes: 1, synchronous: null });
+  const codes = async () => (await f.facet.inspect(f.job, f.ctx)).obstacles.map(({ code }) => code);
+  await f.real.sql('pg-1', "ALTER ROLE replicator SET session_preload_libraries = 'plpgsql'");
+  expect(await codes()).toEqual([]);
+  await f.real.sql('pg-1', "ALTER ROLE replicator SET local_preload_libraries = 'plpgsql'");
+  await f.real.stop('pg-1');
+  await f.shell('pg-1', 'mv data/pg_wal data/wal; ln -s "$PWD/data/wal" data/pg_wal');
+  await f.real.start('pg-1');
+  await f.real.ready('pg-1');
+  expect(await codes()).toEqual(['PG_UPGRADE_SOURCE', 'PG_JOINER_DISK']);
+}, 120_000);
