@@ -36,7 +36,8 @@ connect_to_source "$old_bin"
 # shellcheck disable=SC2086
 create_instance "$old_bin" old $OLD_INITDB_OPTIONS
 start_instance "$old_bin" old -b
-on_source "$SOURCE_DATABASE" "$old_bin/pg_dumpall" --database "$SOURCE_DATABASE" --roles-only --binary-upgrade --no-role-passwords --no-sync --file roles.sql || exit
+# pg_dumpall omits CREATE ROLE for the current role, which must therefore be the one that initdb has created.
+on_source "$SOURCE_DATABASE" "$old_bin/pg_dumpall" --role "$SUPERUSER" --database "$SOURCE_DATABASE" --roles-only --binary-upgrade --no-role-passwords --no-sync --file roles.sql || exit
 on_instance "$SUPERUSER" postgres "$old_bin/psql" -Xq -v ON_ERROR_STOP=1 --file roles.sql >/dev/null || exit
 for database; do
   dump_schema "$old_bin" "$database" --binary-upgrade --file schema.dump || exit

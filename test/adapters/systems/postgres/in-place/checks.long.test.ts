@@ -146,6 +146,13 @@ test.each([
   await expect(facet.trial(job, real.ctx).finally(() => sql(drop))).rejects.toThrow(cause);
 });
 
+test('the trial works if settings.user is not the bootstrap superuser', async () => {
+  const [{ secret = '' } = {}] = await sql('SELECT rolpassword AS secret FROM pg_authid WHERE oid = 10');
+  await sql(`CREATE ROLE second LOGIN SUPERUSER PASSWORD '${secret}'`);
+  const cluster = { ...job.cluster, settings: { ...job.cluster.settings, user: 'second' } };
+  expect((await facet.trial({ ...job, cluster }, real.ctx)).outageMs).toBeGreaterThan(0);
+});
+
 test('an upgrade ends with statistics, current extensions and a separate archive', async () => {
   await sql(`COPY (SELECT WHERE false) TO PROGRAM 'mkdir -p ${shared}/disk/space'`);
   await sql(`CREATE TABLESPACE space LOCATION '${shared}/disk/space'`);
