@@ -16,8 +16,6 @@ const logicalLimits = [
   'PG_GENERATED_IDENTITY',
   'PG_APPLY_AS_SUPERUSER',
   'PG_HASHED_ENUMS',
-  'PG_LARGE_OBJECTS',
-  'PG_UNLOGGED_TABLES',
 ];
 
 /** Adds the test restore of the schema, and the recommended method, to the inspection of a blue/green upgrade. */
