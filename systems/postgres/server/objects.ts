@@ -40,6 +40,20 @@ export const rollgatePublications: readonly string[] = [
 ];
 export const rollgateSlots: readonly string[] = [streamName('forward'), streamName('back'), auditSlot];
 
+/** If several databases are migrated, the slots of all but the first have a suffix. */
+const slotSuffix = '(_[0-9a-f]{12})?';
+export const rollgateSlotPattern = `^(${rollgateSlots.join('|')})${slotSuffix}$`;
+
+/** An SQL condition that is true if `name` is one of {@link rollgateSlots}, for any database. */
+export const isRollgateSlot = (name: string): string => `(${name} ~ '${rollgateSlotPattern}')`;
+
+/**
+ * An SQL condition on `pg_replication_slots` that matches a physical slot, or the current database's logical
+ * slot. `name` is an SQL expression for the name without its suffix.
+ */
+export const isOwnSlot = (name: string): string =>
+  `(slot_name ~ ('^' || ${name} || '${slotSuffix}$') AND coalesce(database = current_database(), true))`;
+
 /**
  * The role of the write probe during a major upgrade. It is unprivileged, so a fence blocks it like any other
  * client.

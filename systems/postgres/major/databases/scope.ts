@@ -1,0 +1,67 @@
+import { createHash } from 'node:crypto';
+import type { ClusterSpec, Pair } from '../../../../core/index.js';
+import { rollgateSlots } from '../../server/objects.js';
+import { type Server, serverOf } from '../../server/primary.js';
+import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
+
+/*
+ * A major upgrade migrates the *main* database, which the cluster file names, and any number of *additional*
+ * databases, which have the same name on both clusters. Most code handles the one database to which its
+ * `ClusterSpec` connects. This module attaches the list of all databases to such a spec.
+ */
+
+interface ScopedCluster extends ClusterSpec {
+  readonly migrated?: readonly [main: string, ...additional: string[]];
+}
+
+export const databaseOf = (cluster: ClusterSpec): string => settingsOf(cluster).database;
+
+/** Returns the names of all migrated databases, starting with the main one. */
+export const migratedDatabases = (cluster: ScopedCluster): readonly [string, ...string[]] =>
+  cluster.migrated ?? [databaseOf(cluster)];
+
+export const isAdditional = (cluster: ClusterSpec): boolean =>
+  databaseOf(cluster) !== migratedDatabases(cluster)[0];
+
+/** Attaches the additional databases to the spec of the main database. */
+export const withAdditional = (cluster: ClusterSpec, names: readonly string[]): ScopedCluster =>
+  names.length === 0 ? cluster : { ...cluster, migrated: [databaseOf(cluster), ...names] };
+
+/** One item for each migrated database. */
+export type PerDatabase<T> = readonly [main: T, ...additional: T[]];
+
+export function pairsFor(pair: Pair, additional: readonly string[]): PerDatabase<Pair> {
+  const source = withAdditional(pair.source, additional);
+  const destination = withAdditional(pair.destination, additional);
+  return [
+    { source, destination },
+    ...additional.map((name) => ({
+      source: inDatabase(source, name),
+      destination: inDatabase(destination, name),
+    })),
+  ];
+}
+
+export const serverIn = (sessions: Sessions, { cluster, node }: Server, database: string): Server =>
+  serverOf(sessions, inDatabase(cluster, database), node);
+
+/** Returns access to each migrated database on the same node. */
+export function everyDatabase(sessions: Sessions, server: Server): PerDatabase<Server> {
+  const [main, ...additional] = migratedDatabases(server.cluster);
+  return [serverIn(sessions, server, main), ...additional.map((name) => serverIn(sessions, server, name))];
+}
+
+/**
+ * Returns the name of a database's slot. Unlike publications and subscriptions, slots share one namespace on a
+ * server, and their names allow few characters.
+ */
+export const slotName = (cluster: ClusterSpec, base: string): string =>
+  isAdditional(cluster)
+    ? `${base}_${createHash('sha256').update(databaseOf(cluster)).digest('hex').slice(0, 12)}`
+    : base;
+
+/** Returns the names of the slots of all migrated databases. */
+export const slotNames = (cluster: ClusterSpec, bases: readonly string[] = rollgateSlots): string[] =>
+  migratedDatabases(cluster).flatMap((name) =>
+    bases.map((base) => slotName(inDatabase(cluster, name), base)),
+  );
