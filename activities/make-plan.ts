@@ -121,7 +121,7 @@ export async function makePipelinePlan(
       const { migration, destination } = stage;
       return {
         migration,
-        seen: await inspectPair(deps, { source: cluster, destination }, ctx, migration.copy.from),
+        seen: await inspectPair(deps, { source: cluster, destination }, ctx, migration),
       };
     }
     const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);

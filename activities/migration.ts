@@ -61,7 +61,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
   reading(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
       withCalendars(
-        planMigration({ ...(await inspectPair(deps, pair, ctx, migration.copy.from)), migration }),
+        planMigration({ ...(await inspectPair(deps, pair, ctx, migration)), migration }),
         [migration, pair.source, pair.destination],
         Date.now(),
       ),
@@ -154,7 +154,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   return {
     ...changing(deps, {
       // Creates rollgate's bookkeeping objects and blocks DDL, which is not replicated.
-      prepareMigration: (input, ctx) => seedingOf(deps, input).prepare(input.pair, ctx),
+      prepareMigration: (input, ctx) => seedingOf(deps, input).prepare(input.pair, ctx, input.databases),
       // Takes the snapshot from which rows are copied, and retains all later changes.
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),

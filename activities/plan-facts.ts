@@ -200,7 +200,7 @@ export async function inspectPair(
   deps: ActivityDependencies,
   pair: Pair,
   ctx: EffectContext,
-  from: StorageMigrationSpec['copy']['from'] = 'rows',
+  { copy: { from }, accept }: StorageMigrationSpec,
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
   const { source, destination } = pair;
   // The call for the target only checks that its hosts have the required ports.
@@ -223,7 +223,7 @@ export async function inspectPair(
   );
   return {
     pair,
-    view: await facet?.inspect(pair, ctx),
+    view: await facet?.inspect(pair, ctx, { allDatabases: !accept.includes('other-databases') }),
     obstacles: [
       ...locks.flat(),
       ...views.flatMap(healthObstacles),

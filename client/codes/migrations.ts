@@ -271,8 +271,8 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_OTHER_DATABASES: {
     means:
-      'Other databases in the source cluster contain tables, views, functions or large objects. A major upgrade migrates only the database in `settings.database`.',
-    help: 'Upgrade all databases with `--method pg-upgrade`, or acknowledge that the other databases remain on the source. The role in `settings.user` can still write to them after the cutover.',
+      'A database in the source cluster would not be migrated, for example because it does not allow connections.',
+    help: 'Fix the reported cause, or acknowledge the risk to migrate only the database in `settings.database`. All other databases then remain on the source, where the role in `settings.user` can still write to them after the cutover.',
     accept: 'other-databases',
   },
   PG_ROLES_DIFFER: {

@@ -145,6 +145,11 @@ export interface Plan {
   readonly notes: readonly string[];
   /** The entries of `notes` that need no attention. Text output shows them only with `--verbose`. */
   readonly routineNotes?: readonly string[];
+  /**
+   * The databases that a blue/green major upgrade migrates in addition to the one in the cluster file. Absent if
+   * the upgrade is limited to that one.
+   */
+  readonly databases?: readonly string[];
   /** What clients can expect during the run, in sentences. Absent in plans from version 0.1.0. */
   readonly clientImpact?: readonly string[];
   /** The system capabilities available to the run. Plans from earlier releases may omit this field. */

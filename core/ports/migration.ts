@@ -48,9 +48,10 @@ export interface StreamView {
 export interface MigrationFacet {
   /**
    * Inspects both clusters for a plan. Read-only.
+   * @param options.allDatabases Includes all databases of the source instead of only the configured one.
    * @throws `SYSTEM_UNREACHABLE`.
    */
-  inspect(pair: Pair, ctx: EffectContext): Promise<MigrationView>;
+  inspect(pair: Pair, ctx: EffectContext, options?: { allDatabases: boolean }): Promise<MigrationView>;
 
   /**
    * Returns the blockers for a cutover in this direction, including objects that appeared after planning and
@@ -59,8 +60,11 @@ export interface MigrationFacet {
    */
   obstacles(pair: Pair, direction: Direction, ctx: EffectContext): Promise<readonly Obstacle[]>;
 
-  /** Creates rollgate's bookkeeping objects on both clusters and blocks DDL, which is not replicated. */
-  prepare(pair: Pair, ctx: EffectContext): Promise<void>;
+  /**
+   * Creates rollgate's bookkeeping objects on both clusters and blocks DDL, which is not replicated.
+   * @param databases The planned `MigrationView.databases`, to which all later operations also apply.
+   */
+  prepare(pair: Pair, ctx: EffectContext, databases?: readonly string[]): Promise<void>;
 
   /**
    * Takes a snapshot of the source and retains all later changes for the target. A repeated call returns the

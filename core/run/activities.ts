@@ -552,7 +552,7 @@ export interface RedirectResult {
  * verifies the result.
  */
 export interface MigrationChangingActivities {
-  prepareMigration(input: PairTarget): Promise<void>;
+  prepareMigration(input: PairTarget & { readonly databases?: readonly string[] | undefined }): Promise<void>;
   /** Takes the snapshot for the initial copy, and retains all later changes for the target. */
   exportSource(input: PairTarget): Promise<ExportCut>;
   createSchema(input: PairTarget): Promise<void>;

@@ -102,6 +102,7 @@ export const inputRules = {
     cut: labels,
     from: label,
     at: label,
+    databases: listOf(text),
     closedTo: listOf(text),
     sessionsGone: flag,
     applied: flag,
@@ -138,6 +139,7 @@ export const inputRules = {
 
   // Free text
   accept: listOf(text),
+  databases: listOf(text),
   resumeHint: text,
   table: text,
 

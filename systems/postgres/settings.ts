@@ -87,7 +87,7 @@ export const PostgresSettings = z.strictObject({
     .min(1)
     .default('postgres')
     .describe(
-      'The database in which rollgate creates its temporary test tables. In a major upgrade, also the database to migrate. Default: postgres.',
+      'The database in which rollgate creates its temporary test tables. In a major upgrade, also the main database, which records the state of the upgrade. Default: postgres.',
     ),
   tls: z
     .strictObject(tlsSettings)

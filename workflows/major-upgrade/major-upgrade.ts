@@ -128,7 +128,7 @@ async function prepare(run: MigrationRun): Promise<void> {
   await createScratch(run);
   trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
   const summary = "Create rollgate's progress tables and DDL-blocking event triggers";
-  await actLong('prepareMigration', summary, pairInput);
+  await actLong('prepareMigration', summary, { ...pairInput, databases: run.state.plan?.databases });
   // The write probe connects as an ordinary client, with a role that was just created.
   await startProbe(run);
   enterPhase(run, 'exporting');

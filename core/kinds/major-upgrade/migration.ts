@@ -20,7 +20,7 @@ export const receiverOf = (direction: Direction): Side =>
   direction === 'forward' ? 'destination' : 'source';
 export const opposite = (direction: Direction): Direction => (direction === 'forward' ? 'back' : 'forward');
 
-/** The source and target clusters. The settings of each one name the database to migrate. */
+/** The source and target clusters. The settings of each one name the main database. */
 export interface Pair {
   readonly source: ClusterSpec;
   readonly destination: ClusterSpec;
@@ -28,7 +28,7 @@ export interface Pair {
 
 /** The size of a table to copy and compare. Each partition counts as a separate table. */
 export interface TableSize {
-  /** The quoted, schema-qualified name, such as `"public"."orders"`. */
+  /** The quoted, schema-qualified name, such as `"public"."orders"`. With several databases, the database comes first. */
   readonly table: string;
   /** The number of storage pages (8 KiB in PostgreSQL) at the time of the snapshot. */
   readonly pages: number;
@@ -49,6 +49,8 @@ export interface MigrationView {
   readonly obstacles: readonly Obstacle[];
   /** Maps a blocker's code to the first source version to which the blocker no longer applies. */
   readonly goneFrom?: Readonly<Record<string, string>>;
+  /** The databases to migrate in addition to the configured one. Absent if the upgrade is limited to that one. */
+  readonly databases?: readonly string[];
   readonly tables: readonly TableSize[];
   readonly sequences: number;
   /** The minimum write pause of a cutover, estimated from the latency and the data that is not replicated. */
@@ -75,6 +77,8 @@ export interface HeldSnapshot {
 export interface ExportCut {
   readonly position: Position;
   readonly snapshot: HeldSnapshot;
+  /** The exports of `MigrationView.databases`, in the same order. */
+  readonly additional?: readonly ExportCut[];
   readonly at: string;
 }
 
@@ -84,6 +88,8 @@ export interface Cut {
   readonly name: string;
   readonly position: Position;
   readonly snapshots: Readonly<Record<Side, HeldSnapshot>>;
+  /** The cuts of `MigrationView.databases`, in the same order. */
+  readonly additional?: readonly Cut[];
   /** How long writes were paused to take the snapshots, or 0 if no pause was needed. */
   readonly writePauseMs: number;
   readonly at: string;
@@ -196,6 +202,8 @@ export interface SideFenceEvidence {
   readonly position: Position;
   /** The roles whose login was disabled. Lifting the fence enables them again. */
   readonly closedTo: readonly string[];
+  /** The databases that are fenced in addition to the configured one. */
+  readonly databases?: readonly string[];
   /** Two checks found no sessions other than rollgate's. */
   readonly sessionsGone: true;
   /** The other cluster has applied the last write. */

@@ -63,6 +63,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
     windows: risksOf(input),
     notes: [...(view ? notesOf(view) : []), ...checkNotes(pair.source, migration, nodes)],
     routineNotes: view?.routineNotes ?? [],
+    ...(view?.databases && { databases: view.databases }),
     clientImpact: clientImpactOf(input),
     pointOfNoReturn: kind === 'possible' ? 'accept' : undefined,
     observedAt: input.observedAt,

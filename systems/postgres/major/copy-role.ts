@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { bookkeeping, bypassDdlGuard } from '../server/objects.js';
-import { queryValues, scalar } from '../server/query.js';
+import { queryValues, scalar, currentDatabaseOid } from '../server/query.js';
 import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLogging } from './bookkeeping.js';
 
 /*
@@ -12,6 +12,9 @@ import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLoggin
  */
 
 const copyRolePrefix = 'rollgate_copy_';
+
+/** Concurrent grants on a parameter fail, even from different databases. */
+const lockParameterGrants = 'LOCK TABLE pg_catalog.pg_parameter_acl IN SHARE ROW EXCLUSIVE MODE';
 
 export interface Login {
   readonly user: string;
@@ -43,7 +46,7 @@ export async function createCopyRole(client: ClientBase, owner: string): Promise
   const role = escapeIdentifier(login.user);
   await exclusiveTransaction(client, async () => {
     await client.query(suppressLogging);
-    await client.query(bypassDdlGuard);
+    await client.query(`${bypassDdlGuard}; ${lockParameterGrants}`);
     const database = (await scalar<string>(client, 'SELECT current_database()')) ?? '';
     await client.query(
       `CREATE ROLE ${role} LOGIN CONNECTION LIMIT 1 PASSWORD ${escapeLiteral(login.password)};
@@ -58,11 +61,12 @@ export async function createCopyRole(client: ClientBase, owner: string): Promise
   return login;
 }
 
-/** Drops the copy roles whose names start with `prefix`, and any objects that they own. Idempotent. */
+/** Drops this database's copy roles whose names start with `prefix`, and any objects that they own. Idempotent. */
 export async function dropCopyRoles(client: ClientBase, prefix = copyRolePrefix): Promise<void> {
-  const roleQuery = 'SELECT rolname FROM pg_roles WHERE starts_with(rolname, $1) ORDER BY 1';
+  const roleQuery = `SELECT rolname FROM pg_roles r WHERE starts_with(rolname, $1)
+    AND NOT EXISTS (SELECT FROM pg_shdepend WHERE refobjid = r.oid AND dbid NOT IN (0, ${currentDatabaseOid})) ORDER BY 1`;
   await exclusiveTransaction(client, async () => {
-    await client.query(bypassDdlGuard);
+    await client.query(`${bypassDdlGuard}; ${lockParameterGrants}`);
     for (const name of await queryValues<string>(client, roleQuery, [prefix])) {
       const role = escapeIdentifier(name);
       await client.query('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = $1', [

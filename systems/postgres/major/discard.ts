@@ -19,6 +19,10 @@ import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
 import { restoreTablespace } from './tablespace.js';
 import { unlinkCopiedLargeObjects } from './unreplicated/large-objects.js';
+import { sequentially } from './databases/each.js';
+import { remainingDatabases } from './databases/record.js';
+import { isAdditional } from './databases/scope.js';
+import { dropCreatedDatabases } from './databases/target.js';
 
 /*
  * The last step in rolling back a major upgrade, also run by `rollgate major discard`. The first matching
@@ -75,15 +79,20 @@ export const createDiscard =
     await unfence(sessions, pair, 'forward', ctx);
     // Fail if a client has written to the fenced target. Check while replication still runs, because
     // repairing such writes needs a comparison of the clusters.
-    if (!(destination instanceof RollgateError)) await requireDiscardable(destination, pair, ctx);
+    if (!(destination instanceof RollgateError)) await requireDiscardable(sessions, destination, pair, ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
-    await longSession(destination, ctx, { name: 'discard' }, unlinkCopiedLargeObjects);
-    await emptyDestination(destination, ctx);
-    await destination.withClient(endReadOnlySessions);
-    await restoreTablespace(sessions, destination, ctx);
+    await dropCreatedDatabases(sessions, destination, ctx);
+    const roles = await destination.withClient((client) => readFact<readonly string[]>(client, rolesFact));
+    // The main database is last, because roles can be dropped only when no database refers to them.
+    await sequentially([...(await remainingDatabases(sessions, destination))].reverse(), async (database) => {
+      await longSession(database, ctx, { name: 'discard' }, unlinkCopiedLargeObjects);
+      await emptyDestination(database, roles ?? [], ctx);
+      await database.withClient(endReadOnlySessions);
+      await restoreTablespace(sessions, database, ctx);
+    });
     await removeUpgradeObjects(sessions, destination, ctx);
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
@@ -105,20 +114,24 @@ const schemaFacts = [rolesFact, databaseFact, preData, postData];
  * be empty when the schema was copied, so all user objects are dropped if that step completed, and none
  * otherwise. The database's settings are then restored, and the copied roles are dropped.
  */
-async function emptyDestination(destination: Server, ctx: EffectContext): Promise<void> {
+async function emptyDestination(
+  destination: Server,
+  roles: readonly string[],
+  ctx: EffectContext,
+): Promise<void> {
   const session = { name: 'discard', settings: { event_triggers: 'off', lock_timeout: '30s' } };
   await longSession(destination, ctx, session, (client) =>
     exclusiveTransaction(client, async () => {
-      const roles = await readFact<readonly string[]>(client, rolesFact);
+      const undo = await readFact<readonly string[]>(client, databaseFact);
       const hasSchema = await isSchemaCopied(client);
-      if (roles === undefined && !hasSchema) return;
+      if (undo === undefined && (await readFact(client, rolesFact)) === undefined && !hasSchema) return;
       await client.query(bypassDdlGuard);
       if (hasSchema) await dropObjects(client);
       await unfenceDatabase(client);
-      for (const statement of (await readFact<readonly string[]>(client, databaseFact)) ?? []) {
+      for (const statement of undo ?? []) {
         await client.query(statement);
       }
-      await dropRoles(client, roles ?? []);
+      await dropRoles(client, destination, roles);
       // After a failback, the fence has also disabled the target's preexisting roles.
       const { fence } = await readSideState(client, 'destination');
       await setLogIn(client, fence?.logins ?? [], 'LOGIN');
@@ -157,10 +170,10 @@ async function dropObjects(client: ClientBase): Promise<void> {
 }
 
 /**
- * Drops roles and their privileges in this database. If one of them owns the database, ownership passes to
+ * Drops the privileges of roles in this database and, in the main database, the roles. If one of them owns the database, ownership passes to
  * the bootstrap superuser (OID 10). https://www.postgresql.org/docs/18/role-removal.html
  */
-async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<void> {
+async function dropRoles(client: ClientBase, { cluster }: Server, roles: readonly string[]): Promise<void> {
   const roleQuery = 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)';
   const existing = await queryValues<string>(client, roleQuery, [roles]);
   if (existing.length === 0) return;
@@ -176,5 +189,5 @@ async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<
     );
   }
   await client.query(`DROP OWNED BY ${list} CASCADE`);
-  await client.query(`DROP ROLE ${list}`);
+  if (!isAdditional(cluster)) await client.query(`DROP ROLE ${list}`);
 }

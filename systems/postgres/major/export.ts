@@ -12,6 +12,7 @@ import { findHeldSnapshot, holdSnapshot, releaseSnapshot, tryAdvisoryLock } from
 import { longSession } from './long-session.js';
 import { limitRetainedWal, type WalLimit } from './stream/wal-retention.js';
 import { dropSlot, ensurePublications, readSlot, replicatedTables } from './stream/publication.js';
+import { slotName } from './databases/scope.js';
 
 /*
  * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
@@ -166,7 +167,7 @@ export async function withSlotSnapshot<T>(
       // All supported versions accept this older syntax.
       queryRow<{ consistent_point: string; snapshot_name: string }>(
         client,
-        `CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`,
+        `CREATE_REPLICATION_SLOT ${slotName(server.cluster, slot)} LOGICAL pgoutput EXPORT_SNAPSHOT`,
       ),
       watch,
     ).catch((error: unknown) => {

@@ -6,8 +6,8 @@ import {
   bookkeeping,
   fenceSchema,
   rollgatePublications,
-  rollgateSlots,
   streamName,
+  isRollgateSlot,
 } from '../server/objects.js';
 import {
   findRespondingNodes,
@@ -27,6 +27,9 @@ import { removeDdlGuard } from './ddl-guard.js';
 import { restoreForcedRls } from './row-security.js';
 import { stopStream } from './stream/stream.js';
 import { restoreIdentities } from './identity/override.js';
+import { sequentially } from './databases/each.js';
+import { remainingDatabases } from './databases/record.js';
+import { isAdditional } from './databases/scope.js';
 
 /*
  * Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback.
@@ -70,7 +73,11 @@ export const createAccept =
     const source = await primaryOrError(sessions, pair.source);
     // `compared` means that the workflow has just found both clusters equal, which substitutes for missing
     // WAL.
-    if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, pair, { compared }, ctx);
+    if (!(source instanceof RollgateError)) {
+      await sequentially(await remainingDatabases(sessions, source), (database) =>
+        requireNoFencedWrites(database, pair, { compared }, ctx),
+      );
+    }
     await stopStream(sessions, pair, 'back', ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     if (!(source instanceof RollgateError)) await removeUpgradeObjects(sessions, source, ctx);
@@ -101,16 +108,25 @@ async function releaseAllHeld({ withClient }: Server): Promise<void> {
   await withClient((client) => terminateBackends(client, isHolder, [holdPrefix], 10_000));
 }
 
-/**
- * Restores forced row security and the replica identities, then removes the inactive fence triggers, the DDL
- * guard, the held snapshots and finally the bookkeeping schema from a cluster. Replication must already be
- * stopped. Idempotent.
- */
+/** Cleans all migrated databases of a cluster. The main database is last, because it lists the others. */
 export async function removeUpgradeObjects(
   sessions: Sessions,
   server: Server,
   ctx: EffectContext,
 ): Promise<void> {
+  const databases = [...(await remainingDatabases(sessions, server))].reverse();
+  await sequentially(databases, async (database) => {
+    await cleanDatabase(sessions, database, ctx);
+    if (isAdditional(database.cluster)) await requireClean(sessions, [database.cluster], undefined);
+  });
+}
+
+/**
+ * Restores forced row security and the replica identities, then removes the inactive fence triggers, the DDL
+ * guard, the held snapshots and finally the bookkeeping schema from a database. Replication must already be
+ * stopped. Idempotent.
+ */
+async function cleanDatabase(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
   await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
   await restoreIdentities(server, ctx);
   // A retired source keeps its fence.
@@ -163,7 +179,6 @@ export const listResidue = (client: ClientBase): Promise<string[]> =>
     bookkeeping,
     holdPrefix,
     rollgatePublications,
-    rollgateSlots,
   ]);
 
 /**
@@ -174,14 +189,14 @@ export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<s
   onPrimary(sessions, cluster, listResidue);
 
 /**
- * Slots and sessions are listed for the whole server. The origin of a subscription is named `pg_<oid>`. See
+ * Slots are listed for the whole server. The origin of a subscription is named `pg_<oid>`. See
  * https://www.postgresql.org/docs/18/replication-origins.html and
  * https://www.postgresql.org/docs/18/catalog-pg-subscription.html
  */
 const residueQuery = `
   SELECT 'publication ' || pubname AS name FROM pg_publication WHERE pubname = ANY ($5)
   UNION ALL
-  SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name = ANY ($6)
+  SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE ${isRollgateSlot('slot_name')}
   UNION ALL
   SELECT 'subscription ' || subname FROM pg_subscription
    WHERE subname = ANY ($1) AND subdbid = ${currentDatabaseOid}
@@ -195,7 +210,7 @@ const residueQuery = `
   SELECT 'schema ' || nspname FROM pg_namespace WHERE nspname = $3 OR nspname = '${fenceSchema}' AND NOT ${isFenced}
   UNION ALL
   SELECT 'session ' || application_name FROM pg_stat_activity
-   WHERE usename = current_user AND starts_with(application_name, $4)
+   WHERE usename = current_user AND datname = current_database() AND starts_with(application_name, $4)
   UNION ALL
   SELECT 'synchronous_standby_names entry ' || name FROM unnest($1::text[]) name
    WHERE current_setting('synchronous_standby_names') ~ ('\\m' || name || '\\M')

@@ -43,6 +43,7 @@ import { replicatedTables } from './stream/publication.js';
 import { targetOnlySuperusers } from './superusers.js';
 import { identityNotes } from './identity/override.js';
 import { estimateUnreplicated, type UnreplicatedEstimate } from './unreplicated/estimate.js';
+import { isAdditional } from './databases/scope.js';
 
 /*
  * Gathers the facts for the plan of a major upgrade from a source to a target cluster (`destination`). An
@@ -118,7 +119,7 @@ async function superuserNotes(source: Inspected, destination: Inspected): Promis
 export async function fenceNotes(source: Inspected, destination: Inspected): Promise<string[]> {
   const note = ({ cluster }: Inspected, when: string, method: FenceMethod): string =>
     method === 'login'
-      ? `${when}, database ${settingsOf(cluster).database} on ${cluster.name} rejects all client connections, including those of superusers, monitoring and backup tools`
+      ? `${when}, database ${settingsOf(isAdditional(source.cluster) ? source.cluster : cluster).database} on ${cluster.name} rejects all client connections, including those of superusers, monitoring and backup tools`
       : `${when}, a trigger on each table in ${cluster.name} rejects all client writes (creating and dropping the trigger briefly locks the table)`;
   const targetMethod = await chooseFenceMethod(source.client, destination.cluster);
   const sourceMethod = await chooseFenceMethod(source.client, source.cluster, destination.versionNumber);
@@ -174,8 +175,12 @@ export const sourceChecks = (
   ...objectChecks(source),
   otherDatabasesCheck(sessions, source),
   ...synchronousChecks(source),
-  probeLoginCheck(sessions, source.cluster, source),
+  ...probeChecks(sessions, source, source),
 ];
+
+/** The write probe uses only the main database. */
+const probeChecks = (sessions: Sessions, { cluster }: Inspected, server: Inspected): UpgradeCheck[] =>
+  isAdditional(cluster) ? [] : [probeLoginCheck(sessions, cluster, server)];
 
 async function findObstacles(
   sessions: Sessions,
@@ -193,7 +198,7 @@ async function findObstacles(
     { what: 'the server settings', run: () => otherSettingObstacles(source, destination) },
     { what: 'WAL archiving', run: () => archiveObstacles(source, destination) },
     ...synchronousChecks(destination),
-    probeLoginCheck(sessions, source.cluster, destination),
+    ...probeChecks(sessions, source, destination),
   ];
   return [...(await runChecks(source, onSource)), ...(await runChecks(destination, onTarget))];
 }

@@ -47,6 +47,10 @@ import { copyIdentityRecord, overrideIdentities } from './identity/override.js';
 import { pairPrimaries } from './servers.js';
 import { moveToSourceTablespace } from './tablespace.js';
 import { synchronizeFromActive } from './unreplicated/synchronize.js';
+import { forAllDatabases } from './databases/facet.js';
+import { inspectAdditional, inspectDatabases, selectDatabases } from './databases/inspect.js';
+import { isAdditional, slotNames } from './databases/scope.js';
+import { streamName } from '../server/objects.js';
 
 /*
  * The workflow calls these operations roughly in this order:
@@ -65,8 +69,8 @@ import { synchronizeFromActive } from './unreplicated/synchronize.js';
  */
 
 /**
- * Assembles the operations that the major upgrade workflow calls (`MigrationFacet`). They migrate one
- * database with COPY and logical replication, from PostgreSQL 13 or later to the same or a newer major
+ * Assembles the operations that the major upgrade workflow calls (`MigrationFacet`). They migrate
+ * databases with COPY and logical replication, from PostgreSQL 13 or later to the same or a newer major
  * version, at least 16. Both clusters require a superuser.
  * https://www.postgresql.org/docs/18/logical-replication.html
  * @param host gives access to the hosts. Without it, disk space is not checked and WAL retention is not
@@ -77,9 +81,12 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   const copyRange = createCopyRange(sessions);
   const walLimit = host && createWalLimit(host);
   const stream = createStream(sessions, walLimit);
-  return {
-    async inspect(pair, ctx) {
-      const view = await inspect(pair, ctx);
+  return forAllDatabases(sessions, {
+    async inspect(pair, ctx, options) {
+      const selection = options?.allDatabases ? await selectDatabases(sessions, pair) : undefined;
+      const view = await inspectDatabases(sessions, pair, selection, (one, main) =>
+        one === main ? inspect(one, ctx) : inspectAdditional(sessions, main, one, (p) => inspect(p, ctx)),
+      );
       const pgDump = await checkPgDump(pair, view.versions, ctx);
       const disks = host ? await checkTargetDisks(host, pair, view.tables, ctx) : [];
       // An unknown version means that the inspection stopped before it could query the source.
@@ -107,7 +114,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         async (client) => (await isSchemaCopied(client)) || requireEmpty({ client, cluster, node }),
       );
       // Create the write probe's role before the DDL guard, which would reject its grants.
-      await createProbeRole(sessions, pair.source);
+      if (!isAdditional(pair.source)) await createProbeRole(sessions, pair.source);
       await prepareClusters(sessions, pair, ctx);
       if (!(await withClient(isSchemaCopied)))
         await moveToSourceTablespace(sessions, await pairPrimaries(sessions, pair), ctx);
@@ -139,7 +146,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         currentSettings(client, setting, 'cluster_name'),
       );
       ctx.signal.throwIfAborted();
-      const rule = withReverseStandby(current, self);
+      const rule = withReverseStandby(current, self, slotNames(pair.source, [streamName('back')]));
       if (rule.kind === 'refused') throw new RollgateError('SYSTEM_REFUSED', rule.reason, rule.remedy);
       return { node, setting, value: rule.value };
     },
@@ -168,7 +175,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     openSurvivor: (pair, ctx) => openSurvivor(sessions, pair, ctx),
     accept: createAccept(sessions),
     discard: createDiscard(sessions),
-  };
+  });
 }
 
 /**

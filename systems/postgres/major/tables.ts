@@ -6,6 +6,7 @@ import type { Sessions } from '../server/sessions.js';
 import { exportedTables } from './export.js';
 import { queryTableSizes } from './pages.js';
 import { publishedTables } from './validation/row-hash.js';
+import { isAdditional } from './databases/scope.js';
 
 /**
  * Lists the tables that a major upgrade copies or validates, with their sizes on the cluster `side`. With a
@@ -25,7 +26,8 @@ export const createListTables =
     }
     const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
     const names = await sender.withClient((client) => publishedTables(client, streamName(direction)));
-    if (names.length > 0) return server.withClient((client) => tableSizes(client, names));
+    if (names.length > 0 || isAdditional(pair.source))
+      return server.withClient((client) => tableSizes(client, names));
     throw new RollgateError(
       'CUT_REFUSED',
       `cannot validate the data: publication ${streamName(direction)} on ${sender.node} is missing or has no tables`,

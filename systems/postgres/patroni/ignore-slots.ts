@@ -2,6 +2,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
 import { patchConfig, readDynamicConfig } from './dynamic-config.js';
 import type { DynamicConfig } from './status.js';
+import { rollgateSlotPattern } from '../server/objects.js';
 
 /*
  * Patroni drops inactive replication slots unless its `ignore_slots` setting lists them. This module protects
@@ -16,8 +17,12 @@ interface Slots {
 const nameOf = (entry: unknown): string =>
   typeof entry === 'object' && entry !== null && 'name' in entry ? String(entry.name) : '';
 
-export const ignoredSlotNames = ({ names }: Slots, settings: DynamicConfig | undefined): string[] =>
+const ignoredSlotNames = ({ names }: Slots, settings: DynamicConfig | undefined): string[] =>
   (settings?.ignore_slots ?? []).map(nameOf).filter((name) => names.includes(name));
+
+/** Lists the entries for the logical slots of a major upgrade, whichever databases it migrated. */
+export const ignoredUpgradeSlots = (settings: DynamicConfig | undefined): string[] =>
+  (settings?.ignore_slots ?? []).map(nameOf).filter((name) => new RegExp(rollgateSlotPattern).test(name));
 
 /** Adds the slots to `ignore_slots`, or removes them if `ignore` is false. Other entries are preserved. */
 export async function ignoreSlots(

@@ -2,16 +2,17 @@ import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../..
 import { RollgateError, senderOf } from '../../../core/index.js';
 import { listResidue } from '../major/finalize.js';
 import { isPatroniSession } from '../major/cutover/clients.js';
-import { rollgateSlots } from '../server/objects.js';
+import { isRollgateSlot } from '../server/objects.js';
 import { isUnreachable, primaryOrError, locatePrimary, type Server, serverOf } from '../server/primary.js';
 import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
-import { ignoredSlotNames, ignoreSlots } from './ignore-slots.js';
+import { ignoreSlots, ignoredUpgradeSlots } from './ignore-slots.js';
 import { patroniObstacles } from './obstacles.js';
 import { readDynamicConfig } from './dynamic-config.js';
 import { isSynchronous, type DynamicConfig } from './status.js';
+import { slotNames, withAdditional } from '../major/databases/scope.js';
 
 /** These blockers concern only restarts and switchovers, so a major upgrade ignores them. */
 const rollingUpgradeCodes: readonly string[] = [
@@ -59,19 +60,19 @@ export function migrationUnderPatroni(
       const primary = await primaryOrError(sessions, cluster);
       if (primary instanceof RollgateError || (await primary.withClient(listResidue)).length > 0) continue;
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
-      await ignoreSlots(client, cluster, slots, false);
+      const names = ignoredUpgradeSlots(await readDynamicConfig(client, cluster));
+      await ignoreSlots(client, cluster, { names, type: 'logical' }, false);
     }
   };
 
   return {
     ...base,
-    async inspect(pair, ctx) {
-      const view = await base.inspect(pair, ctx);
+    async inspect(pair, ctx, options) {
+      const view = await base.inspect(pair, ctx, options);
       // Residue lists the objects left by a major upgrade. The side `destination` is the target cluster.
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
-        const ignored = ignoredSlotNames(
-          slots,
+        const ignored = ignoredUpgradeSlots(
           // `addPatroniObstacles` reports an unreadable configuration as PATRONI_UNKNOWN.
           await readDynamicConfig(client, cluster).catch(() => undefined),
         );
@@ -84,9 +85,13 @@ export function migrationUnderPatroni(
       // Patroni's state must never block a rollback.
       return direction === 'back' ? blockers : addPatroniObstacles(pair, blockers);
     },
-    async prepare(pair, ctx) {
+    async prepare(pair, ctx, databases) {
+      const slots = {
+        names: slotNames(withAdditional(pair.source, databases ?? [])),
+        type: 'logical',
+      } as const;
       for (const [, cluster] of managed(pair)) await ignoreSlots(client, cluster, slots, true);
-      await base.prepare(pair, ctx);
+      await base.prepare(pair, ctx, databases);
     },
     // Returns the `synchronous_standby_names` override that makes the sender wait for the other cluster.
     async synchronousRequest(pair, direction, ctx) {
@@ -178,13 +183,10 @@ export const withPatroniRemedy = (obstacle: Obstacle, managed: readonly string[]
  * restarts.
  */
 async function dropLeftoverSlots({ withClient }: Server): Promise<void> {
-  const drop =
-    'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY ($1)';
+  const drop = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE ${isRollgateSlot('slot_name')}`;
   try {
-    await withClient((session) => queryValues(session, drop, [rollgateSlots]));
+    await withClient((session) => queryValues(session, drop));
   } catch (error) {
     if (!isUnreachable(error)) throw error;
   }
 }
-
-const slots = { names: rollgateSlots, type: 'logical' } as const;

@@ -32,8 +32,11 @@ export async function withSchemaTest(
   let findings: Findings;
   try {
     const source = await queryPrimary(sessions, pair.source);
-    const sizes = await measureSchemas(sessions, source, [settingsOf(pair.source).database]);
-    // pg_hba.conf may admit rollgate only to the migrated database, so the others count as empty.
+    const sizes = await measureSchemas(sessions, source, [
+      settingsOf(pair.source).database,
+      ...(view.databases ?? []),
+    ]);
+    // pg_hba.conf may admit rollgate only to the migrated databases, so the others count as empty.
     const all = (await listDatabases(source)).map(
       (database): SchemaSize =>
         sizes.find((s) => s.database === database) ?? {

@@ -45,6 +45,8 @@ import {
 import { slotsFor } from './slots.js';
 import { readHostState } from './work.js';
 import { identityNotes } from '../major/identity/override.js';
+import { inspectDatabases, selectDatabases } from '../major/databases/inspect.js';
+import { migratedDatabases, pairsFor } from '../major/databases/scope.js';
 
 /**
  * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
@@ -59,11 +61,11 @@ import { identityNotes } from '../major/identity/override.js';
  */
 export const createInspect =
   (deps: StandbyDependencies): StandbyStart['inspect'] =>
-  async (pair, ctx) => {
+  async (pair, ctx, options) => {
     const missing = await databaseObstacle(deps.sessions, 'source', pair.source);
     if (missing) return blockedView([missing]);
     const inspected = await inspectPrimary(deps.sessions, 'source', pair.source, (source) =>
-      inspect(deps, pair, source, ctx),
+      inspect(deps, pair, source, options?.allDatabases === true, ctx),
     );
     const view = await withSchemaTest(deps.sessions, pair, inspected, async () => {
       const hostCtx = hostContextFor(deps, pair.destination, pair.destination.nodes[0]?.id ?? '', ctx);
@@ -77,6 +79,7 @@ async function inspect(
   deps: StandbyDependencies,
   pair: Pair,
   source: Inspected,
+  allDatabases: boolean,
   ctx: EffectContext,
 ): Promise<MigrationView> {
   if (!source.superuser) return blockedView(checkSuperuser(source));
@@ -105,7 +108,6 @@ async function inspect(
   };
   const versionBlockers = checkVersions(source, destination);
   if (versionBlockers.length > 0) return { ...blockedView(versionBlockers), ...view };
-  const { tables, sequences, unreplicated, obstacles } = await measureContent(source);
   const hostBlockers = (
     await Promise.all(targets.map((node) => targetHostObstacles(deps, pair, primary, node)))
   ).flat();
@@ -113,30 +115,34 @@ async function inspect(
   // necessary.
   const libcMismatches = hostBlockers.filter((o) => o.code === 'PG_COLLATIONS');
   const wal = await checkSourceWalSpace(primary, deps.host, ctx);
-  const checks = [
-    ...sourceChecks(deps.sessions, source, destination),
-    textPartitions(source, libcMismatches.length > 0),
-  ];
+  const selection = allDatabases ? await selectDatabases(deps.sessions, pair) : undefined;
+  const content = await inspectDatabases(deps.sessions, pair, selection, (one) =>
+    inspectPrimary(deps.sessions, 'source', one.source, (database) =>
+      inspectDatabase(
+        deps,
+        database,
+        { ...destination, client: database.client, cluster: one.destination },
+        libcMismatches.length > 0,
+      ),
+    ),
+  );
+  const [main] = pairsFor(pair, content.databases ?? []);
   const hosts = targets.map((s) => s.hostCtx);
   return {
-    ...view,
-    tables,
-    sequences,
+    ...content,
+    versions: view.versions,
+    residue: { ...view.residue, source: [...content.residue.source, ...slots.map((s) => `slot ${s.name}`)] },
     goneFrom: fixedInVersions(source),
-    shortestWritePauseMs: unreplicated.pauseMs + (await shortestWritePauseMs(source.client)),
     obstacles: [
-      ...obstacles,
-      ...(await runChecks(source, checks)),
-      ...(await cloneSourceObstacles(deps, pair, primary, chooseStandbyHosts(hosts).length, ctx)),
+      ...content.obstacles,
+      ...(await cloneSourceObstacles(deps, main, primary, chooseStandbyHosts(hosts).length, ctx)),
       ...wal.obstacles,
       ...hostBlockers.filter((o) => !libcMismatches.includes(o)),
       ...(await deps.manager.obstacles(pair, primary, hosts)),
     ],
     notes: [
       ...wal.notes,
-      ...unreplicated.notes,
-      ...(await receiverNotes(source)),
-      ...(await identityNotes(source.client)),
+      ...(content.notes ?? []),
       ...(libcMismatches.length === 0
         ? []
         : [
@@ -146,9 +152,30 @@ async function inspect(
     ],
     routineNotes: [
       ...(wal.routineNotes ?? []),
-      ...(await fenceNotes(source, destination)),
+      ...(content.routineNotes ?? []),
       `extensions keep their current versions on ${pair.destination.name}, so update them after finalization`,
     ],
+    observedAt: new Date().toISOString(),
+  };
+}
+
+async function inspectDatabase(
+  { sessions }: StandbyDependencies,
+  source: Inspected,
+  destination: Inspected,
+  libcDiffers: boolean,
+): Promise<MigrationView> {
+  const { tables, sequences, unreplicated, obstacles } = await measureContent(source);
+  const checks = [...sourceChecks(sessions, source, destination), textPartitions(source, libcDiffers)];
+  return {
+    versions: { source: source.version, destination: destination.version },
+    residue: { source: await listResidue(source.client), destination: [] },
+    tables,
+    sequences,
+    shortestWritePauseMs: unreplicated.pauseMs + (await shortestWritePauseMs(source.client)),
+    obstacles: [...obstacles, ...(await runChecks(source, checks))],
+    notes: [...unreplicated.notes, ...(await receiverNotes(source)), ...(await identityNotes(source.client))],
+    routineNotes: await fenceNotes(source, destination),
     observedAt: new Date().toISOString(),
   };
 }
@@ -252,10 +279,11 @@ async function cloneSourceObstacles(
     );
   }
   // Each base backup needs two WAL senders, and logical replication needs one. Logical replication and the
-  // audit of a fenced cluster need one slot each.
+  // audit of a fenced cluster need one slot each. Both apply to every database.
+  const databases = migratedDatabases(source).length;
   const needed = {
-    max_wal_senders: senders.length + 2 * standbys + 1,
-    max_replication_slots: slots.length + standbys + 2,
+    max_wal_senders: senders.length + 2 * standbys + databases,
+    max_replication_slots: slots.length + standbys + 2 * databases,
   };
   for (const [name, minimum] of unmetMinimums(settings, needed)) {
     obstacles.push({

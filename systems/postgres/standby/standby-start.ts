@@ -2,7 +2,6 @@ import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { measureBackups } from '../clone/backup-progress.js';
 import { setDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
-import { rollgateSlots } from '../server/objects.js';
 import { primaryOrError, locatePrimary } from '../server/primary.js';
 import { createProbeRole } from '../server/scratch.js';
 import { isManaged } from '../server/sessions.js';
@@ -16,6 +15,11 @@ import { createPromote, createStart, createUpgrade } from './upgrade.js';
 import { createDiscard } from './wipe.js';
 import { overrideIdentities } from '../major/identity/override.js';
 import { requireTrustedCode } from '../major/obstacles/code.js';
+import { migratedPairs, recordDatabases, requireDatabases } from '../major/databases/record.js';
+import { sequentially } from '../major/databases/each.js';
+import { pairsFor, slotNames } from '../major/databases/scope.js';
+import { qualifiedTable } from '../major/databases/findings.js';
+import { createBookkeeping } from '../major/bookkeeping.js';
 
 /**
  * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
@@ -36,33 +40,56 @@ import { requireTrustedCode } from '../major/obstacles/code.js';
  */
 export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
   const { sessions, migration, manager } = deps;
+  const checkIndexes = createCheckIndexes(sessions);
   return {
     inspect: createInspect(deps),
     // Collation differences are covered by `checkIndexes` and by the plan's check of text partitions.
     obstacles: async (...input) =>
       (await migration.obstacles(...input)).filter(({ code }) => code !== 'PG_COLLATION_VERSION'),
-    async prepare({ source, destination }, ctx) {
+    async prepare(pair, ctx, databases) {
+      const pairs = pairsFor(pair, databases ?? []);
+      const [{ source, destination }] = pairs;
       // Patroni drops unknown slots, so add (`true`) rollgate's to its `ignore_slots`.
       if (isManaged(source)) {
-        await manager.ignoreSlots(source, 'logical', rollgateSlots, true);
+        await manager.ignoreSlots(source, 'logical', slotNames(source), true);
         await manager.ignoreSlots(source, 'physical', slotsFor(destination), true);
       }
       // The probe is rollgate's test client. Create its role first, because the DDL guard, which blocks
       // schema changes during the upgrade, also covers roles and grants.
       await createProbeRole(sessions, source);
-      await setDdlGuard(sessions, source, ctx);
-      await requireTrustedCode(sessions, source);
-      await overrideIdentities(await locatePrimary(sessions, source), ctx);
+      if (databases) {
+        const primary = await locatePrimary(sessions, source);
+        await requireDatabases(primary, databases);
+        await createBookkeeping(sessions, source);
+        await recordDatabases(primary, 'source', databases);
+      }
+      await sequentially(pairs, async ({ source: database }) => {
+        await setDdlGuard(sessions, database, ctx);
+        await requireTrustedCode(sessions, database);
+        await overrideIdentities(await locatePrimary(sessions, database), ctx);
+      });
     },
     follow: createFollow(deps),
     promote: createPromote(deps),
     upgrade: createUpgrade(deps),
     start: createStart(deps),
-    checkIndexes: createCheckIndexes(sessions),
+    async checkIndexes(pair, scope, ctx) {
+      const results = await sequentially(await migratedPairs(sessions, pair), async (database) => {
+        const result = await checkIndexes(database, scope, ctx);
+        return { ...result, some: result.some.map((name) => qualifiedTable(database, name)) };
+      });
+      return results.reduce((a, b) => ({
+        checked: a.checked + b.checked,
+        rebuilt: a.rebuilt + b.rebuilt,
+        some: [...a.some, ...b.some].slice(0, 20),
+      }));
+    },
     // The upgraded cluster has no planner statistics.
-    async gatherStatistics({ destination }, ctx) {
-      const primary = await locatePrimary(sessions, destination);
-      await longSession(primary, ctx, { name: 'statistics' }, (client) => client.query('ANALYZE'));
+    async gatherStatistics(pair, ctx) {
+      await sequentially(await migratedPairs(sessions, pair), async ({ destination }) => {
+        const primary = await locatePrimary(sessions, destination);
+        await longSession(primary, ctx, { name: 'statistics' }, (client) => client.query('ANALYZE'));
+      });
     },
     addReplicas: createAddReplicas(deps),
     async copied({ source, destination }) {

@@ -12,7 +12,7 @@ import { loadScript } from '../../../shell/load-script.js';
 import { waitUntil } from '../../../util/poll.js';
 import { hostContextFor } from '../growth/growth.js';
 import { linesOf, type HostContext } from '../clone/host-context.js';
-import { queryPrimary, type Member } from '../clone/members.js';
+import { queryPrimary } from '../clone/members.js';
 import { dropFacts, createBookkeeping, readFact, writeFact } from '../major/bookkeeping.js';
 import { standbyRoles } from '../major/cutover/clients.js';
 import { chooseFenceMethod, fenceIdleDatabase, fenceStatement } from '../major/cutover/database-fence.js';
@@ -27,13 +27,7 @@ import { suspendForcedRls } from '../major/row-security.js';
 import { limitRetainedWal } from '../major/stream/wal-retention.js';
 import { dropSlot, ensurePublications, readSlot } from '../major/stream/publication.js';
 import { recordSuperusers } from '../major/superusers.js';
-import {
-  bookkeeping,
-  guardBypassSetting,
-  rollgatePublications,
-  rollgateSlots,
-  streamName,
-} from '../server/objects.js';
+import { bookkeeping, guardBypassSetting, rollgatePublications, streamName } from '../server/objects.js';
 import { isUnreachable, locatePrimary, onPrimary, primaryOrError } from '../server/primary.js';
 import { transaction } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
@@ -43,6 +37,17 @@ import { requireTargetNode, type StandbyDependencies, findTargetVersion } from '
 import { dropSlots, slotFor } from './slots.js';
 import { readHostState, recordOnHost, runStandbyJob } from './work.js';
 import { readExtensionOwners, setExtensionOwners } from '../major/extension-owners.js';
+import { recordDatabases, recordedDatabases, migratedPairs } from '../major/databases/record.js';
+import { sequentially } from '../major/databases/each.js';
+import {
+  databaseOf,
+  isAdditional,
+  migratedDatabases,
+  slotNames,
+  type PerDatabase,
+  pairsFor,
+} from '../major/databases/scope.js';
+import { startLsnFact } from '../major/stream/subscription.js';
 
 /*
  * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
@@ -67,7 +72,8 @@ const slotTimeoutMs = 60_000;
 export const createPromote =
   (deps: StandbyDependencies): StandbyStart['promote'] =>
   async (pair, node, ctx) => {
-    const { source, destination } = pair;
+    const pairs = await migratedPairs(deps.sessions, pair);
+    const [{ source, destination }] = pairs;
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const primary = await queryPrimary(deps.sessions, source);
     // Record the attempt, so that a restart prefers the spare standby. The host has an LSN if an
@@ -76,9 +82,10 @@ export const createPromote =
     if (recordedLsn === undefined) {
       // Stop the standby before creating the slot, so that it cannot replay past the slot's LSN.
       await catchUp(deps, pair, await requireTargetNode(deps, pair, primary, hostCtx), 'stop');
-      await createLogicalSlot(deps, pair, ctx);
+      // The main database's slot is last, so every slot has all changes after its LSN.
+      await sequentially([...pairs].reverse(), (database) => createLogicalSlot(deps, database, ctx));
     }
-    const position = await readPromotionLsn(deps, pair);
+    const [position] = await sequentially(pairs, (database) => readPromotionLsn(deps, database));
     if (recordedLsn !== undefined && recordedLsn !== position.text) throw exportLostError(primary.node);
     const unmigrated = await inspectPrimary(deps.sessions, 'source', source, (inspection) =>
       usedDatabases(deps.sessions, inspection),
@@ -86,7 +93,7 @@ export const createPromote =
     await runStandbyJob(hostCtx, `promote the standby at LSN ${position.text}`, {
       script: promoteScript,
       args: [position.text],
-      env: { CLEANUP_SQL: cleanupSql(settingsOf(source).database, unmigrated) },
+      env: { CLEANUP_SQL: cleanupSql(migratedDatabases(source), unmigrated) },
     });
     await dropSlots(deps, source, [slotFor(destination, node)], ctx);
     return position;
@@ -134,19 +141,21 @@ const connectTo = (database: string): string =>
  * Returns a psql script that removes rollgate's objects and the unmigrated databases from the clone. Those
  * databases are not replicated, so clients would see stale data after the cutover.
  */
-const cleanupSql = (database: string, unmigrated: readonly string[]): string =>
+const cleanupSql = (migrated: readonly string[], unmigrated: readonly string[]): string =>
   [
     ...unmigrated.flatMap((name) => [
       `DROP DATABASE IF EXISTS ${escapeIdentifier(name)};`,
       // Many tools expect this database to exist.
       ...(name === 'postgres' ? ['CREATE DATABASE postgres TEMPLATE template0;'] : []),
     ]),
-    connectTo(database),
-    `SET ${guardBypassSetting} = on;`,
-    // The copy runs without the source's preloaded libraries, which event triggers such as pgaudit's need.
-    'SET session_replication_role = replica;',
-    `DROP PUBLICATION IF EXISTS ${rollgatePublications.join(', ')};`,
-    `DROP SCHEMA IF EXISTS ${bookkeeping} CASCADE;`,
+    ...migrated.flatMap((database) => [
+      connectTo(database),
+      `SET ${guardBypassSetting} = on;`,
+      // The copy runs without the source's preloaded libraries, which event triggers such as pgaudit's need.
+      'SET session_replication_role = replica;',
+      `DROP PUBLICATION IF EXISTS ${rollgatePublications.join(', ')};`,
+      `DROP SCHEMA IF EXISTS ${bookkeeping} CASCADE;`,
+    ]),
   ].join('\n');
 
 export const createUpgrade =
@@ -156,11 +165,22 @@ export const createUpgrade =
     const hostCtx = hostContextFor(deps, pair.destination, node, ctx);
     const target = await requireTargetNode(deps, pair, primary, hostCtx);
     const { args, env } = await newClusterInput(primary, target);
-    const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
+    const pairs = await migratedPairs(deps.sessions, pair);
+    const exempt = await exemptRoles(deps, pairs, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
     // In addition to NOLOGIN, the database itself is fenced. The preferred method rejects logins. Triggers
     // reject writes instead if that would lock out Patroni or replication.
-    const method = await primary.withClient((client) => chooseFenceMethod(client, pair.destination));
+    const fences = await sequentially(pairs, async ({ source, destination }) => {
+      const method = await onPrimary(deps.sessions, source, (client) =>
+        chooseFenceMethod(client, destination),
+      );
+      return [
+        connectTo(databaseOf(source)),
+        `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${fencedRoles} \\gexec`,
+        ...(method === 'triggers' ? [`${createTriggersStatement};`] : []),
+        `${fenceStatement(method)}; COMMIT;`,
+      ];
+    });
     const output = await runStandbyJob(hostCtx, `upgrade the standby to ${target.version}`, {
       script: upgradeScript,
       args,
@@ -171,12 +191,7 @@ export const createUpgrade =
         NO_STATISTICS: parseInt(target.version, 10) >= 18 ? 'yes' : '',
         LOGINS_SQL: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${fencedRoles}`,
         // The fence must be active before the server first listens for clients.
-        FENCE_SQL: [
-          connectTo(settingsOf(pair.source).database),
-          `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${fencedRoles} \\gexec`,
-          ...(method === 'triggers' ? [`${createTriggersStatement};`] : []),
-          `${fenceStatement(method)}; COMMIT;`,
-        ].join('\n'),
+        FENCE_SQL: fences.flat().join('\n'),
       },
     });
     return unknownSettingNotes(node, target.version, linesOf(output));
@@ -184,11 +199,15 @@ export const createUpgrade =
 
 /** Returns the roles that may log in to the fenced target: rollgate's role and those that replicas need. */
 async function exemptRoles(
-  primary: Member,
-  { destination }: Pair,
+  { sessions }: StandbyDependencies,
+  pairs: PerDatabase<Pair>,
   replicator: string | undefined,
 ): Promise<string[]> {
-  const replicaRoles = await primary.withClient((client) => standbyRoles(client, destination));
+  const [{ destination }] = pairs;
+  const lists = await sequentially(pairs, ({ source }) =>
+    onPrimary(sessions, source, (client) => standbyRoles(client, destination)),
+  );
+  const replicaRoles = lists[0].filter((role) => lists.every((list) => list.includes(role)));
   return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...replicaRoles];
 }
 
@@ -212,10 +231,12 @@ export const createStart =
   (deps: StandbyDependencies): StandbyStart['start'] =>
   async (pair, node, ctx) => {
     const { sessions, manager } = deps;
-    const { destination } = pair;
+    const databases = await recordedDatabases(await locatePrimary(sessions, pair.source));
+    const pairs = pairsFor(pair, databases ?? []);
+    const [{ destination }] = pairs;
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const { host } = hostCtx;
-    const { dataOrigin, fencedRolesJson: logins = '' } = await readHostState(hostCtx);
+    const { dataOrigin, promotionLsn, fencedRolesJson: logins = '' } = await readHostState(hostCtx);
     if (dataOrigin !== 'this-upgrade')
       throw new RollgateError(
         'MIGRATION_RESTART',
@@ -227,7 +248,7 @@ export const createStart =
     let reason = '';
     // Patroni writes its configuration to the DCS one cycle after the server starts to accept writes.
     const tryIgnoreSlots = (): Promise<boolean> =>
-      manager.ignoreSlots(destination, 'logical', rollgateSlots, true).then(
+      manager.ignoreSlots(destination, 'logical', slotNames(destination), true).then(
         () => true,
         (error: unknown) => {
           if (!isUnreachable(error)) throw error;
@@ -252,19 +273,35 @@ export const createStart =
       );
     }
     await createBookkeeping(sessions, destination);
-    const extensions = await onPrimary(sessions, pair.source, readExtensionOwners);
-    // Record the roles that the fence set to NOLOGIN in the bookkeeping table. A retry finds the entry and stops.
-    await onPrimary(sessions, destination, (client) =>
-      transaction(client, async () => {
-        if ((await readFact(client, loginsFact)) !== undefined) return;
-        await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
-        // FORCE ROW LEVEL SECURITY would stop logical replication, which applies rows as the table owner.
-        await suspendForcedRls(client);
-        await setExtensionOwners(client, extensions);
-        await fenceIdleDatabase(client, destination);
-      }),
+    if (databases)
+      await recordDatabases(await locatePrimary(sessions, destination), 'destination', databases);
+    await sequentially(pairs, (database) =>
+      prepareTargetDatabase(deps, database, { logins, promotionLsn }, ctx),
     );
-    await recordSuperusers(sessions, destination);
-    // Block schema changes, which logical replication does not replicate.
-    await setDdlGuard(sessions, destination, ctx);
   };
+
+async function prepareTargetDatabase(
+  { sessions }: StandbyDependencies,
+  { source, destination }: Pair,
+  { logins, promotionLsn }: { logins: string; promotionLsn: string | undefined },
+  ctx: EffectContext,
+): Promise<void> {
+  await createBookkeeping(sessions, destination);
+  const extensions = await onPrimary(sessions, source, readExtensionOwners);
+  // Record the roles that the fence set to NOLOGIN in the bookkeeping table. A retry finds the entry and stops.
+  await onPrimary(sessions, destination, (client) =>
+    transaction(client, async () => {
+      if ((await readFact(client, loginsFact)) !== undefined) return;
+      await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
+      // The slot of an additional database starts before the promotion, so it has changes that the clone has too.
+      if (isAdditional(destination)) await writeFact(client, startLsnFact, promotionLsn);
+      // FORCE ROW LEVEL SECURITY would stop logical replication, which applies rows as the table owner.
+      await suspendForcedRls(client);
+      await setExtensionOwners(client, extensions);
+      await fenceIdleDatabase(client, destination);
+    }),
+  );
+  await recordSuperusers(sessions, destination);
+  // Block schema changes, which logical replication does not replicate.
+  await setDdlGuard(sessions, destination, ctx);
+}

@@ -20,6 +20,7 @@ import {
   runStandbyJob,
   releaseHost,
 } from './work.js';
+import { remainingDatabases } from '../major/databases/record.js';
 
 /*
  * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back. The
@@ -124,8 +125,9 @@ async function requireNoOnlyCopy(
   ctx: EffectContext,
 ): Promise<void> {
   const primary = await locatePrimary(sessions, pair.destination);
-  await requireDiscardable(primary, pair, ctx);
-  const databases = await otherDatabasesWithRows(sessions, primary);
+  await requireDiscardable(sessions, primary, pair, ctx);
+  const [main] = await remainingDatabases(sessions, primary);
+  const databases = await otherDatabasesWithRows(sessions, main);
   if (databases.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

@@ -4,6 +4,7 @@ import { waitUntil } from '../../../../util/poll.js';
 import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
+import { isRollgateSlot, auditSlot } from '../../server/objects.js';
 
 /*
  * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
@@ -32,7 +33,7 @@ export const isClientSession = `
   AND NOT (a.usename IS NOT DISTINCT FROM current_user
            AND (a.application_name LIKE 'rollgate%' AND a.application_name NOT LIKE 'rollgate probe%' OR ${isPatroniSession}))
   AND NOT EXISTS (SELECT FROM pg_replication_slots s
-                   WHERE s.active_pid = a.pid AND s.slot_name IN ('rollgate_forward', 'rollgate_back'))`;
+                   WHERE s.active_pid = a.pid AND s.slot_name !~ '^${auditSlot}' AND ${isRollgateSlot('s.slot_name')})`;
 
 /**
  * Selects the logins in progress. A backend locks its database from before it reads the database's settings
@@ -235,43 +236,52 @@ export async function preloadTables(client: ClientBase, tables: readonly string[
  * Takes a SHARE lock on every table, which lets running write transactions finish and blocks new ones. It
  * first waits for long transactions, so that no writer queues behind them. The locking transaction stays
  * open. https://www.postgresql.org/docs/17/explicit-locking.html#LOCKING-TABLES
- * @param tables quoted names
+ * @param databases a session and the quoted table names for each database. Either all are locked, or none.
  * @returns the time at which writes were first blocked, in milliseconds since the epoch
  * @throws FENCE_LATE if the locks are not granted by `limits.deadline`
  */
 export async function blockWriters(
-  client: ClientBase,
-  tables: readonly string[],
+  databases: readonly { readonly locker: ClientBase; readonly tables: readonly string[] }[],
   limits: { pauseMs: number; deadline: number },
   ctx: EffectContext,
 ): Promise<number> {
   // Writers queue behind a pending lock, so each attempt gets only a fraction of the allowed write pause.
   // Locking thousands of tables takes time even if no lock is contended.
-  const timeoutMs = Math.max(10, Math.floor(Math.min(100 + tables.length / 50, limits.pauseMs / 4)));
-  const list = tables.map((table) => `ONLY ${table}`).join(', ');
+  const count = databases.reduce((sum, { tables }) => sum + tables.length, 0);
+  const timeoutMs = Math.max(10, Math.floor(Math.min(100 + count / 50, limits.pauseMs / 4)));
+  const runInAll = (sql: string) => Promise.all(databases.map(({ locker }) => locker.query(sql)));
   let requestedAt = 0;
   const tryLock = async (): Promise<boolean> => {
-    await waitForOldWriters(client, tables, limits.deadline, ctx);
+    await Promise.all(
+      databases.map(({ locker, tables }) => waitForOldWriters(locker, tables, limits.deadline, ctx)),
+    );
     // Check the deadline even if no writer was found, because this process may have been suspended.
     if (Date.now() >= limits.deadline) throw lockTimeoutError('timed out waiting for table locks');
-    await client.query(
+    await runInAll(
       // If the worker loses its connection, the idle timeout releases the locks.
       `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${Math.ceil(limits.pauseMs) + graceMs};
        SET LOCAL lock_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${timeoutMs}`,
     );
     requestedAt = Date.now();
-    try {
-      if (tables.length > 0) await client.query(`LOCK TABLE ${list} IN SHARE MODE`);
-      await client.query('SET LOCAL statement_timeout = 0');
-      return true;
-    } catch (error) {
-      await client.query('ROLLBACK');
-      if (hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected')) return false;
-      throw error;
-    }
+    const locked = await Promise.all(databases.map(({ locker, tables }) => tryLockTables(locker, tables)));
+    if (locked.every(Boolean)) return true;
+    await runInAll('ROLLBACK');
+    return false;
   };
   await waitUntil(tryLock, { pollMs: timeoutMs }, ctx);
   return requestedAt;
+}
+
+async function tryLockTables(client: ClientBase, tables: readonly string[]): Promise<boolean> {
+  const list = tables.map((table) => `ONLY ${table}`).join(', ');
+  try {
+    if (tables.length > 0) await client.query(`LOCK TABLE ${list} IN SHARE MODE`);
+    await client.query('SET LOCAL statement_timeout = 0');
+    return true;
+  } catch (error) {
+    if (hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected')) return false;
+    throw error;
+  }
 }
 
 /**

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { ClientBase } from 'pg';
 import { counted } from '../../../../core/format.js';
 import {
@@ -47,7 +48,10 @@ import { readSequences, type SequenceValue, writeSequences } from './sequences.j
 import type { FenceFact, FenceIdentity, OpenedFact, SideState } from './side-state.js';
 import { commitDurably, fenceFact, loginsFact, openedFact, permitFact, readSideState } from './side-state.js';
 import { waitForStandbyFlush } from './standbys.js';
-import { openWriters, countStrayWrites } from './stray-writes.js';
+import { openWriters, countStrayWrites, afterOwnTransactions } from './stray-writes.js';
+import { concurrently } from '../databases/each.js';
+import { everyDatabase, isAdditional, databaseOf, pairsFor, partOf, serverIn } from '../databases/scope.js';
+import { saveInactiveState } from './additional-databases.js';
 
 /*
  * The second half of the cutover (direction `forward`) or failback (`back`) of a major upgrade. After
@@ -74,9 +78,9 @@ import { openWriters, countStrayWrites } from './stray-writes.js';
 interface CutOverOptions {
   /**
    * Lets tests interrupt the cutover after each step: fence verified (`closed`), publication muted, second
-   * check passed (`verified`) and receiver activated (`opened`).
+   * check passed (`verified`), additional databases activated (`provisional`) and receiver activated (`opened`).
    */
-  readonly onStep?: (step: 'closed' | 'muted' | 'verified' | 'opened') => Promise<void>;
+  readonly onStep?: (step: 'closed' | 'muted' | 'verified' | 'provisional' | 'opened') => Promise<void>;
   /** The timeout of each check for writes that bypassed the fence. Writes are blocked during the check. */
   readonly decodeMs?: number;
   /** How long to wait for the sender's standbys, which Patroni could promote, to receive its WAL. */
@@ -90,7 +94,7 @@ interface CutOverOptions {
  *    that the fence has not copied.
  * 2. Mute the sender's publication, so that it does not send replicated rows back. Wait until Patroni's
  *    standbys have that change, and check for stray writes again.
- * 3. Activate the receiver in one transaction; see {@link enableWrites}.
+ * 3. Activate any additional databases provisionally, and then the receiver in one transaction; see {@link enableWrites}.
  * 4. Confirm the activation, and terminate the sessions that the receiver's own fence had made read-only.
  *
  * @throws FENCE_VOID if the fence was changed or bypassed
@@ -107,17 +111,24 @@ export async function cutOver(
   { onStep = () => Promise.resolve(), decodeMs, standbysMs }: CutOverOptions = {},
 ): Promise<CutoverResult> {
   const identity: FenceIdentity = { position: expected.position.text, from: expected.from };
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
+  const [mainPair] = pairsFor(pair, expected.databases ?? []);
+  const [sender, receiver] = await streamPrimaries(sessions, mainPair, direction, locatePrimary);
   const side = receiverOf(direction);
   const receiverCheck = receiver.withClient((client) => readSideState(client, side));
-  const senderCheck = sender.withClient(async (client) => {
-    const verified = await requireFenced(client, sender.node, direction, expected, decodeMs);
-    return {
-      ...verified,
-      sequences: verified.fence.sequences === undefined ? await readSequences(client) : [],
-      clients: await readClientRoles(client, verified.fence),
-    };
-  });
+  const senderCheck = concurrently(everyDatabase(sessions, sender), (database, index) =>
+    database.withClient(async (client) => {
+      const part = index === 0 ? expected : { ...expected, position: partOf(expected.cut, index).position };
+      const verified = await requireFenced(client, database, direction, part, decodeMs);
+      return {
+        ...verified,
+        expected: part,
+        sender: database,
+        receiver: index === 0 ? receiver : serverIn(sessions, receiver, databaseOf(database.cluster)),
+        sequences: verified.fence.sequences === undefined ? await readSequences(client) : [],
+        clients: index === 0 ? await readClientRoles(client, verified.fence) : undefined,
+      };
+    }),
+  );
   await Promise.allSettled([receiverCheck, senderCheck]);
   const { node } = receiver;
   // Evaluate the receiver's result first. If an earlier call has activated it, its replicated rows look like
@@ -127,27 +138,48 @@ export async function cutOver(
     await receiver.withClient(endReadOnlySessions);
     return recordedResult(receiverState, identity, node);
   }
-  const { fence, checkedXid, sequences, clients } = await senderCheck;
+  const databases = await senderCheck;
+  const [main, ...additional] = databases;
   await onStep('closed');
-  await sender.withClient(async (client) => {
-    const mutedFence = await prepareToReceive(client, sender.node, direction, fence, checkedXid);
-    if (!mutedFence) return;
+  const [mutedFence] = await concurrently(databases, ({ sender: { withClient }, fence, checkedXid }) =>
+    withClient((client) => prepareToReceive(client, sender.node, direction, fence, checkedXid)),
+  );
+  if (mutedFence) {
     await onStep('muted');
-    const timeoutMs = standbysMs ?? Math.max(5000, fence.checkMs ?? 0);
-    const lagReason = await waitForStandbyFlush(client, sender, direction, timeoutMs, ctx);
+    const timeoutMs = standbysMs ?? Math.max(5000, mutedFence.checkMs ?? 0);
+    const lagReason = await sender.withClient((client) =>
+      waitForStandbyFlush(client, sender, direction, timeoutMs, ctx),
+    );
     if (lagReason !== undefined) throw fenceVoidError(lagReason);
-    await requireNoStrays(client, sender.node, direction, mutedFence, expected, decodeMs);
-  });
+    await concurrently(databases, (database) => {
+      // Muting took one transaction in each database.
+      const fence = { ...database.fence, last: afterOwnTransactions(database.checkedXid, databases.length) };
+      return database.sender.withClient((client) =>
+        requireNoStrays(client, sender.node, direction, fence, database.expected, decodeMs),
+      );
+    });
+  }
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
     direction,
-    sequences: fence.sequences ?? sequences.length,
+    sequences: databases.reduce(
+      (sum, { fence, sequences }) => sum + (fence.sequences ?? sequences.length),
+      0,
+    ),
     fence: identity,
     validation: validation.id,
   };
-  await receiver.withClient((client) =>
-    enableWrites(client, node, direction, opened, { sequences, clients }, fence),
+  await concurrently(additional, (database) =>
+    database.receiver.withClient(async (client) => {
+      const fence = { ...identity, position: database.expected.position.text };
+      const state = await readSideState(client, side);
+      // An interrupted call may have activated the database, which must have been for the same fence.
+      if (state.open) recordedResult(state, fence, node);
+      else await enableWrites(client, node, direction, { ...opened, fence }, database);
+    }),
   );
+  if (additional.length > 0) await onStep('provisional');
+  await receiver.withClient((client) => enableWrites(client, node, direction, opened, main));
   const at = new Date();
   await onStep('opened');
   await Promise.all([requireOpen(receiver, direction), receiver.withClient(endReadOnlySessions)]);
@@ -157,7 +189,7 @@ export async function cutOver(
 /** Verifies that the sender's record matches the workflow's fence, and that both layers are intact. */
 async function requireFenced(
   client: ClientBase,
-  node: string,
+  { node, cluster }: Server,
   direction: Direction,
   expected: SideFence,
   decodeMs: number | undefined,
@@ -168,22 +200,33 @@ async function requireFenced(
       `expected ${node} to be fenced at LSN ${expected.position.text} since ${expected.from}, but it ${fence ? `has a different fence (LSN ${fence.position?.text ?? 'not yet recorded'}, since ${fence.from})` : 'is not fenced'}`,
     );
   }
+  if (!isDeepStrictEqual(fence.databases, expected.databases))
+    throw fenceVoidError(`the fence on ${node} covers other databases than expected`);
+  if (!isAdditional(cluster)) await requireNoClients(client, node, fence);
+  // Decoding does not show large objects. The next attempt copies any that are found here.
+  const largeObjects = await countUnlistedLargeObjects(client);
+  if (largeObjects > 0)
+    throw fenceVoidError(`${counted(largeObjects, 'new large object')} bypassed the fence on ${node}`);
+  // After recording `last`, the fence committed one transaction in each additional database. Muting replaces `last`.
+  const last = afterOwnTransactions(
+    fence.last,
+    fence.muted === undefined ? (fence.databases?.length ?? 0) : 0,
+  );
+  // Check before muting. Writes found at this point were still replicated, so none is lost.
+  const checkedXid = await requireNoStrays(client, node, direction, { ...fence, last }, expected, decodeMs);
+  // Repair statements are returned only if the database fence is no longer intact.
+  if ((await fenceRepairSql(client)) !== undefined)
+    throw fenceVoidError(`the database fence on ${node} was lifted`);
+  return { fence, checkedXid };
+}
+
+async function requireNoClients(client: ClientBase, node: string, fence: FenceFact): Promise<void> {
   const logins = await loginRoles(client, fence.stay);
   if (logins.length > 0)
     throw fenceVoidError(`roles can still log in on the fenced node ${node} (${logins.join(', ')})`);
   const connected = await sessionsWithoutLogin(client);
   if (connected.length > 0)
     throw fenceVoidError(`clients are still connected to the fenced node ${node}: ${connected.join(', ')}`);
-  // Decoding does not show large objects. The next attempt copies any that are found here.
-  const largeObjects = await countUnlistedLargeObjects(client);
-  if (largeObjects > 0)
-    throw fenceVoidError(`${counted(largeObjects, 'new large object')} bypassed the fence on ${node}`);
-  // Check before muting. Writes found at this point were still replicated, so none is lost.
-  const checkedXid = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
-  // Repair statements are returned only if the database fence is no longer intact.
-  if ((await fenceRepairSql(client)) !== undefined)
-    throw fenceVoidError(`the database fence on ${node} was lifted`);
-  return { fence, checkedXid };
 }
 
 /**
@@ -245,6 +288,13 @@ const prepareToReceive = (
     return mutedFence;
   });
 
+interface SenderState {
+  readonly fence: FenceFact;
+  readonly sequences: readonly SequenceValue[];
+  /** Set only for the main database, whose activation admits the clients of all databases. */
+  readonly clients: ClientRoles | undefined;
+}
+
 /**
  * Consumes the permit, advances the sequences, lifts the receiver's own fence and unmutes its publication,
  * all in one transaction. `unfence` deletes the same permit before it reopens the sender, so only one of the
@@ -255,8 +305,7 @@ async function enableWrites(
   node: string,
   direction: Direction,
   opened: Omit<OpenedFact, 'at'>,
-  { sequences, clients }: { sequences: readonly SequenceValue[]; clients: ClientRoles },
-  { marker }: FenceFact,
+  { sequences, clients, fence: { marker } }: SenderState,
 ): Promise<void> {
   const side = receiverOf(direction);
   await transaction(client, async () => {
@@ -276,23 +325,32 @@ async function enableWrites(
         `${node} is missing the last write replicated before the fence at LSN ${opened.fence.position}, possibly because the node crashed`,
       );
     if (sequences.length > 0) await writeSequences(client, sequences);
-    const { fence: receiverFence } = await readSideState(client, side);
-    // A target that has never been active has no fence record. Its list was saved when the roles were copied.
-    const logins = receiverFence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));
-    if (logins === undefined) {
-      throw new RollgateError(
-        'SYSTEM_REFUSED',
-        `cannot enable writes on ${node}: the saved list of roles that may log in is missing from ${factTable}`,
-        'Clients were not switched to the other cluster. Roll back and start the upgrade again, so that the roles and schema are copied.',
-      );
-    }
     await restoreForcedRls(client);
-    await setLogIn(client, await rolesToEnable(client, logins, clients), 'LOGIN');
-    await unfenceDatabase(client);
-    await dropFacts(client, [fenceFact(side)]);
+    await (clients ? admitClients(client, node, side, clients) : saveInactiveState(client, side));
     await writeFact(client, openedFact(side), { ...opened, at: new Date().toISOString() });
     await unmute(client, opposite(direction));
   });
+}
+
+async function admitClients(
+  client: ClientBase,
+  node: string,
+  side: Side,
+  clients: ClientRoles,
+): Promise<void> {
+  const { fence: receiverFence } = await readSideState(client, side);
+  // A target that has never been active has no fence record. Its list was saved when the roles were copied.
+  const logins = receiverFence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));
+  if (logins === undefined) {
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `cannot enable writes on ${node}: the saved list of roles that may log in is missing from ${factTable}`,
+      'Clients were not switched to the other cluster. Roll back and start the upgrade again, so that the roles and schema are copied.',
+    );
+  }
+  await setLogIn(client, await rolesToEnable(client, logins, clients), 'LOGIN');
+  await unfenceDatabase(client);
+  await dropFacts(client, [fenceFact(side)]);
 }
 
 /**

@@ -1,11 +1,17 @@
-import type { ClientBase } from 'pg';
+import { type ClientBase, escapeLiteral } from 'pg';
 import type { ClusterSpec } from '../../../../core/index.js';
 import { fencedSetting } from '../../server/objects.js';
 import { currentDatabaseOid, yieldsRows, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact } from '../bookkeeping.js';
 import { isClientSession, isPatroniSession } from './clients.js';
-import { createTriggersStatement, databaseSettings, unfencedTables } from './fence-triggers.js';
+import {
+  createTriggersStatement,
+  databaseSettings,
+  unfencedTables,
+  settingsOfDatabase,
+} from './fence-triggers.js';
+import { selectMigrated } from '../databases/record.js';
 
 /*
  * A major upgrade fences its inactive cluster against client writes, primarily by setting roles to NOLOGIN.
@@ -29,7 +35,7 @@ export type FenceMethod = 'login' | 'triggers';
  * The row in rollgate's bookkeeping table (`factTable`) that holds the method of the active fence, or
  * `lifted` while read-only sessions may be left. Releases before 0.2.0 do not write it.
  */
-const methodFact = 'database-fence';
+export const methodFact = 'database-fence';
 
 /** Rejected clients see this name in their error message. */
 const library = 'database is fenced by rollgate';
@@ -90,24 +96,31 @@ export async function chooseFenceMethod(
   return needsTriggers ? 'triggers' : 'login';
 }
 
-const alterDatabase = (action: string): string =>
-  `EXECUTE format('ALTER DATABASE %I ${action}', current_database());`;
+// These two refer to the database in the PL/pgSQL variable `fenced`.
+const alterDatabase = (action: string): string => `EXECUTE format('ALTER DATABASE %I ${action}', fenced);`;
+const fencedSettings = settingsOfDatabase('fenced');
 
-/** SQL that activates the fence. Idempotent. */
-export const fenceStatement = (method: FenceMethod): string =>
-  method === 'login'
-    ? `DO $$ BEGIN ${alterDatabase(`SET local_preload_libraries = "${library}"`)} END $$`
-    : `DO $$ BEGIN
-         IF NOT EXISTS (SELECT FROM ${databaseSettings} entry WHERE starts_with(entry, 'default_transaction_read_only=')) THEN
+/** SQL that activates the fence of a database, by default the current one. Idempotent. */
+export function fenceStatement(method: FenceMethod, database?: string): string {
+  const name = database === undefined ? 'current_database()' : escapeLiteral(database);
+  const body =
+    method === 'login'
+      ? alterDatabase(`SET local_preload_libraries = "${library}"`)
+      : `IF NOT EXISTS (SELECT FROM ${fencedSettings} entry WHERE starts_with(entry, 'default_transaction_read_only=')) THEN
            ${alterDatabase('SET default_transaction_read_only = on')} ${alterDatabase(`SET ${readOnlyMark} = on`)}
          END IF;
-         ${alterDatabase(`SET ${fencedSetting} = on`)}
-       END $$`;
+         ${alterDatabase(`SET ${fencedSetting} = on`)}`;
+  return `DO ${escapeLiteral(`DECLARE fenced text := ${name}; BEGIN ${body} END`)}`;
+}
 
 /** Activates and records the fence in the caller's transaction. The triggers of the method `triggers` must exist. */
-export async function fenceDatabase(client: ClientBase, method: FenceMethod): Promise<void> {
+export async function fenceDatabase(
+  client: ClientBase,
+  method: FenceMethod,
+  additional: readonly { readonly database: string; readonly method: FenceMethod }[] = [],
+): Promise<void> {
   await client.query(
-    `${fenceStatement(method)};
+    `${[fenceStatement(method), ...additional.map((other) => fenceStatement(other.method, other.database))].join('; ')};
      INSERT INTO ${factTable} VALUES ('${methodFact}', '"${method}"') ON CONFLICT (name) DO UPDATE SET value = excluded.value`,
   );
 }
@@ -119,15 +132,25 @@ export async function fenceIdleDatabase(client: ClientBase, cluster: ClusterSpec
   await fenceDatabase(client, method);
 }
 
-/** PL/pgSQL that lifts the fence. {@link endReadOnlySessionsBlock} must follow after the commit. */
+/**
+ * PL/pgSQL that lifts the fence. In the main database, it lifts those of all migrated databases.
+ * {@link endReadOnlySessionsBlock} must follow after the commit.
+ */
 export const unfenceBlock = `
-  IF ${loginEntry} IN (SELECT ${databaseSettings}) THEN ${alterDatabase('RESET local_preload_libraries')} END IF;
-  DELETE FROM ${factTable} WHERE name = '${methodFact}';
-  IF ${readOnlyEntry} IN (SELECT ${databaseSettings}) THEN
-    ${alterDatabase('RESET default_transaction_read_only')} ${alterDatabase(`RESET ${readOnlyMark}`)}
-    INSERT INTO ${factTable} VALUES ('${methodFact}', '"lifted"');
-  END IF;
-  IF ${isFenced} THEN ${alterDatabase(`RESET ${fencedSetting}`)} END IF;`;
+  DECLARE fenced text;
+  BEGIN
+    DELETE FROM ${factTable} WHERE name = '${methodFact}';
+    FOR fenced IN ${selectMigrated} LOOP
+      IF ${loginEntry} IN (SELECT ${fencedSettings}) THEN ${alterDatabase('RESET local_preload_libraries')} END IF;
+      IF ${readOnlyEntry} IN (SELECT ${fencedSettings}) THEN
+        ${alterDatabase('RESET default_transaction_read_only')} ${alterDatabase(`RESET ${readOnlyMark}`)}
+        INSERT INTO ${factTable} VALUES ('${methodFact}', '"lifted"') ON CONFLICT DO NOTHING;
+      END IF;
+      IF EXISTS (SELECT FROM ${fencedSettings} entry WHERE starts_with(entry, '${fencedSetting}=')) THEN
+        ${alterDatabase(`RESET ${fencedSetting}`)}
+      END IF;
+    END LOOP;
+  END;`;
 
 /**
  * PL/pgSQL that terminates the sessions that logged in behind the fence, which would stay read-only. It
@@ -139,7 +162,7 @@ export const endReadOnlySessionsBlock = `
   IF FOUND THEN
     PERFORM pg_sleep(0.02);
     PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid
-      WHERE ${isClientSession} AND a.datname = current_database() AND a.backend_start < now() AND (r.rolsuper OR r.rolreplication);
+      WHERE ${isClientSession} AND a.datname IN (${selectMigrated}) AND a.backend_start < now() AND (r.rolsuper OR r.rolreplication);
   END IF;`;
 
 /** Lifts the fence in the caller's transaction. Call {@link endReadOnlySessions} after the commit. */

@@ -15,6 +15,8 @@ import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from 
 import { readSideState } from './side-state.js';
 import { openWriters } from './stray-writes.js';
 import { inventory as largeObjectInventory } from '../unreplicated/large-objects.js';
+import { sequentially } from '../databases/each.js';
+import { remainingDatabases } from '../databases/record.js';
 
 /*
  * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
@@ -114,7 +116,18 @@ const repairSteps = ({ source }: Pair, side: Side): string =>
   `Point every client at the ${sideName(otherSide(side))}. List the mismatched rows with "rollgate major validate ${source.name}" and save them. Undo the writes that bypassed the fence on the ${sideName(side)} and reapply them on the ${sideName(otherSide(side))} until the clusters match. If validation times out, check the ${sideName(side)}'s server log for a key conflict. After your last change, confirm the repair by running UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; on the ${sideName(side)}.`;
 
 /** Verifies that emptying the destination discards no write that only the destination has. @throws FENCE_BYPASSED */
-export const requireDiscardable = (destination: Server, pair: Pair, ctx: EffectContext): Promise<void> =>
+export async function requireDiscardable(
+  sessions: Sessions,
+  destination: Server,
+  pair: Pair,
+  ctx: EffectContext,
+): Promise<void> {
+  await sequentially(await remainingDatabases(sessions, destination), (database) =>
+    requireNoClientWrites(database, pair, ctx),
+  );
+}
+
+const requireNoClientWrites = (destination: Server, pair: Pair, ctx: EffectContext): Promise<void> =>
   longSession(destination, ctx, session, async (client) => {
     if (!(await hasBookkeeping(client))) return;
     const result = await audit(client, destination, pair, 'destination', ctx);

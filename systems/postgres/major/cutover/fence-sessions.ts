@@ -34,6 +34,8 @@ import {
 import { unreplicatedRelations } from '../unreplicated/catalog.js';
 import { hasLargeObjects } from '../unreplicated/large-objects.js';
 import { hasUnreplicatedData, synchronize } from '../unreplicated/synchronize.js';
+import { databaseOf, isAdditional } from '../databases/scope.js';
+import { revertAdditional } from './additional-databases.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
@@ -49,8 +51,9 @@ import { hasUnreplicatedData, synchronize } from '../unreplicated/synchronize.js
  *   `position` (final LSN)  the receiver may have a permit to activate  revoke it, check again, then resume
  */
 
-/** The sessions and catalog data of one fencing attempt. */
+/** The sessions and catalog data of one fencing attempt in one database. */
 export interface FenceSessions {
+  readonly database: string;
   readonly sender: Server;
   readonly receiver: Server;
   /** The session on the sender that applies the fence. */
@@ -110,7 +113,8 @@ export async function openFenceSessions(
     await findMarkerTable(client, direction),
   ]);
   const receiverIdentity = await receiver.withClient(readClusterIdentity);
-  if (tables.length === 0) {
+  const isMain = !isAdditional(sender.cluster);
+  if (tables.length === 0 && isMain) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `${sender.node} does not publish any tables to ${receiver.node}`,
@@ -125,6 +129,7 @@ export async function openFenceSessions(
   if (priorFence?.position) {
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
     await requireFenceable(sender, receiver, direction);
+    if (priorFence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
     // The interrupted cutover may already have disabled (muted) the sender's publication.
     await sender.withClient((client) => unmuteSender(client, direction));
   }
@@ -162,23 +167,26 @@ export async function openFenceSessions(
     track(prepareHolder(sender, snapshotName, statementTimeoutMs)),
     track(prepareHolder(receiver, snapshotName, statementTimeoutMs)),
     // The watchdog session must outlive this worker, and a newer activity must not terminate it.
-    track(
-      sender.open({
-        name: fenceSessionName,
-        config,
-        settings: { ...withoutTimeouts, client_connection_check_interval: '0' },
-      }),
-    ),
+    isMain
+      ? track(
+          sender.open({
+            name: fenceSessionName,
+            config,
+            settings: { ...withoutTimeouts, client_connection_check_interval: '0' },
+          }),
+        )
+      : Promise.resolve(undefined),
   ] as const;
   try {
     const [onSender, locker, onReceiver, senderHolder, receiverHolder, watchdog] = await Promise.all(opening);
     // A newer activity terminates only the sessions that exist when it starts. A fresh connection checks the
     // fencing token again, in case this process was superseded before it opened its sessions.
     await sender.withClient((client) => client.query('SELECT'), { fresh: true });
-    const pids = [onSender.pid, locker.pid, watchdog.pid];
+    const pids = [onSender.pid, locker.pid, ...(watchdog ? [watchdog.pid] : [])];
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
-    startUnfenceWatchdog(watchdog.client, { side: senderOf(direction), attempt }, lifetimeMs);
+    if (watchdog) startUnfenceWatchdog(watchdog.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
+      database: databaseOf(sender.cluster),
       sender,
       receiver,
       receiverIdentity,
@@ -198,7 +206,7 @@ export async function openFenceSessions(
       },
       async close() {
         // The watchdog ignores a disconnect, so terminate it. If that fails, it exits when its lifetime ends.
-        await terminate(onSender.client, [watchdog.pid], 0).catch(() => undefined);
+        if (watchdog) await terminate(onSender.client, [watchdog.pid], 0).catch(() => undefined);
         await close();
       },
       async abort() {

@@ -18,8 +18,11 @@ import { alterEachTable, alteringSession } from '../alter-tables.js';
  */
 
 /** A set-returning SQL expression for the `name=value` entries of ALTER DATABASE ... SET. */
-export const databaseSettings = `unnest((SELECT s.setconfig FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
-  WHERE s.setrole = 0 AND d.datname = current_database()))`;
+export const settingsOfDatabase = (
+  name: string,
+): string => `unnest((SELECT s.setconfig FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
+  WHERE s.setrole = 0 AND d.datname = ${name}))`;
+export const databaseSettings = settingsOfDatabase('current_database()');
 
 const trigger = 'rollgate_fence';
 const routine = `${fenceSchema}.reject_write()`;

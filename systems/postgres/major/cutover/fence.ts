@@ -1,6 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
-import type { Direction, EffectContext, Pair, SideFence } from '../../../../core/index.js';
+import {
+  type Direction,
+  type EffectContext,
+  type Pair,
+  type SideFence,
+  type Cut,
+} from '../../../../core/index.js';
 import { messageOf, receiverOf, RollgateError, senderOf, sideFenceFrom } from '../../../../core/index.js';
 import { streamName } from '../../server/objects.js';
 import { isUnreachable, type Server } from '../../server/primary.js';
@@ -28,6 +34,10 @@ import { idIfLast, prepareAuditSlot } from './stray-writes.js';
 import { unfence } from './unfence.js';
 import { catchUpUnreplicated } from './fence-unreplicated.js';
 import { type SequenceCopy, startSequenceCopy } from './sequence-changes.js';
+import { concurrently } from '../databases/each.js';
+import { migratedPairs, newDatabaseObstacles } from '../databases/record.js';
+import { type PerDatabase, withParts } from '../databases/scope.js';
+import { recordAdditionalFence } from './additional-databases.js';
 
 /*
  * The first half of the cutover or failback of a major upgrade. It fences the sender (the cluster that has
@@ -84,10 +94,14 @@ export async function fence(
   requested: FenceOptions,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const maxWritePauseMs = await catchUpUnreplicated(sessions, pair, direction, requested, ctx);
-  const options = { ...requested, maxWritePauseMs };
+  const pairs = await migratedPairs(sessions, pair, senderOf(direction));
+  const limits = await concurrently(pairs, (one) =>
+    catchUpUnreplicated(sessions, one, direction, requested, ctx),
+  );
+  const options = { ...requested, maxWritePauseMs: Math.max(...limits) };
   const deadline = Date.now() + options.timeoutMs;
-  const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
+  const prepared = await openFenceSessions(sessions, pairs[0], direction, options, ctx);
+  const opened = [prepared];
   // A resumed fence has already disabled logins.
   let hasInterruptedClients = prepared.priorFence !== undefined;
   const onStep = async (step: FenceStep): Promise<void> => {
@@ -95,32 +109,26 @@ export async function fence(
     await options.onStep?.(step);
   };
   try {
-    await requireSameReceiver(prepared, direction);
-    // Fails if a write was committed while the sender's publication was disabled, and so was never
-    // replicated.
-    await requireAllSent(prepared.onSender, prepared.sender.node, direction);
-    // A resumed fence already blocks writes, so it leaves the sequences to `cutOver`.
-    const sequences = prepared.priorFence
-      ? undefined
-      : await startSequenceCopy(prepared.onSender, prepared.onReceiver, receiverOf(direction));
-    await preloadTables(prepared.locker, prepared.tables);
-    const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
+    const databases = await concurrently(pairs, async (one, index) => {
+      if (index === 0) return prepareDatabase(prepared, direction);
+      const additional = await openFenceSessions(sessions, one, direction, options, ctx);
+      opened.push(additional);
+      return prepareDatabase({ ...additional, priorFence: prepared.priorFence }, direction);
+    });
+    const checkLimits = await concurrently(databases, (database) =>
+      waitUntilReady(database, direction, options.maxWritePauseMs, deadline, ctx),
+    );
+    await requireNoNewDatabase(prepared, direction);
     let lockDeadline = deadline;
     if (options.hold && !prepared.priorFence) {
-      lockDeadline = await pauseClients(prepared, options, deadline, ctx);
+      lockDeadline = await pauseClients(databases, options, deadline, ctx);
       hasInterruptedClients = true;
     }
-    return await applyFence(
-      prepared,
-      direction,
-      { ...options, onStep, checkMs, sequences },
-      lockDeadline,
-      ctx,
-    );
+    const checkMs = Math.max(...checkLimits);
+    return await applyFence(databases, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
   } catch (error) {
     // Revert after any error, so that clients do not have to wait for an operator.
-    await prepared
-      .abort()
+    await concurrently(opened, (database) => database.abort())
       .then(() => unfence(sessions, pair, direction, ctx))
       .catch((undoError: unknown) => {
         throw revertFailedError(prepared.sender.node, error, undoError, hasInterruptedClients);
@@ -129,8 +137,37 @@ export async function fence(
     if (hasInterruptedClients && isUnreachable(error)) throw lateError(error.message);
     throw await classifyError(error, [prepared.sender, prepared.receiver]);
   } finally {
-    await prepared.close();
+    await concurrently(opened, (database) => database.close());
   }
+}
+
+interface PreparedDatabase extends FenceSessions {
+  readonly sequences: SequenceCopy | undefined;
+}
+
+async function prepareDatabase(prepared: FenceSessions, direction: Direction): Promise<PreparedDatabase> {
+  await requireSameReceiver(prepared, direction);
+  // Fails if a write was committed while the sender's publication was disabled, and so was never
+  // replicated.
+  await requireAllSent(prepared.onSender, prepared.sender.node, direction);
+  // A resumed fence already blocks writes, so it leaves the sequences to `cutOver`.
+  const sequences = prepared.priorFence
+    ? undefined
+    : await startSequenceCopy(prepared.onSender, prepared.onReceiver, receiverOf(direction));
+  await preloadTables(prepared.locker, prepared.tables);
+  return { ...prepared, sequences };
+}
+
+/**
+ * A new database must not prevent a failback, so the checks that follow the failback report it instead.
+ * @throws GATE_HELD
+ */
+async function requireNoNewDatabase(
+  { onSender, sender }: FenceSessions,
+  direction: Direction,
+): Promise<void> {
+  const [obstacle] = direction === 'forward' ? await newDatabaseObstacles(onSender, sender.node) : [];
+  if (obstacle) throw new RollgateError('GATE_HELD', obstacle.message, obstacle.remedy);
 }
 
 /**
@@ -176,7 +213,7 @@ async function waitUntilReady(
     // creates it and times a trial run. An upgrade that an earlier release started has no such slot.
     if (markers === legacyMarkerTable) return pauseMs;
     const decodeMs = await sender.withClient(
-      (client) => prepareAuditSlot(client, sender.node, direction, trialMs),
+      (client) => prepareAuditSlot(client, sender, direction, trialMs),
       {
         statementTimeoutMs: Math.max(10_000, trialMs),
       },
@@ -232,34 +269,30 @@ async function waitForLowLag(
  * writers
  */
 async function pauseClients(
-  { locker, tables, sender }: FenceSessions,
+  databases: PerDatabase<FenceSessions>,
   { maxWritePauseMs, hold }: FenceOptions,
   deadline: number,
   ctx: EffectContext,
 ): Promise<number> {
-  await waitForOldWriters(locker, tables, deadline, ctx);
-  await hold?.(sender.node);
+  await concurrently(databases, ({ locker, tables }) => waitForOldWriters(locker, tables, deadline, ctx));
+  await hold?.(databases[0].sender.node);
   if (Date.now() >= deadline) throw lateError('timeouts.switchover expired while pausing clients');
   return Math.min(deadline, Date.now() + maxWritePauseMs);
 }
 
 /** Runs the steps of {@link fence} during which writes are blocked. */
 async function applyFence(
-  prepared: FenceSessions,
+  databases: PerDatabase<PreparedDatabase>,
   direction: Direction,
-  {
-    maxWritePauseMs: pauseMs,
-    onStep,
-    checkMs,
-    sequences,
-  }: FenceOptions & { checkMs: number; sequences: SequenceCopy | undefined },
+  { maxWritePauseMs: pauseMs, onStep, checkMs }: FenceOptions & { checkMs: number },
   deadline: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const { onSender, onReceiver, holders, sender, receiver, markers, snapshotName } = prepared;
+  const [prepared] = databases;
+  const { sender, receiver, markers, snapshotName } = prepared;
   const startedAt = prepared.priorFence
     ? Date.now()
-    : await blockWriters(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
+    : await blockWriters(databases, { pauseMs, deadline }, ctx);
   // Returns the rest of the allowed pause in milliseconds, and throws once the pause is exceeded.
   const requireTimeLeft = (): number => {
     if (Date.now() > startedAt + pauseMs)
@@ -271,96 +304,120 @@ async function applyFence(
     withinPause(`${node} did not respond`, requireTimeLeft(), action);
   await onStep?.('tables-locked');
   const fact = await step(sender, () =>
-    disableLogins(prepared, direction, new Date(startedAt).toISOString(), requireTimeLeft()),
+    disableLogins(databases, direction, new Date(startedAt).toISOString(), requireTimeLeft()),
   );
   await onStep?.('logins-disabled');
-  const remaining = await step(sender, () => endEarlierClients(onSender, 'server', requireTimeLeft(), ctx));
+  const remaining = await step(sender, () =>
+    endEarlierClients(prepared.onSender, 'server', requireTimeLeft(), ctx),
+  );
   if (remaining.length > 0)
     throw lateError(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
+  if (fact.databases) await step(sender, () => requireNoNewDatabase(prepared, direction));
   await onStep?.('sessions-ended');
 
   const marker = newMarker(snapshotName);
-  const [position, senderId] = await step(sender, () =>
-    Promise.all([writeMarker(onSender, markers, marker), holders.sender.take()]),
-  );
-  const [hasCaughtUp, changes = []] = await Promise.all([
-    step(receiver, () => waitForMarker(onReceiver, markers, marker, requireTimeLeft(), ctx)),
-    sequences && step(sender, () => sequences.readChanges()),
-  ]);
-  if (!hasCaughtUp)
-    throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
-  const leftMs = requireTimeLeft();
-  const [receiverId] = await Promise.all([
-    step(receiver, () => holders.receiver.take()),
-    withinPause(
-      'the copy of the data that is not replicated did not finish',
-      leftMs,
-      prepared.synchronizeUnreplicated,
-    ),
-  ]);
+  const caughtUp = await concurrently(databases, async (database) => {
+    const { onSender, onReceiver, holders, sequences } = database;
+    const [position, senderId] = await step(sender, () =>
+      Promise.all([writeMarker(onSender, markers, marker), holders.sender.take()]),
+    );
+    const [hasCaughtUp, changes = []] = await Promise.all([
+      step(receiver, () => waitForMarker(onReceiver, markers, marker, requireTimeLeft(), ctx)),
+      sequences && step(sender, () => sequences.readChanges()),
+    ]);
+    if (!hasCaughtUp)
+      throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
+    const leftMs = requireTimeLeft();
+    const [receiverId] = await Promise.all([
+      step(receiver, () => holders.receiver.take()),
+      withinPause(
+        'the copy of the data that is not replicated did not finish',
+        leftMs,
+        database.synchronizeUnreplicated,
+      ),
+    ]);
+    const [sourceId, targetId] = direction === 'forward' ? [senderId, receiverId] : [receiverId, senderId];
+    const snapshots = { source: { id: sourceId }, destination: { id: targetId } };
+    // The absence of `marker` identifies a legacy upgrade, whose publication must not be muted.
+    const completion = {
+      position,
+      checkMs,
+      sequences: sequences?.count(),
+      ...(markers !== legacyMarkerTable && { marker }),
+    };
+    return { ...database, position, snapshots, changes, completion };
+  });
   await onStep?.('caught-up');
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
-  // The absence of `marker` identifies a legacy upgrade, whose publication must not be muted.
-  const completion = {
-    position,
-    checkMs,
-    sequences: sequences?.count(),
-    ...(markers !== legacyMarkerTable && { marker }),
-  };
+  const [main, ...additional] = caughtUp;
   await Promise.all([
-    step(sender, () => recordPosition(onSender, direction, fact, completion)),
-    sequences && step(receiver, () => sequences.write(changes)),
+    step(sender, async () => {
+      const recorded = await recordPosition(main.onSender, direction, fact, main.completion);
+      await concurrently(additional, ({ onSender, completion, method }) =>
+        recordAdditionalFence(onSender, senderOf(direction), { ...recorded, ...completion }, method),
+      );
+    }),
+    concurrently(
+      caughtUp,
+      async ({ sequences, changes }) => sequences && step(receiver, () => sequences.write(changes)),
+    ),
   ]);
   await step(sender, () => requireStandbys(prepared, direction, requireTimeLeft(), ctx));
-  const [senderHeld, receiverHeld] = await Promise.all([
-    step(sender, () => holders.sender.confirm(onSender, requireTimeLeft(), ctx)),
-    step(receiver, async () => {
-      const identity: FenceIdentity = { position: position.text, from: fact.from };
-      await writeFact(onReceiver, permitFact(receiverOf(direction)), identity);
-      return holders.receiver.confirm(onReceiver, requireTimeLeft(), ctx);
-    }),
-  ]);
-  requireHeld(senderHeld, sender.node);
-  requireHeld(receiverHeld, receiver.node);
+  await concurrently(caughtUp, async ({ onSender, onReceiver, holders, position }) => {
+    const [senderHeld, receiverHeld] = await Promise.all([
+      step(sender, () => holders.sender.confirm(onSender, requireTimeLeft(), ctx)),
+      step(receiver, async () => {
+        const identity: FenceIdentity = { position: position.text, from: fact.from };
+        await writeFact(onReceiver, permitFact(receiverOf(direction)), identity);
+        return holders.receiver.confirm(onReceiver, requireTimeLeft(), ctx);
+      }),
+    ]);
+    requireHeld(senderHeld, sender.node);
+    requireHeld(receiverHeld, receiver.node);
+  });
   await onStep?.('receiver-permitted');
   // Even a complete fence is reverted if it has exceeded the allowed pause.
   requireTimeLeft();
   const at = new Date().toISOString();
-  const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
+  const writePauseMs = Date.now() - Date.parse(fact.from);
+  const cutOf = ({ position, snapshots }: typeof main): Cut => ({
+    name: snapshotName,
+    position,
+    snapshots,
+    writePauseMs,
+    at,
+  });
   return sideFenceFrom({
     side: senderOf(direction),
-    position,
+    position: main.position,
     closedTo: fact.logins,
+    ...(fact.databases && { databases: fact.databases }),
     sessionsGone: true,
     applied: true,
     from: fact.from,
     at,
-    cut: {
-      name: snapshotName,
-      position,
-      snapshots:
-        direction === 'forward'
-          ? { source: snapshots.sender, destination: snapshots.receiver }
-          : { source: snapshots.receiver, destination: snapshots.sender },
-      writePauseMs: Date.now() - Date.parse(fact.from),
-      at,
-    },
+    cut: withParts([cutOf(main), ...additional.map(cutOf)]),
   });
 }
 
 /**
- * Revokes `LOGIN`, fences the database and records the fence in one transaction. A resumed fence also covers
+ * Revokes `LOGIN`, fences all databases and records the fence in one transaction. A resumed fence also covers
  * roles that have regained `LOGIN`.
  * @throws FENCE_VOID if another attempt has changed the fence, and may rely on it
  */
 async function disableLogins(
-  { onSender, priorFence, exemptRoles, attempt, receiverIdentity, method }: FenceSessions,
+  [main, ...additional]: PerDatabase<FenceSessions>,
   direction: Direction,
   from: string,
   leftMs: number,
 ): Promise<FenceFact> {
+  const { onSender, priorFence, attempt, receiverIdentity, method } = main;
+  // A role that can write to any database loses `LOGIN`.
+  const exemptRoles = main.exemptRoles.filter((role) =>
+    additional.every((other) => other.exemptRoles.includes(role)),
+  );
   return transaction(onSender, async () => {
     const logins = await loginRoles(onSender, exemptRoles);
     const deadlineQuery = 'SELECT extract(epoch FROM clock_timestamp())::float8 + $1 / 1000.0';
@@ -368,6 +425,7 @@ async function disableLogins(
     const fact: FenceFact = {
       logins: [...new Set([...(priorFence?.logins ?? []), ...logins])].sort(),
       stay: exemptRoles,
+      ...(additional.length > 0 && { databases: additional.map(({ database }) => database) }),
       from: priorFence?.from ?? from,
       receiver: receiverIdentity,
       attempt,
@@ -387,7 +445,7 @@ async function disableLogins(
         );
     if (rowCount !== 1) throw fenceChangedError();
     await setLogIn(onSender, logins, 'NOLOGIN');
-    await fenceDatabase(onSender, method);
+    await fenceDatabase(onSender, method, additional);
     return fact;
   });
 }
@@ -407,7 +465,7 @@ async function requireStandbys(
 }
 
 /**
- * Records the final LSN. This is the fence's last write on the sender, so a transaction ID after the one
+ * Records the final LSN. This is the fence's last write in the main database, so a transaction ID after the one
  * stored in `last` reveals other writers. `last` is null if an older transaction is still open.
  */
 async function recordPosition(
@@ -415,16 +473,18 @@ async function recordPosition(
   direction: Direction,
   fact: FenceFact,
   reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs' | 'sequences'>,
-): Promise<void> {
-  await transaction(onSender, async () => {
+): Promise<FenceFact> {
+  return transaction(onSender, async () => {
     // Match the attempt, so that a fence that was lifted or replaced is not updated.
-    const { rowCount } = await onSender.query(
+    const recorded = await scalar<FenceFact>(
+      onSender,
       `UPDATE ${factTable}
           SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast})
-        WHERE name = $1 AND value ->> 'attempt' = $2`,
+        WHERE name = $1 AND value ->> 'attempt' = $2 RETURNING value`,
       [fenceFact(senderOf(direction)), fact.attempt, JSON.stringify(reached)],
     );
-    if (rowCount !== 1) throw fenceChangedError();
+    if (!recorded) throw fenceChangedError();
+    return recorded;
   });
 }
 

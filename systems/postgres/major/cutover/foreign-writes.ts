@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type Direction, type EffectContext, opposite, type Side } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { auditPublication, auditSlot, streamName } from '../../server/objects.js';
+import { auditPublication, auditSlot, streamName, isOwnSlot } from '../../server/objects.js';
 import { formatLsn, queryLsn } from '../../server/primary.js';
 import { queryValues, hasSqlState, queryRows } from '../../server/query.js';
 import { factTable, isExtensionMember, relationName, userTables } from '../bookkeeping.js';
@@ -30,6 +30,8 @@ export const resolvedFact = 'fenced-writes-resolved';
 
 /** Limits the temporary file in which the server buffers decoded changes. */
 const batchBytes = 256 * 2 ** 20;
+
+const fromAuditSlot = `FROM pg_replication_slots WHERE ${isOwnSlot(`'${auditSlot}'`)}`;
 
 const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forward');
 
@@ -98,8 +100,7 @@ const jsonToLsn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
 
 /** @returns whether the slot has reached the WAL offset `end` */
 async function auditBatch(client: ClientBase, side: Side, since: string, end: number): Promise<boolean> {
-  const slot = `FROM pg_replication_slots WHERE slot_name = '${auditSlot}'`;
-  const confirmed = await queryLsn(client, `SELECT confirmed_flush_lsn::text ${slot}`);
+  const confirmed = await queryLsn(client, `SELECT confirmed_flush_lsn::text ${fromAuditSlot}`);
   const { offset, text: lsn } = formatLsn(BigInt(Math.min(end, confirmed.offset + batchBytes)));
   try {
     const statement = locallyChangedTables(incoming(side));
@@ -114,7 +115,7 @@ async function auditBatch(client: ClientBase, side: Side, since: string, end: nu
       );
     }
     await client.query(
-      `SELECT pg_replication_slot_advance(slot_name, $1) ${slot} AND confirmed_flush_lsn < $1`,
+      `SELECT pg_replication_slot_advance(slot_name, $1) ${fromAuditSlot} AND confirmed_flush_lsn < $1`,
       [lsn],
     );
   } catch (error) {
@@ -134,7 +135,7 @@ const locallyChangedTables = (stream: Direction): string => `
   WITH message AS (
     SELECT lsn, xid::text, chr(get_byte(data, 0)) AS kind,
            CASE WHEN chr(get_byte(data, 0)) IN ('O', 'T') THEN data ELSE substr(data, 1, 5) END AS data
-      FROM pg_logical_slot_peek_binary_changes('${auditSlot}', $2, NULL,
+      FROM pg_logical_slot_peek_binary_changes((SELECT slot_name ${fromAuditSlot}), $2, NULL,
              'proto_version', '1', 'publication_names', '${auditPublication(opposite(stream))}')
   ), change AS (
     SELECT *, bool_or(kind = 'O' AND substr(data, 10) IN (

@@ -18,6 +18,9 @@ import { endReadOnlySessions } from './database-fence.js';
 import { readSideState } from './side-state.js';
 import { liftFence } from './unfence.js';
 import { describeUnreplicated } from '../unreplicated/estimate.js';
+import { sequentially, withDatabaseName } from '../databases/each.js';
+import { remainingDatabases } from '../databases/record.js';
+import { qualifiedTable } from '../databases/findings.js';
 
 /*
  * Disaster recovery for a major upgrade whose target cluster (`destination`) was lost after the cutover. At
@@ -48,19 +51,35 @@ export async function openSurvivor(
     'Then retry the rollback, which replicates all remaining changes to the source.',
   );
   const source = await locatePrimary(sessions, pair.source);
-  const owned = await source.withClient(readOwnedSequences);
-  const sequences = await source.withClient(readSequences);
-  const ownedNames = new Set(owned.map((entry) => entry.sequence));
+  const databases = await sequentially(await remainingDatabases(sessions, source), async (server) => {
+    const owned = await server.withClient(readOwnedSequences);
+    const sequences = await server.withClient(readSequences);
+    const ownedNames = new Set(owned.map((entry) => entry.sequence));
+    const unreplicated = await server.withClient(describeUnreplicated);
+    return {
+      ...server,
+      owned,
+      sequences,
+      uncertain: sequences
+        .filter(({ name }) => !ownedNames.has(name))
+        .map(({ name }) => qualifiedTable({ source: server.cluster }, name)),
+      unreplicated: unreplicated === undefined ? [] : [withDatabaseName(server, unreplicated)],
+    };
+  });
+  const unreplicated = databases.flatMap((database) => database.unreplicated);
   const survival = {
     node: source.node,
-    uncertain: sequences.map((entry) => entry.name).filter((name) => !ownedNames.has(name)),
-    unreplicated: await source.withClient(describeUnreplicated),
+    uncertain: databases.flatMap((database) => database.uncertain),
+    unreplicated: unreplicated.length === 0 ? undefined : unreplicated.join('; '),
     at: new Date().toISOString(),
   };
   // rollgate's bookkeeping schema is dropped last, so its absence means that an earlier attempt has finished.
   if (await source.withClient(hasBookkeeping)) {
     await stopStream(sessions, pair, 'back', ctx);
-    await source.withClient((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 });
+    // The main database is last, because it restores `LOGIN`.
+    await sequentially([...databases].reverse(), ({ withClient, owned, sequences }) =>
+      withClient((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 }),
+    );
     await stopStream(sessions, pair, 'forward', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
   }

@@ -36,6 +36,8 @@ export interface FenceFact {
   readonly logins: readonly string[];
   /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
   readonly stay: readonly string[];
+  /** The additional databases, if any. See additional-databases.ts. */
+  readonly databases?: readonly string[];
   /** The time at which writes were first blocked, in ISO 8601 format. */
   readonly from: string;
   /** The cluster that may be accepting writes once `position` is set. */

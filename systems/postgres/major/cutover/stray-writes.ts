@@ -1,10 +1,12 @@
 import type { ClientBase } from 'pg';
 import { type Direction, messageOf, RollgateError } from '../../../../core/index.js';
-import { auditPublication, auditSlot, streamName } from '../../server/objects.js';
+import { auditPublication, auditSlot, streamName, isOwnSlot } from '../../server/objects.js';
 import { queryValues, yieldsRows, hasSqlState, scalar, transaction } from '../../server/query.js';
 import { legacyMarkerTable } from '../bookkeeping.js';
 import { isWriting } from '../stream/muting.js';
 import type { FenceFact } from './side-state.js';
+import { slotName } from '../databases/scope.js';
+import { type Server } from '../../server/primary.js';
 
 /*
  * In the cutover of a major upgrade, the sender (the cluster that gives up the writes) is fenced against
@@ -25,34 +27,33 @@ const dropSlotSql =
  */
 export async function prepareAuditSlot(
   client: ClientBase,
-  node: string,
+  { node, cluster }: Server,
   direction: Direction,
   trialMs: number,
 ): Promise<number> {
-  await client.query(dropSlotSql, [auditSlot]);
+  const slot = slotName(cluster, auditSlot);
+  await client.query(dropSlotSql, [slot]);
   try {
     await client.query(
       'SELECT pg_copy_logical_replication_slot(slot_name, $2, false) FROM pg_replication_slots WHERE slot_name = $1',
-      [streamName(direction), auditSlot],
+      [slotName(cluster, streamName(direction)), slot],
     );
   } catch (error) {
     if (!hasSqlState(error, 'configuration_limit_exceeded')) throw error;
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `could not create replication slot ${auditSlot} on ${node}, which is needed to detect writes that bypass the fence: ${messageOf(error)}`,
+      `could not create replication slot ${slot} on ${node}, which is needed to detect writes that bypass the fence: ${messageOf(error)}`,
       'The active cluster is still accepting writes. Drop an unused replication slot or raise max_replication_slots, then retry.',
       { cause: error },
     );
   }
   const startedAt = performance.now();
   const publication = auditPublication(direction);
-  await countChanges(client, { slot: auditSlot, publication }, '0/0', trialMs).catch(
-    async (error: unknown) => {
-      if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
-      // The real check reports a missing slot.
-      else if (!hasSqlState(error, 'undefined_object')) throw error;
-    },
-  );
+  await countChanges(client, { slot, publication }, '0/0', trialMs).catch(async (error: unknown) => {
+    if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
+    // The real check reports a missing slot.
+    else if (!hasSqlState(error, 'undefined_object')) throw error;
+  });
   return performance.now() - startedAt;
 }
 
@@ -62,6 +63,13 @@ export async function prepareAuditSlot(
  */
 export const idIfLast =
   'CASE WHEN pg_snapshot_xmin(pg_current_snapshot()) = pg_current_xact_id() THEN pg_current_xact_id()::text END';
+
+/**
+ * Advances {@link FenceFact.last} past `count` later transactions of rollgate's, all of which must have committed.
+ * If any other transaction has used an ID in between, the result is not the newest ID, so the WAL is decoded.
+ */
+export const afterOwnTransactions = (last: string | null | undefined, count: number): string | null =>
+  last == null ? null : String(BigInt(last) + BigInt(count));
 
 /** Describes up to ten sessions with open write transactions, ignoring autovacuum and replication workers. */
 export const openWriters = (client: ClientBase): Promise<string[]> =>
@@ -100,10 +108,13 @@ export async function countStrayWrites(
     return { kind: 'counted', changes: 0, tables: [], last: lastXid };
   // Only a legacy upgrade, which an earlier release started, records no marker with its fence.
   const isLegacy = fence.marker === undefined;
-  const slot = isLegacy ? streamName(direction) : auditSlot;
+  const slot = await scalar<string>(
+    client,
+    `SELECT slot_name FROM pg_replication_slots WHERE ${isOwnSlot('$1')}`,
+    [isLegacy ? streamName(direction) : auditSlot],
+  );
   // Replication slots are lost in a failover.
-  if (!(await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [slot])))
-    return { kind: 'no-slot' };
+  if (slot === undefined) return { kind: 'no-slot' };
   const last = await flushForDecoding(client);
   try {
     const changes = await (isLegacy

@@ -25,8 +25,14 @@ type SynchronousRule =
  * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
  * @param current the value in effect on the primary
  * @param self the primary's own name, which is omitted because it never acknowledges a commit
+ * @param subscriptions one name for each database. All are required, because a subscription also acknowledges
+ * the commits of other databases, which it skips.
  */
-export function withReverseStandby(current: string, self?: string): SynchronousRule {
+export function withReverseStandby(
+  current: string,
+  self?: string,
+  subscriptions: readonly string[] = [streamName('back')],
+): SynchronousRule {
   const subscription = streamName('back');
   let rule: ReturnType<typeof parseStandbyNames>;
   try {
@@ -34,7 +40,7 @@ export function withReverseStandby(current: string, self?: string): SynchronousR
   } catch (error) {
     return refused(current, `could not be parsed: ${messageOf(error)}`);
   }
-  if (!rule) return { kind: 'rule', value: requiringAll([subscription]) };
+  if (!rule) return { kind: 'rule', value: requiringAll(subscriptions) };
   if (rule.names.some((name) => name.toLowerCase() === subscription)) return { kind: 'rule', value: current };
   if (rule.names.includes('*'))
     return refused(current, 'matches any standby, including the reverse replication connection');
@@ -52,7 +58,7 @@ export function withReverseStandby(current: string, self?: string): SynchronousR
       `requires ${counted(rule.count, 'standby')} but lists only ${distinct.length}, so commits would block indefinitely`,
     );
   }
-  return { kind: 'rule', value: requiringAll([subscription, ...distinct]) };
+  return { kind: 'rule', value: requiringAll([...subscriptions, ...distinct]) };
 }
 
 const requiringAll = (names: readonly string[]): string =>

@@ -9,7 +9,7 @@ import {
   type Side,
 } from '../../../../core/index.js';
 import { auditSlot } from '../../server/objects.js';
-import { primaryOrError, locatePrimary } from '../../server/primary.js';
+import { primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
 import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable } from '../bookkeeping.js';
@@ -20,6 +20,9 @@ import { setLogIn } from './clients.js';
 import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { unmuteSender } from './mute-sender.js';
 import { fenceFact, type FenceFact, compareWithReceiver, permitFact, readSideState } from './side-state.js';
+import { revertAdditional } from './additional-databases.js';
+import { remainingDatabases } from '../databases/record.js';
+import { concurrently } from '../databases/each.js';
 
 /*
  * The cutover of a major upgrade fences the sender by revoking `LOGIN` and changing database settings, and
@@ -58,9 +61,15 @@ export async function unfence(
   const snapshotName = `fence-${direction}`;
   const release = async (): Promise<void> => {
     await sender.withClient(endReadOnlySessions);
-    await releaseSnapshot(sender, snapshotName);
-    await sender.withClient((client) => dropSlot(client, auditSlot, ctx));
+    await concurrently(await remainingDatabases(sessions, sender), async (database) => {
+      await releaseSnapshot(database, snapshotName);
+      await database.withClient((client) => dropSlot(client, auditSlot, ctx));
+    });
   };
+  const releaseReceiver = async (server: Server) =>
+    concurrently(await remainingDatabases(sessions, server), (database) =>
+      releaseSnapshot(database, snapshotName),
+    );
   const isIncomplete = fence !== undefined && fence.position === undefined;
   // A watchdog on the server lifts an incomplete fence at its deadline, so the record may be gone already.
   // The snapshots and the audit slot must still be released.
@@ -71,7 +80,7 @@ export async function unfence(
     await release();
     const peer = await primaryOrError(sessions, pair[receiverOf(direction)]);
     // If the receiver is unreachable, the next fence or the final cleanup releases its snapshot.
-    if (!(peer instanceof RollgateError)) await releaseSnapshot(peer, snapshotName);
+    if (!(peer instanceof RollgateError)) await releaseReceiver(peer);
     return sender.node;
   }
   const receiver = await locatePrimary(sessions, pair[receiverOf(direction)]);
@@ -97,12 +106,13 @@ export async function unfence(
       'Nothing was changed. Switching writes back to the fenced cluster requires a cutover in the opposite direction.',
     );
   }
+  if (fence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
   await sender.withClient((client) =>
     // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );
   await release();
-  await releaseSnapshot(receiver, snapshotName);
+  await releaseReceiver(receiver);
   return sender.node;
 }
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { ClusterSpec, Pair } from '../../../../core/index.js';
+import { type ClusterSpec, type Pair, RollgateError } from '../../../../core/index.js';
 import { rollgateSlots } from '../../server/objects.js';
 import { type Server, serverOf } from '../../server/primary.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
@@ -65,3 +65,18 @@ export const slotNames = (cluster: ClusterSpec, bases: readonly string[] = rollg
   migratedDatabases(cluster).flatMap((name) =>
     bases.map((base) => slotName(inDatabase(cluster, name), base)),
   );
+
+/** Combines the snapshots of all databases into one `Cut` or `ExportCut`. */
+export const withParts = <T>([main, ...additional]: PerDatabase<T>): T =>
+  additional.length === 0 ? main : { ...main, additional };
+
+/** Reverses {@link withParts} for the database at `index`. */
+export function partOf<T extends { readonly additional?: readonly T[] }>(whole: T, index: number): T {
+  const part = index === 0 ? whole : whole.additional?.[index - 1];
+  if (part) return part;
+  throw new RollgateError(
+    'CUT_LOST',
+    'the snapshots do not cover all migrated databases',
+    'Make sure that all workers run the same release of rollgate, then retry.',
+  );
+}

@@ -1,7 +1,7 @@
 import { escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, listed, messageOf, type Obstacle, type Side } from '../../../../core/index.js';
 import { ifReachable, isUnreachable, locatePrimary, type Server } from '../../server/primary.js';
-import { queryValues, yieldsRows, queryRow, queryRows } from '../../server/query.js';
+import { queryValues, yieldsRows, queryRow, queryRows, hasSqlState } from '../../server/query.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 import { isExtensionMember, isUserSchema } from '../bookkeeping.js';
 import { findNonUtf8Objects } from '../definitions/definitions.js';
@@ -13,6 +13,8 @@ import {
   serverLabel,
   type UpgradeCheck,
 } from './check.js';
+import { isAdditional, migratedDatabases } from '../databases/scope.js';
+import { isValidDatabase } from '../databases/record.js';
 
 /*
  * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be
@@ -22,7 +24,7 @@ import {
 /**
  * These databases exist on nearly every server. https://www.postgresql.org/docs/18/manage-ag-templatedbs.html
  */
-const maintenanceDatabases = ['postgres', 'template1'];
+export const maintenanceDatabases = ['postgres', 'template1'];
 
 /**
  * Diagnoses a failed connection through a maintenance database. Returns a blocker if the configured database
@@ -52,13 +54,18 @@ export async function missingDatabase(
   return undefined;
 }
 
-const otherDatabasesQuery = `SELECT datname FROM pg_database
-  WHERE datallowconn AND NOT datistemplate AND datname <> current_database() ORDER BY 1`;
+const otherDatabases = ({ client, cluster }: Pick<Inspected, 'client' | 'cluster'>): Promise<string[]> =>
+  queryValues(
+    client,
+    `SELECT datname FROM pg_database
+      WHERE datallowconn AND NOT datistemplate AND ${isValidDatabase} AND datname <> ALL ($1) ORDER BY 1`,
+    [migratedDatabases(cluster)],
+  );
 
 /** Lists the other databases that contain user objects and will not be migrated. */
 export async function usedDatabases(sessions: Sessions, server: Inspected): Promise<string[]> {
   const used: string[] = [];
-  for (const name of await queryValues<string>(server.client, otherDatabasesQuery))
+  for (const name of await otherDatabases(server))
     if (await hasUserObjects(sessions, server, name)) used.push(name);
   return used;
 }
@@ -69,16 +76,17 @@ export async function otherDatabasesWithRows(sessions: Sessions, server: Server)
                     WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
                    UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
   const names: string[] = [];
-  for (const name of await server.withClient((client) => queryValues<string>(client, otherDatabasesQuery)))
+  for (const name of await server.withClient((client) => otherDatabases({ ...server, client })))
     if (await findsIn(sessions, server, name, hasRows)) names.push(name);
   return names;
 }
 
-/** Only one database is migrated; the others stay on the retired source. */
+/** Databases that are not migrated stay on the retired source. */
 export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): UpgradeCheck => ({
   what: 'the other databases',
   async run() {
-    const names = await queryValues<string>(server.client, otherDatabasesQuery);
+    if (isAdditional(server.cluster)) return [];
+    const names = await otherDatabases(server);
     const obstacles: Obstacle[] = [];
     const used: string[] = [];
     for (const name of names) {
@@ -95,12 +103,12 @@ export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): Upgr
       }
     }
     if (used.length === 0) return obstacles;
-    const { database, user } = settingsOf(server.cluster);
+    const { user } = settingsOf(server.cluster);
     obstacles.push({
       code: 'PG_OTHER_DATABASES',
       node: server.node,
-      message: `only database ${database} is migrated, but other databases on ${serverLabel(server)} also contain user objects: ${listed(used)}`,
-      remedy: `To upgrade all databases together, use --method pg-upgrade. To leave the other databases on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
+      message: `databases on ${serverLabel(server)} contain user objects, but are not migrated: ${listed(used)}`,
+      remedy: `If the upgrade is running, roll back and start it again to include these databases. To migrate only the database in settings.database, use --accept other-databases. In that case, only ${user} and replication roles can connect to the other databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
       acceptAs: 'other-databases',
     });
     return obstacles;
@@ -108,7 +116,11 @@ export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): Upgr
 });
 
 /** The objects of extensions such as `pg_stat_statements` count only if they store rows. */
-const hasUserObjects = (sessions: Sessions, server: Inspected, database: string): Promise<boolean> =>
+export const hasUserObjects = (
+  sessions: Sessions,
+  server: Pick<Server, 'cluster' | 'node'>,
+  database: string,
+): Promise<boolean> =>
   findsIn(
     sessions,
     server,
@@ -165,7 +177,7 @@ interface DatabaseLocale {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-database.html */
-function readLocale(server: Inspected): Promise<DatabaseLocale> {
+export function readLocale(server: Pick<Inspected, 'client'>): Promise<DatabaseLocale> {
   // The provider columns are read through JSON, because they were added in PostgreSQL 15 and renamed later.
   return queryRow(
     server.client,
@@ -177,7 +189,48 @@ function readLocale(server: Inspected): Promise<DatabaseLocale> {
   );
 }
 
+/** Returns the options of CREATE DATABASE that reproduce a locale. */
+export const localeOptions = ({
+  encoding,
+  provider,
+  collate,
+  ctype,
+  locale,
+  rules,
+}: DatabaseLocale): string =>
+  [
+    `ENCODING ${escapeLiteral(encoding)}`,
+    `LOCALE_PROVIDER ${provider}`,
+    `LC_COLLATE ${escapeLiteral(collate ?? '')}`,
+    `LC_CTYPE ${escapeLiteral(ctype ?? '')}`,
+    ...(provider === 'libc' ? [] : [`${provider.toUpperCase()}_LOCALE ${escapeLiteral(locale ?? '')}`]),
+    ...(rules === null ? [] : [`ICU_RULES ${escapeLiteral(rules)}`]),
+  ].join(' ');
+
+/** Whether the run will create the target database, so that `destination` is a session in another one. */
+export const willCreateDatabase = (source: Inspected, destination: Inspected): boolean =>
+  isAdditional(source.cluster) && !isAdditional(destination.cluster);
+
+async function missingLocaleObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
+  const { database, collate, ctype } = await readLocale(source);
+  try {
+    // The server accepts only locales that its operating system has.
+    await destination.client.query("SELECT set_config('lc_time', unnest($1::text[]), true)", [
+      [collate, ctype],
+    ]);
+    return [];
+  } catch (error) {
+    if (!hasSqlState(error, 'invalid_parameter_value')) throw error;
+    return obstacleOn(destination, {
+      code: 'PG_LOCALE',
+      message: `database ${database} cannot be created on ${serverLabel(destination)}, which lacks its locale (LC_COLLATE ${collate ?? ''}, LC_CTYPE ${ctype ?? ''})`,
+      remedy: 'Install the locale on every target host, and restart the servers.',
+    });
+  }
+}
+
 async function localeObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
+  if (willCreateDatabase(source, destination)) return missingLocaleObstacles(source, destination);
   const [a, b] = [await readLocale(source), await readLocale(destination)];
   const names = ['encoding', 'provider', 'collate', 'ctype', 'locale', 'rules'] as const;
   // PostgreSQL 15 stores an ICU locale as given, while later versions normalize en_US.UTF-8 to en-US.
@@ -189,18 +242,10 @@ async function localeObstacles(source: Inspected, destination: Inspected): Promi
   const details = differing
     .map((n) => `${n} is ${a[n] ?? 'not set'} on the source and ${b[n] ?? 'not set'} on the target`)
     .join('; ');
-  const localeOption = a.provider === 'icu' ? 'ICU_LOCALE' : 'BUILTIN_LOCALE';
-  const options = [
-    `ENCODING ${escapeLiteral(a.encoding)}`,
-    `LOCALE_PROVIDER ${a.provider}`,
-    `LC_COLLATE ${escapeLiteral(a.collate ?? '')}`,
-    `LC_CTYPE ${escapeLiteral(a.ctype ?? '')}`,
-    ...(a.provider === 'libc' ? [] : [`${localeOption} ${escapeLiteral(a.locale ?? '')}`]),
-  ].join(' ');
   return obstacleOn(destination, {
     code: 'PG_LOCALE',
     message: `database ${a.database} on ${serverLabel(source)} and database ${b.database} on ${serverLabel(destination)} differ in encoding or locale: ${details}`,
-    remedy: `Rename the target database with ALTER DATABASE … RENAME TO, and create one that matches the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
+    remedy: `Rename the target database with ALTER DATABASE … RENAME TO, and create one that matches the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${localeOptions(a)};`,
   });
 }
 
@@ -235,6 +280,18 @@ const readCollations = (server: Inspected): Promise<CollationVersion[]> =>
        FROM pg_database WHERE datname = current_database() ORDER BY 1`,
   );
 
+/** Predicts the collation version of a new target database from a predefined collation with the same locale. */
+async function predictCollation(source: Inspected, destination: Inspected): Promise<CollationVersion[]> {
+  const { database, provider, collate, locale } = await readLocale(source);
+  return queryRows(
+    destination.client,
+    provider === 'libc'
+      ? `SELECT $1::text AS name, NULL AS recorded, ${libcVersion} AS actual FROM (SELECT $2::text AS datcollate) d`
+      : `SELECT $1::text AS name, NULL AS recorded, pg_collation_actual_version(oid) AS actual FROM pg_collation WHERE collname = $2::text || '-x-icu'`,
+    [`database ${database}`, locale ?? collate],
+  );
+}
+
 /**
  * Another library version can sort text differently, which affects indexes, range partitions and constraints.
  */
@@ -242,7 +299,12 @@ async function collationObstacles(source: Inspected, destination: Inspected): Pr
   const mismatches: string[] = [];
   const sides = [
     { server: source, versions: await readCollations(source) },
-    { server: destination, versions: await readCollations(destination) },
+    {
+      server: destination,
+      versions: await (willCreateDatabase(source, destination)
+        ? predictCollation(source, destination)
+        : readCollations(destination)),
+    },
   ] as const;
   for (const { server, versions } of sides) {
     for (const { name, recorded, actual } of versions) {

@@ -9,6 +9,7 @@ import type { Inspected, UpgradeCheck } from './check.js';
 import { majorOf, obstaclesFrom, serverLabel } from './check.js';
 import { roleObstacles } from './roles.js';
 import { hasTablespace, readDatabaseTablespace } from '../tablespace.js';
+import { willCreateDatabase } from './databases.js';
 
 /*
  * A major upgrade restores the source's schema and rows into a target cluster (`destination`) that the
@@ -49,7 +50,11 @@ async function checkDefaultTablespace(source: Inspected, destination: Inspected)
   const wanted = await readDatabaseTablespace(source.client);
   if (wanted === undefined || (await hasTablespace(destination.client, wanted))) return [];
   // Any dedicated tablespace keeps the tables out of the data directory, so its name may differ.
-  if ((await readDatabaseTablespace(destination.client)) !== undefined) return [];
+  if (
+    !willCreateDatabase(source, destination) &&
+    (await readDatabaseTablespace(destination.client)) !== undefined
+  )
+    return [];
   return obstaclesFrom(destination, [escapeIdentifier(wanted)], (name) => ({
     code: 'PG_DEFAULT_TABLESPACE',
     message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${serverLabel(destination)}`,

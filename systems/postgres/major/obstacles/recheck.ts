@@ -2,7 +2,7 @@ import { counted } from '../../../../core/format.js';
 import type { Direction, MigrationFacet, Obstacle, Side } from '../../../../core/index.js';
 import { listed, receiverOf, senderOf } from '../../../../core/index.js';
 import { guardBypassSetting, streamName } from '../../server/objects.js';
-import { queryValues } from '../../server/query.js';
+import { queryValues, currentDatabaseOid } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { quotedName } from '../bookkeeping.js';
 import { isRewindRole } from '../cutover/clients.js';
@@ -116,7 +116,7 @@ const replicatedTablesCheck = (sender: Inspected, receiver: Inspected): UpgradeC
       `SELECT ${quotedName()} AS name
          FROM pg_subscription s JOIN pg_subscription_rel r ON r.srsubid = s.oid AND r.srsubstate = 'r'
          JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-        WHERE s.subname = $1`,
+        WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid}`,
       [stream],
     );
     const replicated = new Set(published.filter((table) => applied.includes(table)));

@@ -4,6 +4,7 @@ import { queryRows } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { isRewindRole } from '../cutover/clients.js';
 import { type Inspected, obstaclesFrom, serverLabel } from './check.js';
+import { migratedDatabases } from '../databases/scope.js';
 
 /*
  * A major upgrade copies the source's roles to the target cluster (`destination`), and sets the application
@@ -72,7 +73,7 @@ const readRoles = (server: Inspected, except: readonly string[]): Promise<Role[]
     server.client,
     `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isRewindRole} AS "isOperational",
             rolcanlogin AND EXISTS (
-              SELECT FROM pg_database d WHERE d.datname NOT IN (current_database(), 'postgres') AND NOT d.datistemplate
+              SELECT FROM pg_database d WHERE d.datname <> ALL ($2) AND NOT d.datistemplate
                  AND (EXISTS (SELECT FROM pg_shdepend s WHERE s.dbid = d.oid AND s.refobjid = r.oid)
                       OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datid = d.oid AND a.usesysid = r.oid))) AS "isUsedElsewhere",
             json_build_object(
@@ -83,5 +84,5 @@ const readRoles = (server: Inspected, except: readonly string[]): Promise<Role[]
             ARRAY(SELECT DISTINCT m.roleid::regrole::text FROM pg_auth_members m WHERE m.member = r.oid) AS groups,
             CASE WHEN rolreplication OR ${isRewindRole} THEN '' ELSE coalesce(rolpassword, '') END AS verifier
        FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> ALL ($1) ORDER BY 1`,
-    [except],
+    [except, [...migratedDatabases(server.cluster), 'postgres']],
   );

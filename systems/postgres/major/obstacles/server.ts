@@ -11,7 +11,7 @@ import type {
 } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
-import { rollgateSlots, streamName } from '../../server/objects.js';
+import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import {
   queryValues,
@@ -36,6 +36,7 @@ import {
   type UpgradeCheck,
   rowCheck,
 } from './check.js';
+import { isAdditional, migratedDatabases, slotNames } from '../databases/scope.js';
 
 /*
  * Server-level preflight checks for a major upgrade: versions, privileges, replication settings, resource
@@ -44,7 +45,7 @@ import {
  * The upgrade copies the source to a target cluster (`destination`), replicates to it, and replicates in
  * reverse after the cutover. The fence is the step that locks clients out of the inactive cluster. An
  * obstacle is a blocker, which an operator can waive if it has `acceptAs`. rollgate's subscriptions and WAL
- * senders are named after its slots, so `rollgateSlots` excludes all three when the checks are repeated
+ * senders are named after its slots, so `slotNames` excludes all three when the checks are repeated
  * during an upgrade.
  */
 
@@ -77,7 +78,7 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
         message: `${label} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
         remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot(${escapeLiteral(first)}); to drop the slot. Set up the consumer on the target after finalization.`,
       }),
-      [rollgateSlots],
+      [slotNames(server.cluster)],
     ),
     // Changes from another subscription have an origin, and the upgrade replicates only changes without one.
     rowCheck<{ name: string; database: string }>(
@@ -90,7 +91,7 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
         message: `${label} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(rows.map((s) => `${s.name} in database ${s.database}`))}`,
         remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
       }),
-      [rollgateSlots],
+      [slotNames(server.cluster)],
     ),
     nameCheck(
       server,
@@ -171,15 +172,17 @@ export const streamSettingsCheck = (server: Inspected, source: Inspected): Upgra
 });
 
 /**
- * Checks the spare capacity for replication. As a publisher, a cluster needs its slots and two WAL senders
- * (one streams, one creates the slot). As a subscriber, it needs an origin and an apply worker.
+ * Checks the spare capacity for replication. As a publisher, each database needs its slots and a WAL sender, and
+ * one more WAL sender creates the slots. As a subscriber, each database needs an origin and an apply worker.
  * https://www.postgresql.org/docs/18/logical-replication-config.html
  */
 async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
+  if (isAdditional(server.cluster)) return [];
+  const databases = migratedDatabases(server.cluster).length;
   const usage = await queryRow<{ limits: Record<string, string>; [column: string]: unknown }>(
     server.client,
     `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings WHERE starts_with(name, 'max_')) AS limits,
-            current_setting('max_logical_replication_workers') AS "reservedProcesses",
+            greatest(current_setting('max_logical_replication_workers')::int, ${databases}) AS "reservedProcesses",
             (SELECT count(*) FROM pg_stat_activity
               WHERE backend_type = 'client backend' AND application_name NOT LIKE 'rollgate%') AS "usedConnections",
             (SELECT count(*) FROM pg_replication_slots WHERE slot_name <> ALL ($1)) AS "usedSlots",
@@ -188,23 +191,23 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
             (SELECT count(*) FROM pg_replication_origin o WHERE NOT EXISTS (
                SELECT FROM pg_subscription s WHERE o.roname = 'pg_' || s.oid AND s.subname = ANY ($1))) AS "usedOrigins",
             (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
-    [rollgateSlots],
+    [slotNames(server.cluster)],
   );
   // The second slot audits the fence. An upgrade that an earlier release started does not have it.
-  const slots = (await isLegacyUpgrade(server.client)) ? 1 : 2;
+  const slots = (await isLegacyUpgrade(server.client)) ? 1 : 2 * databases;
   // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
   const originLimit = majorOf(server) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
   const requirements: [setting: string, usageColumn: string, needed: number, purpose: string][] = [
-    ['max_connections', 'usedConnections', 12, 'the copy, validation and cutover sessions'],
+    ['max_connections', 'usedConnections', 4 + 8 * databases, 'the copy, validation and cutover sessions'],
     [
       'max_replication_slots',
       'usedSlots',
       slots,
       'replication and for detecting writes that bypass the fence',
     ],
-    ['max_wal_senders', 'usedSenders', 2, 'replication and for creating its slot'],
-    [originLimit, 'usedOrigins', 1, "the subscription's replication origin"],
-    ['max_logical_replication_workers', 'usedWorkers', 1, 'the apply worker'],
+    ['max_wal_senders', 'usedSenders', databases + 1, 'replication and for creating its slot'],
+    [originLimit, 'usedOrigins', databases, "the subscription's replication origin"],
+    ['max_logical_replication_workers', 'usedWorkers', databases, 'the apply worker'],
     ['max_worker_processes', 'reservedProcesses', 1, 'the logical replication launcher'],
   ];
   const shortages = new Map<string, { minimum: number; obstacle: Obstacle }>();
@@ -216,7 +219,7 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
     const obstacle: Obstacle = {
       code: 'PG_NO_ROOM',
       node: server.node,
-      message: `${setting} on ${serverLabel(server)} is ${limit}, but must be at least ${minimum} (${used} in use or reserved, plus ${needed} for ${purpose})`,
+      message: `${setting} on ${serverLabel(server)} is ${limit}, but must be at least ${minimum} (${used} in use or reserved, plus ${needed} for ${purpose}${databases > 1 ? `, with ${databases} databases` : ''})`,
       remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${setting} = ${minimum}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
       usesAlterSystem: true,
     };
@@ -230,8 +233,9 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
  * creates them in one transaction, which also locks sequences, views, and TOAST tables with their indexes. A
  * server can exceed its nominal limit, but only if shared memory happens to be free.
  * https://www.postgresql.org/docs/18/runtime-config-locks.html
+ * @param source the database whose objects are locked, or the number of locks
  */
-export const lockTableCheck = (server: Inspected, source: Inspected): UpgradeCheck => ({
+export const lockTableCheck = (server: Inspected, source: Inspected | number): UpgradeCheck => ({
   what: 'the lock table size',
   async run() {
     const row = await queryRow<{ each: number; sessions: number }>(
@@ -240,12 +244,15 @@ export const lockTableCheck = (server: Inspected, source: Inspected): UpgradeChe
         WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')`,
     );
     const kinds = server.side === 'source' ? "'r', 'p'" : "'r', 'p', 'S', 'v', 'm', 'c'";
-    const [needed = 0] = await queryValues<number>(
-      source.client,
-      `SELECT (count(*) ${server.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
+    const [needed = 0] =
+      typeof source === 'number'
+        ? [source]
+        : await queryValues<number>(
+            source.client,
+            `SELECT (count(*) ${server.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind IN (${kinds}) AND ${isUserSchema('n.nspname')}`,
-    );
+          );
     if (row.each * row.sessions >= needed) return [];
     return obstacleOn(server, {
       code: 'PG_NO_ROOM',
@@ -352,7 +359,7 @@ async function checkWildcard(server: Inspected): Promise<Obstacle[]> {
     server.client,
     `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
       UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
-    [rollgateSlots, server.cluster.nodes.map(({ id }) => id)],
+    [slotNames(server.cluster), server.cluster.nodes.map(({ id }) => id)],
   );
   const value = escapeLiteral(`${rule.method} ${rule.count} (${standbys.join(', ')})`);
   return obstacleOn(server, {
@@ -429,7 +436,7 @@ const retainedFraction = 0.5;
 
 /** Applies if the free disk space is unknown. Beyond the size of the database, a new copy is cheaper than the retained WAL. */
 const fallbackLimit =
-  "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
+  "SELECT greatest(sum(pg_database_size(name)), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8 FROM unnest($1::name[]) name";
 
 /** Computes how many bytes of WAL a slot may retain before rollgate drops it to protect the disk. */
 export const createWalLimit =
@@ -438,7 +445,9 @@ export const createWalLimit =
     const disk = await inspectDisk(host, nodeSpec(cluster, node), ctx, 'pg_wal');
     return disk
       ? disk.freeBytes * retainedFraction
-      : ((await withClient((client) => scalar<number>(client, fallbackLimit))) ?? 0);
+      : ((await withClient((client) =>
+          scalar<number>(client, fallbackLimit, [migratedDatabases(cluster)]),
+        )) ?? 0);
   };
 
 /**

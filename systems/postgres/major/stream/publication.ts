@@ -2,7 +2,13 @@ import { type ClientBase, escapeIdentifier } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { auditPublication, markerPublication, bypassDdlGuard, streamName } from '../../server/objects.js';
+import {
+  auditPublication,
+  markerPublication,
+  bypassDdlGuard,
+  streamName,
+  isOwnSlot,
+} from '../../server/objects.js';
 import { onPrimary } from '../../server/primary.js';
 import { hasSqlState, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
@@ -154,7 +160,7 @@ export async function readSlot(client: ClientBase, name: string): Promise<Stream
   const { rows } = await client.query<StreamSlot>(
     `SELECT active, coalesce(wal_status = 'lost', false) AS lost,
             pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::float8 AS lag
-       FROM pg_replication_slots WHERE slot_name = $1`,
+       FROM pg_replication_slots WHERE ${isOwnSlot('$1')}`,
     [name],
   );
   return rows[0];
@@ -170,8 +176,9 @@ export async function createSlot(client: ClientBase, name: string): Promise<void
  * @throws SYSTEM_REFUSED if the WAL sender does not exit
  */
 export async function dropSlot(client: ClientBase, name: string, ctx: EffectContext): Promise<void> {
+  const slot = `FROM pg_replication_slots WHERE ${isOwnSlot('$1')}`;
   const tryDrop = async (): Promise<boolean> => {
-    const reader = 'SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1';
+    const reader = `SELECT active_pid ${slot}`;
     const pid = await scalar<number | null>(client, reader, [name]);
     if (pid === undefined) return true;
     if (pid !== null) {
@@ -179,7 +186,7 @@ export async function dropSlot(client: ClientBase, name: string, ctx: EffectCont
       return false;
     }
     try {
-      await client.query('SELECT pg_drop_replication_slot($1)', [name]);
+      await client.query(`SELECT pg_drop_replication_slot(slot_name) ${slot}`, [name]);
       return true;
     } catch (error) {
       // Another session acquired or dropped the slot in the meantime. The next attempt finds out which.

@@ -34,6 +34,9 @@ import {
   subscribedFact,
   subscriptionConninfo,
 } from './subscription.js';
+import { everyDatabase, slotName } from '../databases/scope.js';
+import { remainingDatabases } from '../databases/record.js';
+import { sequentially } from '../databases/each.js';
 
 /*
  * At most one cluster of a major upgrade accepts writes. The other is fenced against clients, and its
@@ -88,7 +91,7 @@ async function startDestinationAudit(
   if (opened || (await destination.withClient(isLegacyUpgrade))) return;
   await ensurePublications(sessions, pair.destination, 'back', ctx, auditPublication('back'));
   await destination.withClient(async (client) => {
-    if (!(await readSlot(client, auditSlot))) await createSlot(client, auditSlot);
+    if (!(await readSlot(client, auditSlot))) await createSlot(client, slotName(pair.destination, auditSlot));
   }, longTimeout);
   const maxBytes = await walLimit?.(destination, ctx);
   // The watchdog is identified by the cluster's outgoing direction, and also covers the audit slot.
@@ -115,23 +118,27 @@ async function startStream(
     version: await majorVersion(client),
     publications: (await isLegacyUpgrade(client)) ? [name] : [name, markerPublication(direction)],
   }));
+  const slot = slotName(sender.cluster, name);
+  // `synchronous_standby_names` needs a distinct name for each database's connection.
+  const standbyName = slot === name ? '' : ` application_name=${slot}`;
   // The subscription must also be able to connect while the sender is fenced.
-  const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
+  const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'${standbyName}`;
   const resumes = await canResume(sender, receiver, direction);
 
   if (!resumes) await receiver.withClient((client) => dropSubscription(client, name), longTimeout);
   if (!resumes) await sender.withClient((client) => dropSlot(client, name, ctx), longTimeout);
   // Create the publication before the slot, because changes that predate it cannot be decoded.
   await ensurePublications(sessions, sender.cluster, direction, ctx);
-  if (!resumes) await sender.withClient((client) => createSlot(client, name), longTimeout);
+  if (!resumes) await sender.withClient((client) => createSlot(client, slot), longTimeout);
   // A synchronous subscriber must flush promptly, because clients wait for it. By default, a tuned WAL writer
   // flushes commits in groups. If that is disabled or tuning fails, the apply worker flushes each commit.
   const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
-  const flushesEach = synchronous && !(groupsFlushes && (await tuneWalWriter(sessions, receiver, ctx)));
+  const [main] = everyDatabase(sessions, receiver);
+  const flushesEach = synchronous && !(groupsFlushes && (await tuneWalWriter(sessions, main, ctx)));
   if (!groupsFlushes) await restoreWalWriter(sessions, receiver, ctx);
   await receiver.withClient(async (client) => {
     const current = await readSubscription(client, name);
-    const wanted = { name, conninfo, flushesEach };
+    const wanted = { name, slot, conninfo, flushesEach };
     if (current) await alterSubscription(client, current, wanted);
     else await createSubscription(client, receiver.node, wanted, publisher);
   }, longTimeout);
@@ -170,7 +177,9 @@ async function canResume(sender: Server, receiver: Server, direction: Direction)
       failedOver: await hasFailedOver(client, receiver.node, name),
     })),
   ]);
-  const isInSync = subscription ? subscription.slot === name && !failedOver : !wasSubscribed;
+  const isInSync = subscription
+    ? subscription.slot === slotName(sender.cluster, name) && !failedOver
+    : !wasSubscribed;
   if (slot && !slot.lost && isInSync) return true;
   if (isFenced) return false;
   throw new RollgateError(
@@ -181,7 +190,7 @@ async function canResume(sender: Server, receiver: Server, direction: Direction)
 }
 
 /**
- * Drops the subscription, which frees the slot, and then the slot and the publications. Neither cluster
+ * Drops the subscription, which frees the slot, and then the slot and the publications, in all databases. Neither cluster
  * contacts the other. An unreachable cluster is skipped, and a later call removes what remains there.
  * @throws SYSTEM_UNREACHABLE if both clusters are unreachable
  * @throws SYSTEM_REFUSED if the subscription is still a synchronous standby
@@ -196,13 +205,14 @@ export async function stopStream(
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOrError);
   if (sender instanceof RollgateError && receiver instanceof RollgateError) throw receiver;
   if (!(sender instanceof RollgateError)) await requireAsynchronous(sender, name);
-  if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, direction, ctx);
+  const receivers = receiver instanceof RollgateError ? [] : await remainingDatabases(sessions, receiver);
+  await sequentially(receivers, (database) => stopReceiving(sessions, database, direction, ctx));
   if (sender instanceof RollgateError) return;
-  await stopSending(sender, direction, ctx);
+  await sequentially(await remainingDatabases(sessions, sender), (database) =>
+    stopSending(database, direction, ctx),
+  );
   // Do this last. While the slot exists, `canResume` must know that a subscription has used it.
-  if (!(receiver instanceof RollgateError)) {
-    await receiver.withClient((client) => forgetSubscription(client, name));
-  }
+  await sequentially(receivers, ({ withClient }) => withClient((client) => forgetSubscription(client, name)));
 }
 
 /**
@@ -210,8 +220,10 @@ export async function stopStream(
  * by now. Idempotent.
  */
 export async function detachSource(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
-  await stopReceiving(sessions, source, 'back', ctx);
-  await stopSending(source, 'forward', ctx);
+  await sequentially(await remainingDatabases(sessions, source), async (database) => {
+    await stopReceiving(sessions, database, 'back', ctx);
+    await stopSending(database, 'forward', ctx);
+  });
 }
 
 async function stopReceiving(

@@ -6,7 +6,14 @@ import { queryTimeline } from '../../server/primary.js';
 import { currentDatabaseOid, hasSqlState, majorVersion, transaction } from '../../server/query.js';
 import { applicationName, type Sessions, settingsOf } from '../../server/sessions.js';
 import type { PostgresSettings } from '../../settings.js';
-import { dropFacts, hasBookkeeping, readFact, suppressLogging, writeFact } from '../bookkeeping.js';
+import {
+  dropFacts,
+  hasBookkeeping,
+  readFact,
+  suppressLogging,
+  writeFact,
+  factTable,
+} from '../bookkeeping.js';
 
 /*
  * Manages the subscriber's part of a major upgrade's logical replication.
@@ -86,8 +93,16 @@ export async function hasFailedOver(client: ClientBase, node: string, name: stri
   return promotions > (recorded.node === node ? 1 : 0);
 }
 
+/**
+ * The fact on a subscriber with the LSN up to which it already has the publisher's changes, if that is later than
+ * the start of the slot.
+ */
+export const startLsnFact = 'stream-starts-at';
+
 interface SubscriptionSpec {
   readonly name: string;
+  /** Defaults to the name of the subscription. */
+  readonly slot?: string;
   readonly conninfo: string;
   /**
    * Whether the apply worker flushes each commit before the next. Either way, only flushed commits are
@@ -110,7 +125,7 @@ export async function createSubscription(
   const name = client.escapeIdentifier(spec.name);
   const version = await majorVersion(client);
   const options = [
-    `slot_name = ${name}, create_slot = false, copy_data = false, enabled = true`,
+    `slot_name = ${client.escapeIdentifier(spec.slot ?? spec.name)}, create_slot = false, copy_data = false, enabled = true`,
     `synchronous_commit = '${commitLevel(spec.flushesEach)}'`,
     ...(version >= 14 ? [`streaming = ${version >= 16 ? 'parallel' : 'on'}`] : []),
     // The clusters subscribe to each other. Disabling the inactive one's publication prevents loops, and this
@@ -123,6 +138,11 @@ export async function createSubscription(
     await client.query(
       `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(spec.conninfo)}
          PUBLICATION ${sender.publications.join(', ')} WITH (${options.join(', ')})`,
+    );
+    await client.query(
+      `SELECT pg_replication_origin_advance('pg_' || s.oid, (f.value #>> '{}')::pg_lsn) FROM pg_subscription s, ${factTable} f
+        WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid} AND f.name = '${startLsnFact}'`,
+      [spec.name],
     );
     await writeFact(client, subscribedFact(spec.name), { node, timeline: await queryTimeline(client) });
   });

@@ -6,6 +6,7 @@ import type { Server } from '../../server/primary.js';
 import { yieldsRows } from '../../server/query.js';
 import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseSnapshot } from '../held-snapshot.js';
+import { slotName } from '../databases/scope.js';
 
 /*
  * Limits the WAL that the replication slots of a major upgrade retain: those of logical replication
@@ -45,7 +46,8 @@ export async function limitRetainedWal(
   name: Direction | `standby_${number}`,
   maxBytes: number,
 ): Promise<void> {
-  const slot = escapeLiteral(`rollgate_${name}`);
+  const slot = escapeLiteral(slotName(sender.cluster, `rollgate_${name}`));
+  const audit = escapeLiteral(slotName(sender.cluster, auditSlot));
   const holder = `wal-${name}`;
   // The watchdog holds no snapshot, but uses the same kind of named session that survives a disconnect. This
   // call terminates the previous watchdog.
@@ -60,10 +62,10 @@ export async function limitRetainedWal(
       LOOP
         SELECT s.active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) AS kept INTO seen
           FROM pg_replication_slots s WHERE s.slot_name = ${slot};
-        EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = '${auditSlot}');
+        EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = ${audit});
         BEGIN
           PERFORM pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s
-            WHERE s.slot_name = '${auditSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(maxBytes)};
+            WHERE s.slot_name = ${audit} AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(maxBytes)};
         EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;
         END;
         IF seen.kept > ${Math.floor(maxBytes)} AND strpos(coalesce((SELECT f.setting FROM pg_file_settings f
@@ -101,8 +103,12 @@ export async function restoreWalLimit(
     yieldsRows(
       client,
       `SELECT FROM pg_replication_slots WHERE slot_name IN ($1, $2)
-          AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE starts_with(application_name, $3))`,
-      [streamName(direction), auditSlot, `${holdPrefix}wal-${direction}`],
+          AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND starts_with(application_name, $3))`,
+      [
+        slotName(sender.cluster, streamName(direction)),
+        slotName(sender.cluster, auditSlot),
+        `${holdPrefix}wal-${direction}`,
+      ],
     ),
   );
   if (isUnwatched) await limitRetainedWal(sender, direction, await walLimit(sender, ctx));

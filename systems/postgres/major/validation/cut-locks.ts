@@ -47,7 +47,7 @@ export async function lockAndMark(
     // crash.
     await client.query(
       `BEGIN; SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)};
-       LOCK TABLE ${tables.map((table) => `ONLY ${table}`).join(', ')} IN SHARE MODE`,
+       ${tables.length === 0 ? '' : `LOCK TABLE ${tables.map((table) => `ONLY ${table}`).join(', ')} IN SHARE MODE`}`,
     );
     const snapshot = await exportSnapshot(exporter);
     await client.query(

@@ -27,6 +27,7 @@ import {
   openLockSession,
 } from './cut-locks.js';
 import { publishedTables } from './row-hash.js';
+import { isAdditional } from '../databases/scope.js';
 
 /*
  * Lets a major upgrade compare its source and target (`destination`) while clients keep writing. The sender
@@ -103,7 +104,8 @@ export async function takeExactCut<T>(
     await client.query(`DELETE FROM ${markers} WHERE starts_with(name, $1)`, [markerPrefix]);
     return publishedTables(client, stream);
   });
-  if (tables.length === 0) throw cutError(options, `publication ${stream} on ${sender.node} has no tables`);
+  if (tables.length === 0 && !isAdditional(sender.cluster))
+    throw cutError(options, `publication ${stream} on ${sender.node} has no tables`);
 
   let longestMs = 0;
   for (let tries = 0; ; tries++) {

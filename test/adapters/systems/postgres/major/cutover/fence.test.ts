@@ -380,7 +380,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
   it('FENCE_LATE: takes no locks after the deadline, even if they are available', async () => {
     const client = await two.login('source', 'owner');
     const over = { pauseMs: 300, deadline: Date.now() - 1 };
-    await expect(blockWriters(client, ['notes'], over, two.ctx)).rejects.toMatchObject({
+    await expect(blockWriters([{ locker: client, tables: ['notes'] }], over, two.ctx)).rejects.toMatchObject({
       code: 'FENCE_LATE',
     });
     await client.end();
