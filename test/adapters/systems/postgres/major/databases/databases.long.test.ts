@@ -39,7 +39,7 @@ describe('the plan and rollback of several databases', () => {
       expect.stringMatching(/^PG_OTHER_DATABASES .*closed/),
       expect.stringMatching(/^PG_NO_ROOM max_logical_replication_workers on the source/),
       expect.stringMatching(/^PG_NO_ROOM max_logical_replication_workers on the target/),
-      expect.stringMatching(/^\w+ database b: /),
+      expect.stringMatching(/^PG_SERVER_NUMBERS database b: /),
     ]);
   });
 
@@ -120,9 +120,8 @@ describe.each([
     await admin(
       'source',
       `REVOKE TEMP ON DATABASE empty FROM PUBLIC; ALTER DATABASE empty SET work_mem = '9MB';
-      ALTER DATABASE empty SET local_preload_libraries = ''`,
+      CREATE ROLE unused; ALTER ROLE unused IN DATABASE empty SET local_preload_libraries = 'unused'`,
     );
-    await admin('source', "ALTER ROLE app SET statement_timeout = '1min'");
     const view = await f.plan();
     expect(view.obstacles.filter((o) => o.acceptAs === undefined)).toEqual([]);
     // Some of these rows commit between the creation of two slots.

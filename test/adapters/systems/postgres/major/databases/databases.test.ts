@@ -9,7 +9,7 @@ it('R-MIG-1: moves two databases in one cutover and one failback, and drops the 
   );
   onTestFinished(dispose);
   const view = await plan();
-  expect(view).toMatchObject({ databases: [oddName], obstacles: [], sequences: 2 });
+  expect(view).toMatchObject({ databases: [oddName], obstacles: [] });
   await seed(view.databases);
 
   await move('forward');

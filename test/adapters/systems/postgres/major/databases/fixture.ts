@@ -1,21 +1,27 @@
 import { Client, escapeIdentifier } from 'pg';
 import { type Cut, type Direction, opposite, type Side } from '../../../../../../core/index.js';
 import type { SourceVersion } from '../../../../../../lab/postgres/sample-pair.js';
+import { createLocalHost } from '../../../../../../hosts/local/host.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf, rangesOf } from '../copying-pair.js';
 import { validated } from '../cutover/cutover-pair.js';
+import { createPostgresSystem } from '../../../../../../systems/postgres/system.js';
 
 export const oddName = `Wiki "a".'b' $$ \\ x=ü`;
 export const limits = { maxWritePauseMs: 20_000, timeoutMs: 60_000 };
 export const addNote = 'INSERT INTO note DEFAULT VALUES';
-const settings = { wal_retrieve_retry_interval: '50ms' };
+const settings = { wal_retrieve_retry_interval: '50ms', max_logical_replication_workers: '4' };
 
 async function createClusters(from: 'rows' | 'standby', version: SourceVersion) {
   if (from === 'rows') {
     const { sample, pair } = await createCopyingPair({ version, settings });
+    await createPostgresSystem({ host: createLocalHost(), secrets: createSecretResolver() }).scratch.create(
+      pair.source,
+      ctx,
+    );
     return { clusters: sample, pair, standby: undefined, dispose: () => sample.destroy() };
   }
   const real = await createStandbyFixture({ version, settings }, 1);
