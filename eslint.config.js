@@ -67,6 +67,7 @@ const layers = {
     'systems/program/protocol.ts',
     'hosts/artifact-digest.ts',
     'hosts/installed/access.ts',
+    'hosts/installed/major/commands.ts',
     'worker/index.ts',
     'embedded',
     'discovery/setup/index.ts',
@@ -77,9 +78,9 @@ const layers = {
 const postgresLayers = {
   server: [],
   upgrade: ['server'],
-  major: ['server'],
+  major: ['server', 'clone', 'scratch/blue-green.ts'],
   clone: ['server', 'upgrade'],
-  standby: ['server', 'upgrade', 'clone', 'growth', 'major'],
+  standby: ['server', 'upgrade', 'clone', 'growth', 'major', 'scratch/blue-green.ts'],
 };
 
 /** Converts a table of allowed imports below `root` into zones for `import-x/no-restricted-paths`. */

@@ -28,7 +28,12 @@ export async function createInPlaceCluster(where: {
       return onMachine(machineOf(id), `chown postgres /etc/patroni/config.yml\n${grantAccessScript(rules)}`);
     }),
   );
-  return { ...sample, destroy: async () => void (await resetMachines()) };
+  return {
+    ...sample,
+    destroy: async () => {
+      await resetMachines();
+    },
+  };
 }
 
 export const upgradeTo18 = (cluster: string, fields?: object): InPlaceUpgradeSpec =>

@@ -1,5 +1,6 @@
 # Functions for throwaway instances, which hold a copy of a source server's schema. They listen only on a Unix
 # socket in a private working directory. The uppercase variables come from `instanceEnvironment` in instance.ts.
+# shellcheck disable=SC2153
 . ../clone/data-directory.sh
 . ../clone/private-server.sh
 umask 077

@@ -11,10 +11,14 @@ interface Arguments {
 interface Event {
   readonly workflowExecutionStartedEventAttributes?: Arguments & { readonly firstExecutionRunId: string };
   readonly activityTaskScheduledEventAttributes?: Arguments & { readonly activityType: { name: string } };
+  readonly activityTaskCompletedEventAttributes?: { readonly result?: Arguments['input'] };
 }
 
+const decode = ({ payloads }: Arguments['input']): unknown =>
+  JSON.parse(Buffer.from(payloads[0].data, 'base64').toString());
+
 const inputOf = ({ input }: Arguments) =>
-  JSON.parse(Buffer.from(input.payloads[0].data, 'base64').toString()) as {
+  decode(input) as {
     cluster: ClusterSpec;
     destination?: ClusterSpec;
     place?: object;
@@ -37,8 +41,15 @@ it.each(files)('the guard accepts every activity input in %s', async (file) => {
   const place = await call('startProbe', {}, options);
   const tasks = events.flatMap((event) => event.activityTaskScheduledEventAttributes ?? []);
   expect(tasks).not.toEqual([]);
+  const results = events.flatMap((event) => event.activityTaskCompletedEventAttributes?.result ?? []);
+  let pin: unknown;
   for (const task of tasks) {
     const input = inputOf(task);
-    await call(task.activityType.name, { ...input, place: input.place && place }, options);
+    const { name } = task.activityType;
+    if (name === 'makeInPlacePlan') {
+      // Only the plan's pin admits the definition of the upgraded cluster.
+      const result = decode(results[0] ?? expect.unreachable()) as object;
+      ({ pin } = await call(name, input, { ...options, result }));
+    } else await call(name, { ...input, pin, place: input.place && place }, options);
   }
 });

@@ -5,4 +5,4 @@ export { checkConfiguration, copyConfiguration } from './configuration.js';
 export { type HostDeps, upgradedCluster } from './definition.js';
 export { installNewVersion } from './install.js';
 export { locateNode, type UpgradeNode } from './locate.js';
-export { discardHost, isSwitched, startAtBoot, switchToNew, switchToOld } from './switch.js';
+export { discardHost, startAtBoot, switchToNew, switchToOld } from './switch.js';

@@ -74,8 +74,8 @@ test('a single node rolls back from unarchived WAL, a failed or running pg_upgra
   const superseded = expect(facet.convert(job, { ...ctx, token: 1 })).rejects.toMatchObject({
     code: 'EFFECT_OVERTAKEN',
   });
-  await until('pg_upgrade runs a server', async () =>
-    existsSync(`${f.dataOf('pg-1')}.rollgate-new-18.rollgate-build/postmaster.pid`),
+  await until('pg_upgrade runs a server', () =>
+    Promise.resolve(existsSync(`${f.dataOf('pg-1')}.rollgate-new-18.rollgate-build/postmaster.pid`)),
   );
   await facet.rollBack(job, { ...ctx, token: 2 });
   await superseded;

@@ -70,7 +70,7 @@ describe.each([
   ['standby', '17.10'],
 ] as const)('R-MIG-4: data that is not replicated, copied from %s of PostgreSQL %s', (from, version) => {
   const sessions = createSessions(createSecretResolver());
-  const migration: MigrationFacet = createMigration(sessions);
+  const migration = createMigration(sessions);
   let clusters: Record<Side, SampleCluster>;
   let pair: Pair;
   let dispose: () => Promise<void>;
@@ -93,7 +93,9 @@ describe.each([
   /** Moves the writes. `lastWrites` runs after the last pass that precedes the pause. */
   async function move(direction: Direction, lastWrites?: () => Promise<unknown>, maxWritePauseMs = 20_000) {
     await migration.startStream(pair, opposite(direction), { synchronous: false }, ctx);
-    const hold = async (): Promise<void> => void (await lastWrites?.());
+    const hold = async (): Promise<void> => {
+      await lastWrites?.();
+    };
     const fence = await migration.fence(pair, direction, { maxWritePauseMs, timeoutMs: 60_000, hold }, ctx);
     await migration.cutOver(pair, direction, fence, validated(direction), ctx);
     await migration.releaseCut(pair, fence.cut, ctx);

@@ -23,7 +23,9 @@ describe('R-MIG-2: cutover and failback under load', () => {
 
   it('copies a large object that is created just before the fence, and rejects one behind it', async () => {
     const { stream, change, pair, ctx } = two;
-    const hold = async (): Promise<void> => void (await two.sql('source', 'SELECT lo_create(4710)'));
+    const hold = async (): Promise<void> => {
+      await two.sql('source', 'SELECT lo_create(4710)');
+    };
     await stream.startStream(pair, 'back', { synchronous: false }, ctx);
     const fence = await change.fence(pair, 'forward', { ...limits, hold }, ctx);
     expect(await two.sql('destination', 'SELECT oid FROM pg_largeobject_metadata')).toEqual([{ oid: 4710 }]);
