@@ -200,7 +200,7 @@ export async function inspectPair(
   deps: ActivityDependencies,
   pair: Pair,
   ctx: EffectContext,
-  { copy: { from }, accept }: StorageMigrationSpec,
+  { copy: { from = 'rows' }, accept }: StorageMigrationSpec,
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
   const { source, destination } = pair;
   // The call for the target only checks that its hosts have the required ports.

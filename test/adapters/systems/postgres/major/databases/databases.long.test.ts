@@ -159,7 +159,9 @@ describe.each([
   });
 
   it('cancels the cutover if a database is created at the last moment', async () => {
-    const hold = async () => void (await admin('source', 'CREATE DATABASE late'));
+    const hold = async () => {
+      await admin('source', 'CREATE DATABASE late');
+    };
     await expect(f.migration.fence(f.pair, 'forward', { ...limits, hold }, ctx)).rejects.toMatchObject({
       code: 'GATE_HELD',
     });
