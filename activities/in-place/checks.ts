@@ -13,11 +13,8 @@ import { systemForPlan } from '../required-ports.js';
 import { checkRouting } from '../routing-obstacles.js';
 import { facetOf, requestOf } from './job.js';
 
-/** A rollback starts when the pause reaches its limit, so clients must be able to wait this much longer. */
-const rollbackAllowanceMs = 30_000;
-
 const checkPause = (deps: ActivityDependencies, { cluster, inPlace }: InPlaceRunSpec, ctx: EffectContext) =>
-  checkRouting(deps, cluster, ctx, false, inPlace.cutover.maxWritePause + rollbackAllowanceMs);
+  checkRouting(deps, cluster, ctx, false, inPlace.cutover.maxWritePause);
 
 export async function makeInPlacePlan(
   deps: ActivityDependencies,

@@ -83,7 +83,9 @@ async function pauseClients(
   }
 }
 
-/** A conversion that succeeds after the limit is kept, because a rollback would only extend the pause. */
+const verificationGraceMs = 15_000;
+
+/** Data that is converted at the limit gets a last chance to start, because a rollback could then need the spare. */
 async function convertInTime(
   facet: InPlaceFacet,
   input: InPlaceTarget,
@@ -96,12 +98,20 @@ async function convertInTime(
     `the conversion did not finish within the maximum write pause of ${duration(maxWritePause)}`,
     'Check that the workers and hosts were available, or raise the limit with --max-write-pause or cutover.maxWritePause.',
   );
-  if (elapsedMs >= maxWritePause) throw tooLong;
-  const timeout = AbortSignal.timeout(Math.ceil(maxWritePause - elapsedMs));
+  const remainingMs = Math.max(0, Math.ceil(maxWritePause - elapsedMs));
+  const limit = remainingMs === 0 ? AbortSignal.abort() : AbortSignal.timeout(remainingMs);
+  const cancellation = new AbortController();
+  const timer = setTimeout(() => cancellation.abort(), remainingMs + verificationGraceMs);
   try {
-    await facet.convert(jobOf(input), { ...ctx, signal: AbortSignal.any([ctx.signal, timeout]) });
+    await facet.convert(
+      jobOf(input),
+      { ...ctx, signal: AbortSignal.any([ctx.signal, cancellation.signal]) },
+      limit,
+    );
   } catch (error) {
-    throw timeout.aborted ? tooLong : error;
+    throw limit.aborted ? tooLong : error;
+  } finally {
+    clearTimeout(timer);
   }
 }
 

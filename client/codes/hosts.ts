@@ -23,7 +23,8 @@ export const hostCodes: Codes = {
   HOST_MAJOR_LAYOUT: {
     means:
       "An in-place major upgrade cannot create the new version's directories, or cannot make the node's service start the new version.",
-    help: 'Change the directory or unit that the message names. rollgate never removes an existing cluster of the new version, including one that a package created.',
+    help: 'Change the directory or unit that the message names. If the blocker is the empty cluster that a Debian package creates, acknowledge the risk to have it stopped and moved aside.',
+    accept: 'empty-cluster',
   },
   HOST_MAJOR_CONFIGURATION: {
     means:
@@ -72,8 +73,9 @@ export const hostCodes: Codes = {
   },
   REPMGR_IN_PLACE: {
     means:
-      'repmgr manages the cluster. An in-place major upgrade does not support repmgr, whose daemon could promote a replica during the outage.',
-    help: 'Stop repmgrd on every node, remove repmgr from `shared_preload_libraries`, and drop the `repmgr` extension. Register the nodes again after the upgrade.',
+      'repmgr manages the cluster. During an in-place major upgrade, its daemon could promote a replica, and `repmgr.conf` becomes outdated.',
+    help: 'Stop and disable repmgrd on every node, and acknowledge the risk. After the run, update `repmgr.conf`, check `repmgr cluster show`, and start repmgrd.',
+    accept: 'failover-manager',
   },
   REPMGR_MISMATCH: {
     means:

@@ -89,8 +89,8 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_SAME_ARCHIVE: {
     means:
-      'A target node has the same `archive_command` as the source. If both clusters write to the same archive, their WAL file names collide.',
-    help: 'Configure a separate WAL archive for the target cluster. If the command already writes to a different archive on the target hosts, acknowledge the risk.',
+      'A target node has the same `archive_command` as the source. If both clusters write to the same archive, their WAL file names collide. In an in-place major upgrade, the same applies to the old and the new version.',
+    help: 'Configure a separate WAL archive for the target cluster. If the command already writes to a different archive on the target hosts, acknowledge the risk. For an in-place upgrade, include `$(cat PG_VERSION)` in the archive path.',
     accept: 'same-archive',
   },
   PG_DESTINATION_NOT_EMPTY: {
@@ -145,7 +145,8 @@ export const majorUpgradeCodes: Codes = {
     accept: 'replication-origins',
   },
   PG_PREPARED_TRANSACTIONS: {
-    means: 'A cluster has pending prepared transactions, which block both the initial copy and the cutover.',
+    means:
+      'A cluster has pending prepared transactions, which block the initial copy, the cutover and `pg_upgrade`.',
     help: 'Finish each prepared transaction with `COMMIT PREPARED` or `ROLLBACK PREPARED`.',
   },
   PG_NO_REPLICA_IDENTITY: {

@@ -21,14 +21,14 @@ export const postgresCodes: Codes = {
   },
   PG_JOINER_DISK: {
     means:
-      'A new node does not have enough free disk space for the base backup, or its data directory, a tablespace directory or `pg_wal` cannot be renamed.',
+      'A new node does not have enough free disk space for the base backup, or its data directory, a tablespace directory or `pg_wal` cannot be renamed. An in-place major upgrade also renames the data directory of every node, and the tablespace directories of the nodes that it rebuilds.',
     help: 'Provide enough free disk space. Use subdirectories instead of mount points, and make their parent directories writable by the PostgreSQL system user.',
     see: 'docs/systems/postgres-growth.md',
   },
   PG_JOINER_SOFTWARE: {
     means:
-      'The host of a new node lacks PostgreSQL binaries, a preloaded library or a locale that the primary uses.',
-    help: 'Install the missing packages or locales on the new host.',
+      'The host of a new node lacks PostgreSQL binaries, a preloaded library or a locale that the primary uses. In an in-place major upgrade, this code means that a host lacks a tool such as `tar` or `flock`.',
+    help: 'Install the missing packages or locales on that host.',
   },
   PG_JOINER_SETTINGS: {
     means:
@@ -104,8 +104,8 @@ export const postgresCodes: Codes = {
   },
   PG_ASYNCHRONOUS: {
     means:
-      "Replication is asynchronous, or would be after a switchover. rollgate's switchover loses no commits, but a primary crash can lose the most recent ones.",
-    help: 'Set `synchronous_standby_names` and `synchronous_commit = on`, or acknowledge the risk.',
+      "Replication is asynchronous, or would be after a switchover. rollgate's switchover loses no commits, but a primary crash can lose the most recent ones. In an in-place major upgrade, this code means that too few synchronous standbys are converted with the primary.",
+    help: 'Set `synchronous_standby_names` and `synchronous_commit = on`, or acknowledge the risk. For an in-place upgrade, add a replica, or use `--transfer-mode clone` or `copy`.',
     accept: 'asynchronous-replication',
   },
   PG_LOGICAL_SLOTS: {
@@ -117,7 +117,7 @@ export const postgresCodes: Codes = {
   },
   PG_REPLICA_LEFT_OUT: {
     means:
-      'A streaming replica is missing from the cluster file. rollgate would neither upgrade it nor verify that it streams from the new primary.',
+      'A streaming replica is missing from the cluster file. rollgate would neither upgrade it nor verify that it streams from the new primary. After an in-place major upgrade, such a replica or WAL receiver must start again from an empty directory.',
     help: 'Add the replica to `nodes` in the cluster file, or acknowledge the risk.',
     accept: 'replicas-left-out',
   },

@@ -24,7 +24,7 @@ export const routingCodes: Codes = {
   ROUTER_IMPATIENT: {
     means:
       "PgBouncer's `query_wait_timeout` is shorter than `hold.limit` (the maximum time for which rollgate pauses clients), so paused clients could time out.",
-    help: 'Increase `query_wait_timeout`, or decrease `hold.limit`. For an in-place major upgrade, the timeout must exceed `cutover.maxWritePause` by 30 seconds, unless you acknowledge the risk `router-wait-timeout`.',
+    help: 'Increase `query_wait_timeout`, or decrease `hold.limit`. For an in-place major upgrade, this timeout and `query_timeout` must exceed `cutover.maxWritePause` by 30 seconds, and `client_login_timeout` must not be shorter than that limit, unless you acknowledge the risk `router-wait-timeout`.',
   },
   ROUTER_ENDS_PROCESSES: {
     means:

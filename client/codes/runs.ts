@@ -167,7 +167,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   },
   COMMITS_WOULD_WAIT: {
     means:
-      'Every commit would block after a node is promoted, because its `synchronous_standby_names` requires more standbys than the nodes in the cluster file can provide.',
+      'Every commit would block after a node is promoted, because its `synchronous_standby_names` requires more standbys than the nodes in the cluster file can provide. In an in-place major upgrade, this code means that too few synchronous standbys would run the new version.',
     help: 'Add the missing standbys to the cluster file, or change `synchronous_standby_names` on that node to list enough of the other nodes.',
   },
   CALLBACK_LATE: {
@@ -185,11 +185,11 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   NOT_PRIMARY: {
     means:
       'The node that rollgate expected to be the primary is no longer the primary, or a member that was about to be removed is the leader.',
-    help: 'If the message names several primaries, follow its remedy first. Then run `rollgate retry CLUSTER`. The run detects the current primary and continues.',
+    help: 'If the message names several primaries, follow its remedy first. Then run `rollgate retry CLUSTER`. The run detects the current primary and continues. An in-place major upgrade rolls back instead, so start it again.',
   },
   PRIMARY_MOVED: {
     means:
-      'The primary changed unexpectedly, so rollgate canceled an operation. In a major upgrade, this code means that the other cluster is already accepting writes.',
+      'The primary changed unexpectedly, so rollgate canceled an operation. In a blue/green upgrade, this code means that the other cluster is already accepting writes.',
     help: 'Run `rollgate retry CLUSTER`. The run detects the current primary and continues.',
   },
   IDENTITY_CHANGED: {
@@ -222,7 +222,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   },
   CANDIDATE_BEHIND: {
     means:
-      'The switchover was canceled because no promotion candidate caught up with the primary in time. The original primary is accepting writes.',
+      'The switchover was canceled because no promotion candidate caught up with the primary in time. The original primary is accepting writes. In an in-place major upgrade, a replica did not replay the shutdown checkpoint, so the run rolls back and must be started again.',
     help: 'Check replication lag and the server logs of the replicas. When a candidate has caught up, run `rollgate retry CLUSTER`.',
   },
   PROMOTION_UNVERIFIED: {
@@ -253,7 +253,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   },
   REHEARSAL_FAILED: {
     means:
-      'A preflight check failed immediately before a step, so the step made no changes. The usual cause is a change to the cluster or a host after planning.',
+      'A preflight check failed immediately before a step, so the step made no changes. The usual cause is a change to the cluster or a host after planning. An in-place major upgrade also reports a failed trial with this code, and then rolls back and must be started again.',
     help: 'Run `rollgate status CLUSTER` to see the failed check. Restore the setting, permission or installed version that changed, then run `rollgate retry CLUSTER`.',
   },
   CHECK_FAILED: {

@@ -32,6 +32,8 @@ export interface RunKind<S extends RunState> {
   undo(state: S): string | undefined;
   /** Returns whether the run has passed its point of no return, so that the status does not suggest a rollback. */
   isIrreversible?(state: S): boolean;
+  /** Returns whether the run has stopped the cluster on purpose, so that stalled writes are not a failure. */
+  isOutagePlanned?(state: S): boolean;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
   /** Returns additional status lines. */

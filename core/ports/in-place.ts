@@ -71,16 +71,22 @@ export interface InPlaceFacet {
   ): Promise<{ readonly outageMs: number; readonly notes: readonly string[] }>;
   /** Does all remaining work that needs no outage, and suspends automatic failover. Returns notes for the operator. */
   prepare(job: InPlaceJob, ctx: EffectContext): Promise<readonly string[]>;
-  /** Stops the old version, converts the data, and verifies the result. No client can write afterward. */
-  convert(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /**
+   * Stops the old version, converts the data, and verifies the result. No client can write afterward.
+   * @param limit Cancels the conversion, but not the verification, which is cheaper than a rollback.
+   */
+  convert(job: InPlaceJob, ctx: EffectContext, limit?: AbortSignal): Promise<void>;
   /** Lets clients write to the new version. This is the point of no return. */
   open(job: InPlaceJob, ctx: EffectContext): Promise<void>;
-  /** Restores automatic failover, and rebuilds the replicas that were not converted, except the spare. */
+  /**
+   * Restores automatic failover, and rebuilds the replicas that were not converted, except the spare. Meanwhile, it
+   * starts to collect statistics.
+   */
   restoreRedundancy(job: InPlaceJob, ctx: EffectContext): Promise<void>;
   /** Updates statistics and extensions, and verifies WAL archiving. Returns the tasks left to the operator. */
   refresh(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
-  /** Rebuilds the spare and removes the old data. */
-  finalize(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Rebuilds the spare and removes the old data. Like `discard`, it returns a task for the files that it keeps. */
+  finalize(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /**
    * Makes the old version accept writes again, and returns its primary. If clients may have written to the new
    * version, it changes nothing and returns `opened`.
@@ -90,5 +96,5 @@ export interface InPlaceFacet {
     ctx: EffectContext,
   ): Promise<{ readonly kind: 'restored'; readonly primary: NodeId } | { readonly kind: 'opened' }>;
   /** After `rollBack`, restores the other nodes and automatic failover, and removes the new version's data. */
-  discard(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  discard(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
 }

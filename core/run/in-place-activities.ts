@@ -27,6 +27,6 @@ export interface InPlaceChangingActivities {
   reconcileInPlace(input: InPlaceTarget): ReturnType<InPlaceFacet['rollBack']>;
   restoreRedundancy(input: InPlaceTarget): Promise<void>;
   refreshInPlace(input: InPlaceTarget): Promise<readonly FollowUp[]>;
-  finalizeInPlace(input: InPlaceTarget): Promise<void>;
-  discardInPlace(input: InPlaceTarget): Promise<void>;
+  finalizeInPlace(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
+  discardInPlace(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
 }

@@ -157,6 +157,8 @@ function stallLines(state: RunState): ViewLine[] {
   const stalled = state.stall ?? state.probeStall;
   if (!stalled) return [];
   const { since, what, causes, relief } = stalled;
+  if (kindOf(state).isOutagePlanned?.(state))
+    return [line(`Writes are paused for the cutover since ${since}`, 'attention')];
   return [
     line(`WRITES BLOCKED since ${since}: ${what}`, 'bad'),
     ...causes.flatMap(({ code, message, remedy }) => [

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { awaitedApproval } from '../../core/index.js';
-import { sleep, waitUntil } from '../../util/poll.js';
+import { sleep } from '../../util/poll.js';
 import type { PlannedFault } from '../faults.js';
 import {
   type ClientReport,
@@ -10,7 +10,13 @@ import {
   startClients,
 } from '../patroni/clients.js';
 import { type PatroniCluster, untilCleanedUp, versionsOf } from '../patroni/cluster.js';
-import { createInPlaceCluster, powerCycle, untilConverting, upgradeTo18 } from '../patroni/in-place.js';
+import {
+  createInPlaceCluster,
+  powerCycle,
+  untilConverting,
+  untilRecorded,
+  upgradeTo18,
+} from '../patroni/in-place.js';
 import { plainUpgradeSteps } from '../patroni/plain-upgrade.js';
 import { printChecks, printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
@@ -30,6 +36,8 @@ export async function playPgUpgrade(
   stage: DemoStage,
   { only }: { readonly only?: string },
 ): Promise<boolean> {
+  if (only !== undefined && !['faults', 'pause'].includes(only))
+    throw new Error(`unknown part "${only}" (available parts: faults, pause)`);
   stage.plan(only === 'pause' ? [] : kills);
   const survived = only === 'pause' || (await playFaults(stage));
   return (only === 'faults' || (await comparePauses(stage))) && survived;
@@ -85,40 +93,29 @@ async function playFaults(stage: DemoStage): Promise<boolean> {
   printHeading(
     'Upgrade with faults: the demo kills the worker in every step, and cuts the power of the primary twice',
   );
-  const cuts: string[] = [];
-  let recoveredAt = '';
-  const cutPower = (when: string): Promise<void> => {
-    cuts.push(new Date().toISOString());
+  let cuts = 0;
+  const cutPower = async (when: string): Promise<void> => {
     console.log(`  ✗ Power failure on n1 ${when}`);
-    return powerCycle(1);
+    await powerCycle(1);
+    cuts++;
   };
+  // Clients are paused at both points. No proxy could save a transaction whose server loses power.
   const cutPowerTwice = async (): Promise<void> => {
     await untilConverting();
     await cutPower('while pg_upgrade is running');
-    const hasResumed = () => stage.faults().some(({ during }) => during.includes('restoreRedundancy'));
-    if (await waitUntil(hasResumed, { pollMs: 50, timeoutMs: 120_000 }))
-      await cutPower('after the clients have resumed');
+    await untilRecorded('decision');
+    await cutPower('after the point of no return, while Patroni is starting');
   };
   const onApproval = (step: string | undefined): void => {
     if (step === 'cutover') cutPowerTwice().catch(console.error);
-    else recoveredAt = new Date().toISOString();
   };
   const [passed, report] = await underLoad(stage, 'faults', (sample) =>
     upgrade(stage, sample, { onApproval }),
   );
-  // No proxy can save the transactions that are running on a server when it loses power.
-  const [, outageAt = recoveredAt] = cuts;
-  const unexpected = Object.values(report.errors)
-    .flat()
-    .filter((at) => at < outageAt || at > recoveredAt);
   return (
     printChecks([
-      [cuts.length === 2, `Power failures: ${cuts.length} (planned: 2)`],
-      [report.lost === 0, `Application clients: ${describeClientReport(report)}`],
-      [
-        unexpected.length === 0,
-        `Client errors other than from the second power failure: ${unexpected.length}`,
-      ],
+      [cuts === 2, `Power failures: ${cuts} (planned: 2)`],
+      [countErrors(report) + report.lost === 0, `Application clients: ${describeClientReport(report)}`],
     ]) && passed
   );
 }

@@ -53,6 +53,8 @@ export interface PatroniClusterOptions {
   readonly major?: 14 | 17;
   /** With version 14, mounts one volume for all versions, as hard links require. `destroy` does not remove it. */
   readonly sharedVolume?: boolean;
+  /** Changes each host before Patroni first starts, and names the unit that then runs it. */
+  readonly variant?: { readonly unit: string; readonly script: string };
   /** SQL for the database `app`. It runs before the replicas exist, because cloning is faster than replay. */
   readonly content?: string;
 }
@@ -64,18 +66,19 @@ export async function createPatroniCluster({
   single = false,
   major = 17,
   sharedVolume = false,
+  variant = { unit, script: '' },
   content,
 }: PatroniClusterOptions): Promise<PatroniCluster> {
   await Promise.all(ids.map((id) => onMachine(machineOf(id), `systemctl stop ${unit} ${plainUnit}`)));
   const etcd = await createEtcdMachines({ name, directory, by: 'packages' });
-  const cluster = specOf(name, major);
+  const cluster = specOf(name, major, variant.unit);
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
       const sudoRules =
         sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
       return onMachine(
         machineOf(id),
-        `${resetScript(id, name, synchronous, major, sharedVolume)}\n${grantAccessScript(sudoRules)}`,
+        `${resetScript(id, name, synchronous, major, sharedVolume)}\n${variant.script}\n${grantAccessScript(sudoRules)}`,
       );
     }),
   );
@@ -115,12 +118,12 @@ export async function createPatroniCluster({
     },
   };
 
-  await onMachine(1, `systemctl start ${unit}`);
+  await onMachine(1, `systemctl start ${variant.unit}`);
   await until('n1 is the primary', async () => {
     const [first] = await sample.members();
     return first?.role === 'leader' && first.state === 'running';
   });
-  const startReplicas = () => Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${unit}`)));
+  const startReplicas = () => Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${variant.unit}`)));
   if (!single && content === undefined) await startReplicas();
   const primary = await sample.connect('n1');
   try {
@@ -307,7 +310,7 @@ postgresql:
   - host replication replicator 10.78.0.0/24 scram-sha-256
 `;
 
-function specOf(name: string, major: number): ClusterSpec {
+function specOf(name: string, major: number, service: string): ClusterSpec {
   const { pgbouncer, haproxy } = routing();
   return ClusterSpec.parse({
     name,
@@ -320,6 +323,6 @@ function specOf(name: string, major: number): ClusterSpec {
         { packages: { 'postgresql-17': packageOf(version) } },
       ]),
     ),
-    nodes: ids.map((id) => packagedNode(id, { major, unit, dataDir: dataDirOf(major) })),
+    nodes: ids.map((id) => packagedNode(id, { major, unit: service, dataDir: dataDirOf(major) })),
   });
 }

@@ -5,13 +5,15 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { boot, cutPower, grantAccessScript, onMachine, resetMachines } from '../machines/machine.js';
 import { machineOf } from '../machines/postgres-cluster.js';
 import { shop } from '../postgres/shop.js';
-import { createPatroniCluster, dataDirOf, type PatroniCluster } from './cluster.js';
+import {
+  createPatroniCluster,
+  dataDirOf,
+  type PatroniCluster,
+  type PatroniClusterOptions,
+} from './cluster.js';
 
 /** Creates a Patroni cluster on PostgreSQL 14 whose hosts permit an in-place upgrade to 18. */
-export async function createInPlaceCluster(where: {
-  readonly name: string;
-  readonly directory: string;
-}): Promise<PatroniCluster> {
+export async function createInPlaceCluster(where: PatroniClusterOptions): Promise<PatroniCluster> {
   const sample = await createPatroniCluster({
     ...where,
     major: 14,
@@ -54,6 +56,13 @@ export const untilConverting = (): Promise<string> =>
   onMachine(
     1,
     `timeout 300 sh -c 'until [ ! -e ${dataDirOf(14)}/PG_VERSION ] && pgrep -x pg_restore; do sleep 0.05; done'`,
+  );
+
+/** Waits until n1 has written a state file of the upgrade. */
+export const untilRecorded = (name: string): Promise<string> =>
+  onMachine(
+    1,
+    `timeout 300 sh -c 'until [ -e ${dataDirOf(14)}.rollgate-upgrade/state/${name} ]; do sleep 0.05; done'`,
   );
 
 export async function powerCycle(machine: number): Promise<void> {

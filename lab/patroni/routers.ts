@@ -105,6 +105,7 @@ pool_mode = transaction
 max_client_conn = 500
 default_pool_size = 20
 server_login_retry = 1
+client_login_timeout = 120
 X
   done
   printf '"%s" ""\\n' app shop_app tenant_north postgres rollgate > /etc/pgbouncer/userlist.txt

@@ -39,7 +39,7 @@ for socket in $reachable_sockets; do admin_console "$socket" -c 'SHOW USERS'; do
   NF == fields && $column["pool_mode"] == "session" && $1 !~ /[^A-Za-z0-9_.+@$-]/ { print "user", $1, "session" }
 ' | sort -u
 for socket in $reachable_sockets; do admin_console "$socket" -c 'SHOW VERSION' -c 'SHOW CONFIG'; done |
-  awk -F '|' '$1 == "pool_mode" || $1 == "query_wait_timeout" { print "config", $1, $2 }' | sort -u
+  awk -F '|' '$1 ~ /^(pool_mode|query_wait_timeout|query_timeout|client_login_timeout)$/ { print "config", $1, $2 }' | sort -u
 
 # Print `alias ADDRESS NODE_ADDRESS` if an entry reaches a node under another name. Such an entry would be
 # mistaken for a load balancer and never be redirected.

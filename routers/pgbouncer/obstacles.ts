@@ -65,6 +65,7 @@ export function pgbouncerObstacles(
   checkEntries(inspection);
   checkInstance(inspection);
   checkWaitTimeout(inspection);
+  checkOutageTimeouts(inspection);
   checkConfigFiles(inspection, output);
   for (const [node = '', ...reason] of rows('login')) {
     add(
@@ -211,7 +212,7 @@ function checkInstance(inspection: Inspection): void {
   }
 }
 
-function checkWaitTimeout({ settings, config, outageMs = 0, add }: Inspection): void {
+function checkWaitTimeout({ settings, config, add }: Inspection): void {
   const waitTimeoutMs = Number(config.get('query_wait_timeout') ?? 0) * 1000;
   const pauseLimitMs = settings.hold.limit;
   if (waitTimeoutMs > 0 && waitTimeoutMs <= pauseLimitMs) {
@@ -220,11 +221,24 @@ function checkWaitTimeout({ settings, config, outageMs = 0, add }: Inspection): 
       `query_wait_timeout is ${waitTimeoutMs} ms, so clients that are paused for up to ${pauseLimitMs} ms would receive errors`,
       'Raise query_wait_timeout, or lower routing.hold.limit.',
     );
-  } else if (waitTimeoutMs > 0 && waitTimeoutMs < outageMs) {
+  }
+}
+
+/**
+ * The timeouts that disconnect a paused client (`pool_client_maint` in PgBouncer's `src/janitor.c`), each with the time
+ * that it must allow for a rollback. `client_login_timeout` affects only the first clients of a pool, so it needs none.
+ */
+const rollbackAllowancesMs = { query_wait_timeout: 30_000, query_timeout: 30_000, client_login_timeout: 0 };
+
+function checkOutageTimeouts({ config, outageMs, add }: Inspection): void {
+  if (outageMs === undefined) return;
+  for (const [name, allowanceMs] of Object.entries(rollbackAllowancesMs)) {
+    const timeoutMs = Number(config.get(name) ?? 0) * 1000;
+    if (timeoutMs === 0 || timeoutMs >= outageMs + allowanceMs) continue;
     add(
       'ROUTER_IMPATIENT',
-      `query_wait_timeout is ${waitTimeoutMs} ms, but the cutover and its rollback can pause clients for ${outageMs} ms`,
-      'Raise query_wait_timeout, or lower the limit with --max-write-pause or cutover.maxWritePause.',
+      `${name} is ${timeoutMs} ms, but the cutover can pause clients for ${outageMs + allowanceMs} ms`,
+      `Raise ${name}, or lower the limit with --max-write-pause or cutover.maxWritePause.`,
       'router-wait-timeout',
     );
   }

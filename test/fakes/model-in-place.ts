@@ -13,6 +13,7 @@ export class InPlaceModel extends Model {
   survivor = 'a';
   /** Runs while all nodes are stopped. */
   duringOutage: (ctx: EffectContext) => void | Promise<void> = () => undefined;
+  duringVerification = this.duringOutage;
   override inPlace: InPlaceFacet = facetOf(this);
 }
 
@@ -44,10 +45,11 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
     install: step('install'),
     trial: (job) => step('trial')(job).then(() => ({ outageMs: model.outageMs, notes: [] })),
     prepare: (job) => step('prepare', () => (model.recorded = 'prepared'))(job).then(() => []),
-    async convert(job, ctx) {
+    async convert(job, ctx, limit = ctx.signal) {
       if (model.recorded === 'opened') return;
       await step('convert', () => model.nodes.map((n) => (n.running = false)))(job);
-      await model.duringOutage(ctx);
+      await model.duringOutage({ ...ctx, signal: AbortSignal.any([ctx.signal, limit]) });
+      await model.duringVerification(ctx);
     },
     open: step('open', () => {
       model.recorded = 'opened';
@@ -55,10 +57,11 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
     }),
     restoreRedundancy: step('redundancy'),
     refresh: (job) => step('refresh')(job).then(() => [{ what: 'Take a base backup', command: 'backup' }]),
-    finalize: step('finalize', () => {
-      model.recorded = undefined;
-      startNew('c');
-    }),
+    finalize: (job) =>
+      step('finalize', () => {
+        model.recorded = undefined;
+        startNew('c');
+      })(job).then(() => [{ what: 'Logs remain in /data/1.kept', command: 'rm' }]),
     async rollBack(job) {
       if (model.recorded === 'opened') return { kind: 'opened' };
       const primary = model.survivor;
@@ -71,9 +74,10 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
       })(job);
       return { kind: 'restored', primary };
     },
-    discard: step('discard', () => {
-      model.recorded = undefined;
-      for (const n of model.nodes) n.running = true;
-    }),
+    discard: (job) =>
+      step('discard', () => {
+        model.recorded = undefined;
+        for (const n of model.nodes) n.running = true;
+      })(job).then(() => []),
   };
 }

@@ -36,9 +36,11 @@ async function exits(code: number, { ended }: typeof worker): Promise<string> {
   return result.stderr + result.stdout;
 }
 
-/** Runs an in-place upgrade, and calls the hook of each step before approving the step. */
+/** Runs an in-place upgrade, or a rolling one if `to` is a minor release, and calls the hook of each step before approving the step. */
 async function upgrade(to: string, code: number, hooks: Record<string, () => Promise<unknown>> = {}) {
-  const run = start('upgrade', file, `--to=${to}`, '--method=pg-upgrade', '--max-write-pause=5m', '--yes');
+  const isMinor = to.includes('.');
+  const flags = isMinor ? [] : ['--method=pg-upgrade', '--max-write-pause=5m', '--accept=empty-cluster'];
+  const run = start('upgrade', file, `--to=${to}`, '--yes', ...flags);
   let output = '';
   for (const stream of [run.child.stdout, run.child.stderr])
     stream.on('data', (chunk: Buffer) => {
@@ -46,16 +48,16 @@ async function upgrade(to: string, code: number, hooks: Record<string, () => Pro
       console.log(chunk.toString().trimEnd());
     });
   try {
-    for (const step of ['cutover', 'finalize']) {
-      const planHash = () => new RegExp(`--step ${step} --plan-hash (\\w+)`).exec(output)?.[1];
+    for (const step of isMinor ? ['switchover'] : ['cutover', 'finalize']) {
+      const approval = () => new RegExp(`--step ${step}\\S* --plan-hash \\w+`).exec(output)?.[0].split(' ');
       const isBlocked = () => output.includes('rollgate retry');
       await expect
-        .poll(() => run.child.exitCode !== null || isBlocked() || planHash(), { timeout: 300_000 })
+        .poll(() => run.child.exitCode !== null || isBlocked() || approval(), { timeout: 300_000 })
         .toBeTruthy();
       expect(isBlocked()).toBe(false);
       if (run.child.exitCode !== null) break;
       await hooks[step]?.();
-      await exits(0, start('approve', name, '--step', step, '--plan-hash', planHash() ?? ''));
+      await exits(0, start('approve', name, ...(approval() ?? [])));
     }
     return await exits(code, run);
   } finally {
@@ -147,6 +149,7 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
 
   const servers = () => onHosts(`pg_lsclusters -h; ${sql('SELECT pg_postmaster_start_time()')}`);
   const before = await servers();
+  await onMachine(2, 'apt-get update; apt-get install -y postgresql-18; systemctl start postgresql@18-main');
   await upgrade('18', 3, {
     async cutover() {
       expect(await servers()).toEqual(before);
@@ -225,10 +228,6 @@ it('upgrades custom units and directories after a rollback, and then installs a 
   document.setIn(['spec', 'artifacts', '17.10'], release('17.10'));
   await writeFile(file, document.toString());
   await grantAccess();
-  const minor = start('upgrade', file, '--to=17.10', '--yes');
-  // A blocked run waits for an operator, so print its events while it runs.
-  for (const stream of [minor.child.stdout, minor.child.stderr])
-    stream.on('data', (chunk: Buffer) => console.log(chunk.toString().trimEnd()));
-  await exits(0, minor);
+  await upgrade('17.10', 0);
   expect(await onHosts(sql('SHOW server_version'))).toEqual(hosts.map(() => '17.10'));
 });

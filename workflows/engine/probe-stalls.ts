@@ -1,5 +1,6 @@
 import { condition, isCancellation, patched } from '@temporalio/workflow';
 import { capitalized } from '../../core/format.js';
+import { kindOf } from '../../core/kinds/registry.js';
 import { act } from './activities.js';
 import { withMonitor } from './monitor.js';
 import { toRunFailure } from './failure.js';
@@ -40,7 +41,9 @@ async function watchProbe(run: Run): Promise<void> {
         known: state.probeStall,
       });
       state.probeStall = result.kind === 'stalled' ? result.stall : undefined;
-      if (result.kind === 'stalled') addEvent(run, 'failure', capitalized(result.stall.what));
+      if (result.kind === 'stalled' && kindOf(state).isOutagePlanned?.(state))
+        addEvent(run, 'probe', 'Writes are paused for the cutover');
+      else if (result.kind === 'stalled') addEvent(run, 'failure', capitalized(result.stall.what));
       else if (result.kind === 'pass') addEvent(run, 'probe', 'The cluster is accepting writes again');
       else
         addEvent(

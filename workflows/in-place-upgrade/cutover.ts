@@ -8,7 +8,15 @@ import { addEvent, recordError, setNodeStatus } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { awaitHealthy, type InPlaceRun, inputOf, planOf, retarget, upgradeChangeId } from './in-place-run.js';
+import {
+  addTasks,
+  awaitHealthy,
+  type InPlaceRun,
+  inputOf,
+  planOf,
+  retarget,
+  upgradeChangeId,
+} from './in-place-run.js';
 import { install } from './steps.js';
 
 /** The retries are frequent because clients are waiting, and they outlast the reboot of a host. */
@@ -17,6 +25,9 @@ const actDuringOutage = callerWith({
   heartbeatTimeout: '3s',
   retry: { initialInterval: 50, maximumInterval: 1000, maximumAttempts: 300 },
 });
+
+/** The retries end soon, because automatic failover may be suspended until the rollback. */
+const actToPrepare = callerWith({ startToCloseTimeout: '7d', heartbeatTimeout: '5s' });
 
 /**
  * Performs the outage. After any error, the same step restores a writable primary, so that neither a pause request
@@ -30,6 +41,7 @@ export async function cutOver(run: InPlaceRun): Promise<void> {
   try {
     await prepareAndConvert(run);
   } catch (error) {
+    delete run.state.inPlace.isConverting;
     if (!(error instanceof Interrupted || error instanceof Deferred))
       recordError(run, 'The cutover did not finish', error);
     if ((await reconcile(run)) === 'opened') return;
@@ -45,7 +57,7 @@ export async function cutOver(run: InPlaceRun): Promise<void> {
 async function prepareAndConvert(run: InPlaceRun): Promise<void> {
   const { spec, inPlace } = run.state;
   const notes = await interruptible(run, () =>
-    actLong('prepareInPlace', 'Prepare the cutover', inputOf(run)),
+    actToPrepare('prepareInPlace', 'Prepare the cutover', inputOf(run)),
   );
   for (const note of notes) addEvent(run, 'migration', note);
   // The conversion assigns a new system identifier. The hosts remain pinned.
@@ -53,12 +65,14 @@ async function prepareAndConvert(run: InPlaceRun): Promise<void> {
   const { pausedMs } = await startChange(run, undefined, (limit) =>
     interruptible(run, () => {
       addEvent(run, 'migration', `Stopping the cluster to convert it to version ${spec.inPlace.to}`);
+      inPlace.isConverting = true;
       return actDuringOutage('cutOverInPlace', 'Pause clients and convert the cluster', {
         ...inputOf(run),
         ...limit,
       });
     }),
   );
+  delete inPlace.isConverting;
   inPlace.pausedMs = pausedMs;
   recordOpened(run);
 }
@@ -75,8 +89,7 @@ export async function reconcile(run: InPlaceRun): Promise<'opened' | 'restored'>
       run.state.followUps = [
         {
           what: `The rollback promoted the spare replica ${result.primary}`,
-          command:
-            'reload any unlogged tables, and delete the unusable copies next to the data directories of the other nodes',
+          command: 'reload any unlogged tables',
         },
       ];
   }
@@ -107,7 +120,11 @@ function recordOpened(run: InPlaceRun): void {
 }
 
 export async function discard(run: InPlaceRun): Promise<void> {
-  await withProgress(run, actLong('discardInPlace', 'Remove the data of the new version', inputOf(run)));
+  const tasks = await withProgress(
+    run,
+    actLong('discardInPlace', 'Remove the data of the new version', inputOf(run)),
+  );
+  addTasks(run, tasks);
   run.state.inPlace.stage = 'unchanged';
   forgetChange(run, upgradeChangeId);
 }

@@ -1,11 +1,13 @@
 import { inPlaceGates } from '../../core/kinds/in-place-upgrade/steps.js';
 import type { InPlacePlan } from '../../core/kinds/in-place-upgrade/state.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
 import type { InPlaceRunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { failInternal } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
+import { addEvent } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { trackChange } from '../engine/saga.js';
 
@@ -47,3 +49,9 @@ export const trackUpgrade = (run: InPlaceRun): void =>
     value: 'present',
     giveBack: 'start the same upgrade again with the original cluster file',
   });
+
+export function addTasks(run: InPlaceRun, tasks: readonly FollowUp[] = []): void {
+  const others = (run.state.followUps ?? []).filter(({ what }) => !tasks.some((task) => task.what === what));
+  if (tasks.length > 0) run.state.followUps = [...tasks, ...others];
+  for (const { what, command } of tasks) addEvent(run, 'migration', `${what}: ${command}`);
+}

@@ -8,7 +8,14 @@ import { withProgress } from '../engine/progress.js';
 import { addEvent, recordView, setNodeStatus } from '../engine/record.js';
 import { checkInterrupt, interruptible } from '../engine/run.js';
 import { forgetChange } from '../engine/saga.js';
-import { awaitHealthy, type InPlaceRun, inputOf, trackUpgrade, upgradeChangeId } from './in-place-run.js';
+import {
+  addTasks,
+  awaitHealthy,
+  type InPlaceRun,
+  inputOf,
+  trackUpgrade,
+  upgradeChangeId,
+} from './in-place-run.js';
 
 /* The steps of an in-place major upgrade during which the cluster accepts writes. */
 
@@ -47,24 +54,23 @@ export async function restoreRedundancy(run: InPlaceRun): Promise<void> {
 }
 
 export async function refresh(run: InPlaceRun): Promise<void> {
-  const { state } = run;
   addEvent(run, 'migration', 'Updating statistics and extensions');
   const tasks = await interruptible(run, () =>
     actLong('refreshInPlace', 'Update statistics and extensions', inputOf(run)),
   );
   recordView(run, await act('observeCluster', 'Check the cluster status', run.target));
-  state.followUps = [...tasks, ...(state.followUps ?? [])];
-  for (const { what, command } of tasks) addEvent(run, 'migration', `${what}: ${command}`);
+  addTasks(run, tasks);
 }
 
 export async function finalize(run: InPlaceRun): Promise<void> {
   await verify(run);
   checkInterrupt(run);
   addEvent(run, 'migration', 'Deleting the data of the previous version');
-  await withProgress(
+  const tasks = await withProgress(
     run,
     actLong('finalizeInPlace', 'Delete the data of the previous version', inputOf(run)),
   );
+  addTasks(run, tasks);
   forgetChange(run, upgradeChangeId);
   for (const { id } of run.state.nodes) setNodeStatus(run, id, 'complete');
 }

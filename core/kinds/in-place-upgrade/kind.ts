@@ -70,6 +70,7 @@ export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
       : `not possible, because ${reason}`;
   },
   isIrreversible: ({ inPlace }) => inPlace.stage === 'opened',
+  isOutagePlanned: ({ inPlace }) => inPlace.isConverting === true,
   details(state) {
     const changes = clusterChanges(state);
     return [

@@ -18,6 +18,8 @@ export interface InPlaceState {
    * - `opened`: The new version accepts writes.
    */
   stage: 'unchanged' | 'staged' | 'undecided' | 'opened';
+  /** Set during the planned outage, but not during a recovery from it. */
+  isConverting?: true;
   /** The write pause that the trial predicted, in milliseconds. */
   predictedMs?: number;
   /** The time from pausing the clients to resuming them on the new version, in milliseconds. */

@@ -57,13 +57,6 @@ export async function unitObstacles(host: InstalledNode, units: Units): Promise<
   ];
   const isShared = units.old === units.new;
   const output = await inspectUnits(host, units);
-  if (!isShared && outputLines(output).includes('taken')) {
-    return blocker(
-      'unit-taken',
-      `unit ${units.new}, which will run the new version of ${node}, is already running or enabled`,
-      `If its server is unused, run "systemctl disable --now ${units.new}".`,
-    );
-  }
   const isAdapted = (file: string): boolean =>
     unitSuffixes.some((suffix) => belongsTo(unitPath(units.old, suffix), file))
       ? !(isShared && taggedValues(output, 'link').includes(file))
@@ -75,6 +68,13 @@ export async function unitObstacles(host: InstalledNode, units: Units): Promise<
       'unit-file',
       `unit ${units.old} of ${node} takes a path of the old version from ${fixed}, which rollgate does not edit`,
       `Move those settings into the regular file ${unitPath(units.old, '.service')} or a drop-in, and run "systemctl daemon-reload".`,
+    );
+  }
+  if (!isShared && outputLines(output).includes('taken')) {
+    return blocker(
+      'unit-taken',
+      `unit ${units.new}, which will run the new version of ${node}, is already running or enabled`,
+      `If its server is unused, run "systemctl disable --now ${units.new}".`,
     );
   }
   const start = await startText(host, units.old);

@@ -174,10 +174,11 @@ export async function moveLinksAside(
   hostCtx: HostContext,
   movedPath: string,
   suffix: string,
+  exceptPath = '',
 ): Promise<{ kept?: string }> {
   const [kept] = await runForLines(hostCtx, 'move the tablespace and WAL directories aside', {
     script: linksAsideScript,
-    args: [movedPath, suffix],
+    args: [movedPath, suffix, exceptPath],
   });
   return kept === undefined ? {} : { kept };
 }

@@ -1,16 +1,17 @@
-# Usage: links-aside.sh MOVED_DATA_DIRECTORY SUFFIX
+# Usage: links-aside.sh MOVED_DATA_DIRECTORY SUFFIX [EXCEPT_PATH]
 #
 # directory.ts runs this after moving a data directory aside. The script adds the same suffix to the linked
 # WAL and tablespace directories, updates the links, and leaves empty directories at the original paths. It
 # prints MOVED_DATA_DIRECTORY if that exists, and is idempotent.
 #
 # This preserves a replica's previous data when the replica is rebuilt or removed.
-moved_data_dir=$1 suffix=$2
+moved_data_dir=$1 suffix=$2 except_path=${3:-}
 . ../../../shell/flush.sh
 [ -d "$moved_data_dir" ] || exit 0
 for link in "$moved_data_dir/pg_wal" "$moved_data_dir"/pg_tblspc/*; do
   # Skip entries that are not links, and links whose target already has the suffix.
   [ -L "$link" ] && directory=$(readlink -m "$link") && [ "$directory" = "${directory%".$suffix"}" ] || continue
+  [ "$directory" != "$except_path" ] || continue
   # Rename the directory, unless an interrupted attempt has done so or the directory is missing.
   if [ ! -e "$directory.$suffix" ] && [ -e "$directory" ]; then mv -T "$directory" "$directory.$suffix" || exit; fi
   # Update the link only after the rename is on disk (`flush`), because the link marks this entry as done.

@@ -7,10 +7,10 @@ import { recreateSlots, requireStreaming } from './replication.js';
 import {
   allFinished,
   isHostUnreachable,
-  nodeIds,
   type NodeState,
   outOfOrder,
   recordOnce,
+  replicaIds,
   requireState,
   runUpgradeJob,
   scriptNamed,
@@ -25,7 +25,7 @@ const tryStartScript = scriptNamed('try-start');
  * Fences the old version, converts the primary and then the replicas, and starts the new version behind its login
  * gate. Clients are paused throughout.
  */
-export async function convert(upgrade: Upgrade): Promise<void> {
+export async function convert(upgrade: Upgrade, limit?: AbortSignal): Promise<void> {
   const { job, supervisor } = upgrade;
   const primary = await requireState(upgrade, job.layout.primary);
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
@@ -33,23 +33,28 @@ export async function convert(upgrade: Upgrade): Promise<void> {
   if (primary.verified) return;
   // All nodes are fenced before the new data is exposed, so the others are no longer needed then.
   const others = await allFinished(
-    (primary.exposed ? job.layout.replicas : nodeIds(upgrade))
-      .filter((id) => id !== primary.id)
-      .map((id) => requireState(upgrade, id)),
+    (primary.exposed ? job.layout.replicas : replicaIds(upgrade)).map((id) => requireState(upgrade, id)),
   );
   if (others.some((node) => node.decision === 'rollback'))
     throw outOfOrder('the upgrade has been rolled back');
   const replicas = others.filter(({ id }) => job.layout.replicas.includes(id));
   const nodes = [primary, ...replicas];
 
-  const systemId = nodes.some((node) => node.exposed)
-    ? (primary.converted ?? '')
-    : await convertPrimary(upgrade, primary, others);
-  await convertReplicas(primary, replicas, systemId);
+  let systemId = primary.converted ?? '';
+  if (!nodes.some((node) => node.exposed)) {
+    limit?.throwIfAborted();
+    const ctx = {
+      ...upgrade.ctx,
+      signal: AbortSignal.any([upgrade.ctx.signal, limit ?? upgrade.ctx.signal]),
+    };
+    const limited = (node: NodeState): NodeState => withSignal(node, ctx.signal);
+    systemId = await convertPrimary({ ...upgrade, ctx }, limited(primary), others.map(limited));
+    await convertReplicas(limited(primary), replicas.map(limited), systemId);
+  }
   const major = parseInt(job.to, 10);
   await allFinished(
     nodes.map((node) => {
-      const args = [systemId, node === primary ? gateSettings(major) : ''];
+      const args = [systemId, node === primary ? gateSettings(major, primary.record.hasWorkers) : ''];
       return changeHost(node.hostCtx, 'move the new data into place', { script: exposeScript, args });
     }),
   );
@@ -67,6 +72,11 @@ export async function convert(upgrade: Upgrade): Promise<void> {
   await recordOnce(primary, 'verified', 'yes', 'none');
 }
 
+const withSignal = (node: NodeState, signal: AbortSignal): NodeState => ({
+  ...node,
+  hostCtx: { ...node.hostCtx, ctx: { ...node.hostCtx.ctx, signal } },
+});
+
 /**
  * Runs pg_upgrade, and returns the new system identifier. In the meantime, the replicas are fenced, and the services
  * are switched to the new version, whose data directories are still without data.
@@ -83,12 +93,9 @@ async function convertPrimary(
   const checkpoint = await fencePrimary(upgrade, primary);
 
   const failure = new AbortController();
-  const hostCtx = {
-    ...primary.hostCtx,
-    ctx: { ...ctx, signal: AbortSignal.any([ctx.signal, failure.signal]) },
-  };
+  const cancelable = withSignal(primary, AbortSignal.any([ctx.signal, failure.signal]));
   const args = [String(nodes.length > 1), String(job.jobs ?? '')];
-  const upgrading = runUpgradeJob({ ...primary, hostCtx }, 'run pg_upgrade', upgradeScript, ...args);
+  const upgrading = runUpgradeJob(cancelable, 'run pg_upgrade', upgradeScript, ...args);
   const switchServices = async () => {
     try {
       await fenceReplicas(upgrade, primary, others, checkpoint);

@@ -1,56 +1,74 @@
 import { RollgateError } from '../../../core/index.js';
-import { changeHost } from '../clone/host-context.js';
+import type { FollowUp } from '../../../core/ports/consumers.js';
+import { changeHost, runForLines } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
+import { ifReachable } from '../server/primary.js';
 import { requireIdentity } from '../upgrade/switchover/control-file.js';
 import { discardHost, locateNode, startAtBoot } from './host/index.js';
+import { withUngatedClient } from './login-gate.js';
 import { open } from './open.js';
 import { rebuildNodes } from './rebuild.js';
+import { analyzeDuring } from './refresh.js';
 import { rollBack, withdraw } from './roll-back.js';
 import {
   allFinished,
   hostOf,
+  isHostUnreachable,
   nodeIds,
   type NodeState,
   outOfOrder,
   readState,
+  readStates,
   recordOnce,
+  replicaIds,
   requireState,
   runUpgradeJob,
   scriptNamed,
   type Upgrade,
 } from './state.js';
 import type { Version } from './supervisor.js';
+import { resumeFailover } from './takeover.js';
 
 /* The steps of an in-place upgrade after clients have resumed on either version. */
 
 const removeOldScript = scriptNamed('remove-old');
 const removeNewScript = `${scriptNamed('build')}\nrequire_decision rollback; remove_build`;
+const retainedScript = scriptNamed('retained');
 const releaseScript = scriptNamed('release');
 
-const readStates = async (upgrade: Upgrade, ids = nodeIds(upgrade)): Promise<NodeState[]> =>
-  (await allFinished(ids.map((id) => readState(hostOf(upgrade, id))))).filter((node) => node !== undefined);
-
 export async function restoreRedundancy(upgrade: Upgrade): Promise<void> {
-  const { deps, job, supervisor, ctx } = upgrade;
+  const { deps, job, ctx } = upgrade;
   const { layout } = job;
-  const primary = await requireState(upgrade, layout.primary);
+  const primary = await requireState(upgrade, layout.primary).catch(async (error: unknown) => {
+    if (isHostUnreachable(error)) await permitFailover(upgrade);
+    throw error;
+  });
   if (primary.decision !== 'open') throw outOfOrder('the new version has not been opened');
   if (primary.finished) return;
   // This restarts the servers if a host has rebooted.
   await open(upgrade);
   const converted = [layout.primary, ...layout.replicas];
   await allFinished(converted.map(async (id) => startAtBoot(await locateNode(deps, job, id, ctx), 'new')));
-
-  await recordOnce(primary, 'resumed', 'yes');
-  await supervisor.resumeFailover(job, 'new', ctx);
+  await resumeFailover(upgrade, 'new', [primary]);
   const others = nodeIds(upgrade).filter((id) => !converted.includes(id) && id !== layout.spare);
-  await rebuildNodes(upgrade, 'new', await readStates(upgrade, converted), await readStates(upgrade, others));
+  const [running, pending] = [await readStates(upgrade, converted), await readStates(upgrade, others)];
+  await analyzeDuring(upgrade, () => rebuildNodes(upgrade, 'new', running, pending));
 }
 
-export async function finalize(upgrade: Upgrade): Promise<void> {
+/** Lets the supervisor replace a lost primary. It starts replicas only after the decision, so a running one proves it. */
+async function permitFailover(upgrade: Upgrade): Promise<void> {
+  if (!upgrade.supervisor.logsInAtStart) return;
+  for (const node of await readStates(upgrade, [...upgrade.job.layout.replicas])) {
+    const server = { id: node.id, systemId: node.converted ?? '' };
+    if (await ifReachable(withUngatedClient(upgrade, server, () => Promise.resolve(true))))
+      return resumeFailover(upgrade, 'new', [node]);
+  }
+}
+
+export async function finalize(upgrade: Upgrade): Promise<FollowUp[]> {
   const { deps, job, clusters } = upgrade;
   const primary = await readState(hostOf(upgrade, job.layout.primary));
-  if (!primary) return;
+  if (!primary) return retainedFiles(upgrade);
   if (primary.decision !== 'open' || !primary.resumed)
     throw outOfOrder('the new version is not in service yet');
   if (!primary.finished) {
@@ -75,10 +93,11 @@ export async function finalize(upgrade: Upgrade): Promise<void> {
     await recordOnce(primary, 'finished', 'yes');
   }
   await releaseHosts(upgrade, 'new');
+  return retainedFiles(upgrade);
 }
 
-export async function discard(upgrade: Upgrade): Promise<void> {
-  const { job, supervisor, ctx } = upgrade;
+export async function discard(upgrade: Upgrade): Promise<FollowUp[]> {
+  const { job } = upgrade;
   // All hosts must be reachable now. Repeating the rollback restores the nodes that it had to skip.
   const prepared = await readStates(upgrade);
   if ((await rollBack(upgrade)).kind === 'opened')
@@ -90,8 +109,7 @@ export async function discard(upgrade: Upgrade): Promise<void> {
   const primary = prepared.find(({ id }) => id === job.layout.primary);
   if (!primary?.finished) {
     const nodes = await allFinished(prepared.map(({ id }) => withdraw(upgrade, id)));
-    if (primary) await recordOnce(primary, 'resumed', 'yes');
-    await supervisor.resumeFailover(job, 'old', ctx);
+    if (primary) await resumeFailover(upgrade, 'old', [primary]);
     await allFinished(nodes.map((node) => runUpgradeJob(node, 'remove the new data', removeNewScript)));
     if (primary?.fenced !== undefined)
       await rebuildNodes(
@@ -103,6 +121,7 @@ export async function discard(upgrade: Upgrade): Promise<void> {
     if (primary) await recordOnce(primary, 'finished', 'yes');
   }
   await releaseHosts(upgrade, 'old');
+  return retainedFiles(upgrade);
 }
 
 /** The primary's state is removed last, because it has the decision. */
@@ -112,16 +131,22 @@ async function releaseHosts(upgrade: Upgrade, version: Version): Promise<void> {
     const hostCtx = hostOf(upgrade, id);
     if (version === 'old') await discardHost(await locateNode(deps, job, id, ctx));
     const args = [version, (await readState(hostCtx))?.record.suffix ?? ''];
-    const kept = await changeHost(hostCtx, 'remove the state of the upgrade', {
-      script: releaseScript,
-      args,
-    });
-    if (kept !== '') ctx.warn?.(`Kept files of the old version in ${kept} on ${id}`);
+    await changeHost(hostCtx, 'remove the state of the upgrade', { script: releaseScript, args });
   };
-  await allFinished(
-    nodeIds(upgrade)
-      .filter((id) => id !== job.layout.primary)
-      .map(release),
-  );
+  await allFinished(replicaIds(upgrade).map(release));
   await release(job.layout.primary);
+}
+
+/** Searches the hosts, so that a repeated call has the same result. */
+async function retainedFiles(upgrade: Upgrade): Promise<FollowUp[]> {
+  const tasks = nodeIds(upgrade).map(async (id) => {
+    const hostCtx = hostOf(upgrade, id);
+    const list = { script: retainedScript, args: [hostCtx.dataDir] };
+    const paths = await runForLines(hostCtx, 'list the retained files', list);
+    const what = `Files from before the upgrade remain on ${id} in ${paths.join(', ')}`;
+    return paths.length === 0
+      ? []
+      : [{ what, command: 'review them, and delete those that you do not need' }];
+  });
+  return (await allFinished(tasks)).flat();
 }

@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import { messageOf, type NodeId, nodeSpec, RollgateError } from '../../../core/index.js';
 import type { Member } from '../clone/members.js';
 import { settingsText } from '../clone/settings.js';
-import { isQueryTimeout, scalar } from '../server/query.js';
+import { isQueryTimeout, scalar, yieldsRows } from '../server/query.js';
 import { applicationName, connect } from '../server/sessions.js';
 import { requireIdentity } from '../upgrade/switchover/control-file.js';
 import type { Upgrade } from './state.js';
@@ -17,13 +17,31 @@ import type { Upgrade } from './state.js';
 export const gateName = 'rollgate_major_upgrade_in_progress';
 const preloadSettings = ['session_preload_libraries', 'local_preload_libraries'];
 
-/** The gate also suspends archiving, because after a rollback the old version reuses the same WAL file names. */
-export const gateSettings = (major: number): string =>
+/**
+ * The gate also suspends archiving, because after a rollback the old version reuses the same WAL file names.
+ *
+ * Background workers do not log in. A rollback would lose their writes, such as rows that a subscription has already
+ * acknowledged. Enabling them again takes a restart, so the gate disables them only in a cluster that has some.
+ */
+export const gateSettings = (major: number, hasWorkers: boolean): string =>
   settingsText({
+    ...(hasWorkers && { max_worker_processes: '0', max_logical_replication_workers: '0' }),
     ...Object.fromEntries(preloadSettings.map((name) => [name, gateName])),
     archive_command: '',
     archive_library: major >= 15 ? '' : undefined,
   });
+
+const builtInProcesses =
+  '^(autovacuum .*|autoprewarm .*|archiver|background writer|checkpointer|client backend|io worker|logical replication launcher|parallel worker|walsender|walsummarizer|walwriter)$';
+
+export const hasBackgroundWorkers = (primary: Member): Promise<boolean> =>
+  primary.withClient((client) =>
+    yieldsRows(
+      client,
+      'SELECT FROM pg_stat_activity WHERE backend_type !~ $1 UNION ALL SELECT FROM pg_subscription WHERE subenabled',
+      [builtInProcesses],
+    ),
+  );
 
 /** Before PostgreSQL 15, WAL senders load these libraries too. */
 export const gateAdmitsReplicas = (major: number): boolean => major >= 15;

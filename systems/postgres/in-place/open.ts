@@ -1,11 +1,13 @@
+import type { ClientBase } from 'pg';
 import { waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
 import { acceptsConnections } from '../clone/members.js';
-import { serverOf } from '../server/primary.js';
+import { ifReachable, serverOf } from '../server/primary.js';
+import { yieldsRows } from '../server/query.js';
 import { convert, startNewVersion } from './convert.js';
-import { gateAdmitsReplicas, gateName } from './login-gate.js';
+import { gateAdmitsReplicas, gateName, withUngatedClient } from './login-gate.js';
 import { findPrimary, requireStreaming } from './replication.js';
-import { onAvailable, outOfOrder, requireState, scriptNamed, type Upgrade } from './state.js';
+import { type NodeState, onAvailable, outOfOrder, requireState, scriptNamed, type Upgrade } from './state.js';
 import { vetoTakeover } from './takeover.js';
 
 const openScript = scriptNamed('open');
@@ -25,6 +27,8 @@ export async function open(upgrade: Upgrade): Promise<void> {
   const isRepeated = primary.decision === 'open';
   if (!isRepeated && !(await vetoTakeover(upgrade, primary)))
     throw outOfOrder('the upgrade has been rolled back');
+  const needsRestart = primary.record.hasWorkers && !supervisor.logsInAtStart;
+  if (needsRestart) await stopIfWorkersAreDisabled(upgrade, primary);
   await changeHost(primary.hostCtx, 'open the new version', { script: openScript, args: [gateName] });
 
   // An operator may have promoted a replica since the first call.
@@ -38,10 +42,18 @@ export async function open(upgrade: Upgrade): Promise<void> {
     await waitUntil(() => acceptsConnections(server), { timeoutMs: 10_000, pollMs: 10 }, ctx);
     await server.withClient((client) => client.query('SELECT'));
   }
-  if (supervisor.logsInAtStart || (!isRepeated && gateAdmitsReplicas(parseInt(job.to, 10)))) return;
+  if (supervisor.logsInAtStart || (!isRepeated && !needsRestart && gateAdmitsReplicas(parseInt(job.to, 10))))
+    return;
   // The decision is final, so a failed replica must not keep the clients paused.
   await onAvailable(upgrade, layout.replicas, async (id) => {
     await start([id]);
     await requireStreaming(upgrade, primary.record, [id]);
   });
+}
+
+async function stopIfWorkersAreDisabled(upgrade: Upgrade, { id, decision }: NodeState): Promise<void> {
+  const areDisabled = (client: ClientBase) =>
+    yieldsRows(client, "SELECT WHERE current_setting('max_worker_processes') = '0'");
+  if (decision === undefined || (await ifReachable(withUngatedClient(upgrade, { id }, areDisabled))))
+    await upgrade.supervisor.stop(upgrade.job, id, 'new', upgrade.ctx);
 }

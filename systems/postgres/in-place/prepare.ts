@@ -9,6 +9,7 @@ import { locatePrimary } from '../server/primary.js';
 import { queryRows, queryValues, scalar, yieldsRows } from '../server/query.js';
 import { initdbArguments } from '../standby/new-data.js';
 import { checkConfiguration, copyConfiguration, installNewVersion, locateNode } from './host/index.js';
+import { hasBackgroundWorkers } from './login-gate.js';
 import { notStreaming, relaxedRule } from './replication.js';
 import {
   allFinished,
@@ -54,17 +55,22 @@ export async function prepare(upgrade: Upgrade): Promise<string[]> {
   );
 
   await awaitArchiver(upgrade, members.primary);
+  // This checkpoint can take minutes, so it runs while failover still works.
+  await checkpoint(members);
   await supervisor.suspendFailover(job, ctx);
   requirePlannedPrimary(upgrade, (await locatePrimary(deps.sessions, job.cluster)).node);
-  await checkpoint(members.primary);
-  await allFinished(members.replicas.map(checkpoint));
+  await checkpoint(members);
   await recordOnce({ hostCtx: hostOf(upgrade, layout.primary) }, 'prepared', 'yes', 'none');
   const ruleNote = `synchronous_standby_names on ${layout.primary} will be '${rule ?? ''}' until the other replicas are rebuilt`;
   return [...new Set(notes.flat()), ...(rule === undefined ? [] : [ruleNote])];
 }
 
-const checkpoint = (member: Member) =>
-  member.withClient((client) => client.query('CHECKPOINT'), { statementTimeoutMs: 3_600_000 });
+async function checkpoint({ primary, replicas }: Members): Promise<void> {
+  const on = (member: Member) =>
+    member.withClient((client) => client.query('CHECKPOINT'), { statementTimeoutMs: 3_600_000 });
+  await on(primary);
+  await allFinished(replicas.map(on));
+}
 
 export function requirePlannedPrimary({ job }: Upgrade, primary: NodeId): void {
   if (primary === job.layout.primary) return;
@@ -98,7 +104,8 @@ async function describeCluster({ job, supervisor }: Upgrade, members: Members): 
   }
   const [from = ''] = (primary.settings['server_version'] ?? '').split(' ');
   const suffix = `rollgate-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}`;
-  return { from, to, layout, oldSystemId: primary.identity, suffix, nodes };
+  const hasWorkers = await hasBackgroundWorkers(primary);
+  return { from, to, layout, oldSystemId: primary.identity, hasWorkers, suffix, nodes };
 }
 
 /** Returns the script variables that all nodes share, and the settings of the servers that pg_upgrade starts. */
@@ -169,6 +176,7 @@ async function prepareNode(
   const variables = Object.entries({
     ...inputs.variables,
     role: id === job.layout.primary ? 'primary' : 'replica',
+    host_state_dir: node.stateDir,
     old_bin: paths.oldBin,
     new_bin: paths.newBin,
     old_data: paths.oldData,

@@ -10,7 +10,19 @@ import { isHostUnreachable, readState } from './state.js';
 
 /* The plan checks that follow from how an in-place upgrade records its progress, moves directories and blocks logins. */
 
-const requiredTools = ['awk', 'base64', 'cmp', 'dd', 'find', 'flock', 'gzip', 'setsid', 'tar', 'xargs'];
+const requiredTools = [
+  'awk',
+  'base64',
+  'cmp',
+  'dd',
+  'find',
+  'findmnt',
+  'flock',
+  'gzip',
+  'setsid',
+  'tar',
+  'xargs',
+];
 
 /** Describes the upgrade that an earlier run left on the hosts, if any. This needs no running server. */
 export async function findUnfinished(
@@ -70,10 +82,11 @@ export async function conversionObstacles(
       });
     const { directories } = await inspectDiskLayout(hostCtx, primary.tablespaces);
     // Only a rebuild renames tablespace directories. After a rollback to the spare, any node may need one.
+    // scripts/reserve.sh handles a WAL directory that cannot be renamed.
     const mayBeRebuilt =
       layout.spare !== undefined || ![layout.primary, ...layout.replicas].includes(node.id);
     const checked = directories.map((directory) =>
-      mayBeRebuilt || !directory.link.startsWith('pg_tblspc')
+      directory.link === '.' || (mayBeRebuilt && directory.link !== 'pg_wal')
         ? directory
         : { ...directory, status: 'free', entries: 0 },
     );

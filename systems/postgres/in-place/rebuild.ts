@@ -1,4 +1,5 @@
 import { type ClusterSpec, type NodeId, RollgateError } from '../../../core/index.js';
+import { withOnly } from '../../../core/with-only.js';
 import { changeHost } from '../clone/host-context.js';
 import { type Member, queryPrimary, streamingFrom } from '../clone/members.js';
 import { settingsText } from '../clone/settings.js';
@@ -7,7 +8,7 @@ import { moveLinksAside, removeWorkDir, saveConfigFiles } from '../growth/direct
 import { repoint } from '../upgrade/replica.js';
 import { slotOf } from '../upgrade/switchover-slots.js';
 import { locateNode, startAtBoot, switchToNew } from './host/index.js';
-import { awaitCaughtUp, onlyNodes, relaxedRule, writeRule } from './replication.js';
+import { awaitCaughtUp, relaxedRule, writeRule } from './replication.js';
 import { hostOf, type NodeState, recordOnce, scriptNamed, type Upgrade } from './state.js';
 import type { Version } from './supervisor.js';
 
@@ -31,7 +32,7 @@ export async function rebuildNodes(
     members.push(node.id);
   }
   const nodes = [...running, ...pending];
-  const cluster = onlyNodes(upgrade.clusters[version], members);
+  const cluster = withOnly(upgrade.clusters[version], members);
   const primary = await queryPrimary(upgrade.deps.sessions, cluster);
   if (!upgrade.supervisor.logsInAtStart)
     for (const node of nodes) await restoreCascade(upgrade, primary, node);
@@ -54,7 +55,7 @@ async function rebuildNode(
     await supervisor.stop(job, id, 'old', ctx);
     if (version === 'new') await switchToNew(located);
     // A previous primary takes its replication login from the promoted spare.
-    const { settings } = await queryPrimary(deps.sessions, onlyNodes(clusters[version], members));
+    const { settings } = await queryPrimary(deps.sessions, withOnly(clusters[version], members));
     const input =
       id === job.layout.primary
         ? `\n${settingsText({ primary_conninfo: settings['primary_conninfo'] })}`
@@ -62,12 +63,12 @@ async function rebuildNode(
     const stage = { script: stageScript, args: [version], input };
     const fencedDir = await changeHost(hostCtx, 'prepare the rebuild', stage);
     await saveConfigFiles(target);
-    await moveLinksAside(hostCtx, fencedDir, record.suffix);
+    await moveLinksAside(hostCtx, fencedDir, record.suffix, node['wal-volume']);
     await changeHost(hostCtx, 'empty the data directory', { script: emptyScript, args: [target.dataDir] });
   }
   const { slot, rule } = record.nodes[id] ?? {};
   await supervisor.rebuild(job, { node: id, members, slot }, version, ctx);
-  await awaitCaughtUp(deps.sessions, onlyNodes(clusters[version], [...members, id]), id, ctx);
+  await awaitCaughtUp(deps.sessions, withOnly(clusters[version], [...members, id]), id, ctx);
   await removeWorkDir(target);
   // The node may have inherited the primary's temporary setting.
   if (rule) await writeRule(upgrade, clusters[version], id, rule.written);

@@ -1,15 +1,13 @@
 import { type ClientBase, DatabaseError } from 'pg';
-import { type EffectContext, listed } from '../../../core/index.js';
+import { type EffectContext, listed, messageOf } from '../../../core/index.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
-import type { InPlaceRequest } from '../../../core/ports/in-place.js';
 import { waitUntil } from '../../../util/poll.js';
 import { type Member, queryPrimary } from '../clone/members.js';
-import type { GrowthDependencies } from '../growth/joiner.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { hasSqlState, queryValues, scalar, yieldsRows } from '../server/query.js';
 import { archiverOf, isPgBackRest } from './checks/archive.js';
-import { upgradedCluster } from './host/index.js';
+import { allFinished, type Upgrade } from './state.js';
 
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
 interface Pass {
@@ -44,46 +42,63 @@ const fullStatistics: Pass = {
 };
 
 /**
+ * Collects statistics concurrently with `work`, such as a replica rebuild that takes hours. The full pass ends with
+ * `work`, because {@link refresh} repeats it and reports the statements that fail.
+ */
+export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>): Promise<void> {
+  const finished = new AbortController();
+  // The heartbeat details must remain those of `work`.
+  const ctx = { ...upgrade.ctx, heartbeat: () => undefined };
+  const signal = AbortSignal.any([ctx.signal, finished.signal]);
+  const analyze = async (): Promise<void> => {
+    try {
+      await runPass({ ...upgrade, ctx }, roughStatistics);
+      await runPass({ ...upgrade, ctx: { ...ctx, signal } }, fullStatistics);
+    } catch (error) {
+      if (error !== signal.reason) ctx.warn?.(`Could not collect statistics yet: ${messageOf(error)}`);
+    }
+  };
+  await allFinished([analyze(), work().finally(() => finished.abort())]);
+}
+
+async function runPass(
+  { deps: { sessions }, clusters, ctx }: Upgrade,
+  { goal, query, settings }: Pass,
+): Promise<FollowUp[]> {
+  const primary = await queryPrimary(sessions, clusters.new);
+  const followUps: FollowUp[] = [];
+  for (const database of await listDatabases(primary)) {
+    // The synchronous standbys may not have been rebuilt yet.
+    const session = {
+      name: 'refresh',
+      settings: { ...settings, synchronous_commit: 'local' },
+      progress: () => ({ goal, database }),
+    };
+    const failed = await longSession(databaseOn(sessions, primary, database), ctx, session, (client) =>
+      executeAll(client, query),
+    );
+    if (failed.size > 0)
+      followUps.push({
+        what: `Could not ${goal} in database ${database}: ${listed([...new Set(failed.values())], 3)}`,
+        command: [...failed.keys()].map((statement) => `${statement};`).join(' '),
+      });
+  }
+  return followUps;
+}
+
+/**
  * Updates the statistics and extensions of an upgraded cluster, and verifies WAL archiving. Clients already use the
  * new version, so a statement that fails becomes a task for the operator instead of failing the run.
  */
-export async function refresh(
-  deps: GrowthDependencies,
-  request: InPlaceRequest,
-  ctx: EffectContext,
-): Promise<FollowUp[]> {
-  const { sessions } = deps;
-  const upgraded = upgradedCluster(deps, request);
-  const primary = await queryPrimary(sessions, upgraded);
-  const databases = await listDatabases(primary);
-  const run = async ({ goal, query, settings }: Pass): Promise<FollowUp[]> => {
-    const followUps: FollowUp[] = [];
-    for (const database of databases) {
-      // The synchronous standbys may not have been rebuilt yet.
-      const session = {
-        name: 'refresh',
-        settings: { ...settings, synchronous_commit: 'local' },
-        progress: () => ({ goal, database }),
-      };
-      const failed = await longSession(databaseOn(sessions, primary, database), ctx, session, (client) =>
-        executeAll(client, query),
-      );
-      if (failed.size > 0)
-        followUps.push({
-          what: `Could not ${goal} in database ${database}: ${listed([...new Set(failed.values())], 3)}`,
-          command: [...failed.keys()].map((statement) => `${statement};`).join(' '),
-        });
-    }
-    return followUps;
-  };
-  // The full pass repeats these statements, and reports those that fail again.
-  await run(roughStatistics);
+export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
+  const { deps, clusters, ctx } = upgrade;
+  const primary = await queryPrimary(deps.sessions, clusters.new);
   return [
-    ...(await run(extensions)),
-    ...(await run(fullStatistics)),
+    ...(await runPass(upgrade, extensions)),
+    ...(await runPass(upgrade, fullStatistics)),
     ...(await verifyArchiving(primary, ctx)),
     {
-      what: `Backups from before the upgrade cannot recover later writes, because ${upgraded.name} has a new system identifier (${primary.identity})`,
+      what: `Backups from before the upgrade cannot recover later writes, because ${clusters.new.name} has a new system identifier (${primary.identity})`,
       command: 'take a new full base backup',
     },
   ];

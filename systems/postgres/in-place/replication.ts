@@ -1,4 +1,5 @@
 import { type ClusterSpec, type EffectContext, type NodeId, RollgateError } from '../../../core/index.js';
+import { withOnly } from '../../../core/with-only.js';
 import { waitUntil } from '../../../util/poll.js';
 import { formatRule } from '../growth/synchronous-standbys.js';
 import { filterNodes, ifReachable, isPrimaryServer } from '../server/primary.js';
@@ -13,17 +14,12 @@ import { allFinished, nodeIds, type Upgrade, type UpgradeRecord } from './state.
 
 /* Restores the replication between the nodes that an in-place upgrade has restarted. */
 
-export const onlyNodes = (cluster: ClusterSpec, ids: readonly NodeId[]): ClusterSpec => ({
-  ...cluster,
-  nodes: cluster.nodes.filter(({ id }) => ids.includes(id)),
-});
-
 /** Returns the first of the nodes that is running as a primary. */
 export async function findPrimary(
   { deps, job }: Upgrade,
   ids: readonly NodeId[],
 ): Promise<NodeId | undefined> {
-  const [primary] = await filterNodes(onlyNodes(job.cluster, ids), ({ id }) =>
+  const [primary] = await filterNodes(withOnly(job.cluster, ids), ({ id }) =>
     ifReachable(withUngatedClient({ deps, job }, { id }, isPrimaryServer)),
   );
   return primary;

@@ -10,18 +10,18 @@ import { becomesStreaming, findPrimary, recreateSlots, relaxedRule, writeRule } 
 import {
   hostOf,
   isHostUnreachable,
-  nodeIds,
   type NodeState,
   onAvailable,
   outOfOrder,
   readState,
   recordOnce,
+  replicaIds,
   requireState,
   runUpgradeJob,
   scriptNamed,
   type Upgrade,
 } from './state.js';
-import { readSpare, requestTakeover, vetoTakeover } from './takeover.js';
+import { abandonBeforeFence, readSpare, requestTakeover, resumeFailover, vetoTakeover } from './takeover.js';
 
 const decideScript = scriptNamed('decide-rollback');
 const withdrawScript = scriptNamed('withdraw');
@@ -42,18 +42,21 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
   if (primary === undefined) return observeOutcome(upgrade);
   if (primary !== 'lost') {
     if (!(await decideRollback(upgrade, primary))) return { kind: 'opened' };
-    if (!primary.prepared || primary.resumed) return observeOutcome(upgrade);
+    if (!primary.prepared || primary.resumed) {
+      // While failover is suspended, a supervisor does not restart a primary that has crashed.
+      await resumeFailover(upgrade, 'old', [primary]);
+      return observeOutcome(upgrade);
+    }
   }
 
   // The replicas stop first. With `archive_mode = always`, they would archive the new primary's last WAL segment.
-  const otherIds = nodeIds(upgrade).filter((id) => id !== layout.primary);
-  const others = await onAvailable(upgrade, otherIds, (id) => withdraw(upgrade, id));
+  const others = await onAvailable(upgrade, replicaIds(upgrade), (id) => withdraw(upgrade, id));
   const survivor = await selectSurvivor(
     upgrade,
     primary === 'lost' ? undefined : await withdraw(upgrade, layout.primary),
   );
   const intact = others.filter(({ id, withdrawn }) => id !== survivor.id && withdrawn === 'intact');
-  // An operator may have promoted another node since it was last fenced.
+  // An operator or the supervisor may have promoted a node that is not fenced.
   const promoted = await findPrimary(
     upgrade,
     intact.map(({ id }) => id),
@@ -70,10 +73,15 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
     await recordOnce(survivor, 'relaxed-old', 'yes');
     await writeRule(upgrade, upgrade.clusters.old, survivor.id, rule);
   }
-  return { kind: 'restored', primary: survivor.id };
+  return others.some((node) => node.resumed)
+    ? observeOutcome(upgrade)
+    : { kind: 'restored', primary: survivor.id };
 }
 
-/** Returns the primary's state, or `lost` if its host is unreachable and the spare may take over. */
+/**
+ * Returns the primary's state, `lost` if its host is unreachable and the spare may take over, or `undefined` if the
+ * upgrade does not control the servers.
+ */
 async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | 'lost'> {
   const { job, ctx } = upgrade;
   const deadline = performance.now() + hostLostAfterMs - (ctx.spentMs ?? 0);
@@ -81,8 +89,12 @@ async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | '
     try {
       return await readState(hostOf(upgrade, job.layout.primary));
     } catch (error) {
-      const spare = isHostUnreachable(error) ? await readSpare(upgrade) : undefined;
-      if (!spare?.proven) throw error;
+      if (!isHostUnreachable(error)) throw error;
+      const spare = await readSpare(upgrade);
+      if (!spare?.proven) {
+        if (await abandonBeforeFence(upgrade)) return undefined;
+        throw error;
+      }
       if (spare.promoted) return 'lost';
       if (performance.now() >= deadline) {
         if (await requestTakeover(upgrade)) return 'lost';

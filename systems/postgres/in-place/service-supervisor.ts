@@ -1,4 +1,5 @@
 import { type EffectContext, type NodeId, nodeSpec, RollgateError } from '../../../core/index.js';
+import { withOnly } from '../../../core/with-only.js';
 import type { InPlaceJob } from '../../../core/ports/in-place.js';
 import { waitUntil } from '../../../util/poll.js';
 import { encodeBaseline } from '../growth/baseline.js';
@@ -8,7 +9,7 @@ import { withSlotLimit } from '../growth/with-slot-limit.js';
 import { isPrimaryServer, isUnreachable } from '../server/primary.js';
 import { upgradedCluster } from './host/index.js';
 import { withUngatedClient } from './login-gate.js';
-import { awaitCaughtUp, onlyNodes } from './replication.js';
+import { awaitCaughtUp } from './replication.js';
 import { allFinished } from './state.js';
 import type { Supervisor, Version } from './supervisor.js';
 
@@ -64,7 +65,7 @@ export function createServiceSupervisor(deps: GrowthDependencies): Supervisor {
       });
     },
     async rebuild(job, { node, members, slot }, version, ctx) {
-      const cluster = onlyNodes(clusterOf(job, version), [...members, node]);
+      const cluster = withOnly(clusterOf(job, version), [...members, node]);
       const slots = slot === undefined ? {} : { [node]: slot };
       const joining = { node, before: encodeBaseline({ added: [], becomesSynchronous: false, slots }) };
       await growth.fill(cluster, joining, ctx);

@@ -51,6 +51,8 @@ export interface UpgradeRecord {
   readonly to: string;
   readonly layout: InPlaceLayout;
   readonly oldSystemId: string;
+  /** Whether the primary has subscriptions or the background workers of an extension. */
+  readonly hasWorkers: boolean;
   /** The suffix of directories that are moved aside. */
   readonly suffix: string;
   readonly nodes: Readonly<Record<NodeId, NodeRecord>>;
@@ -58,6 +60,8 @@ export interface UpgradeRecord {
 
 /** The state files of a host, in the order in which they are written. None is removed before the upgrade ends. */
 interface Progress {
+  /** The old WAL directory if it cannot be renamed, as with a mount point. */
+  readonly 'wal-volume'?: string;
   /** On the primary, the system identifier of the empty new cluster. */
   readonly initialized?: string;
   /** The node's `synchronous_standby_names` is overridden, in the new or the old version. */
@@ -84,7 +88,7 @@ interface Progress {
   /** On the spare: it is the old version's primary. */
   readonly promoted?: 'yes';
   readonly unfenced?: 'yes';
-  /** On the primary: failover may be active again, so the planned roles no longer apply. */
+  /** Failover may be active again, so the planned roles no longer apply. Replicas record it for a lost primary. */
   readonly resumed?: 'yes';
   /** The data directory is ready for a base backup. */
   readonly emptied?: 'yes';
@@ -112,6 +116,9 @@ export const hostOf = ({ deps, clusters, ctx }: Upgrade, id: NodeId, version: Ve
 
 export const nodeIds = ({ job }: Upgrade): NodeId[] => job.cluster.nodes.map(({ id }) => id);
 
+export const replicaIds = (upgrade: Upgrade): NodeId[] =>
+  nodeIds(upgrade).filter((id) => id !== upgrade.job.layout.primary);
+
 function parseState(hostCtx: HostContext, output: string): NodeState {
   const files = Object.fromEntries(linesOf(output).map((line) => line.split(/ (.*)/s) as [string, string]));
   const record = JSON.parse(files['record'] ?? '') as UpgradeRecord;
@@ -124,6 +131,10 @@ export async function readState(hostCtx: HostContext): Promise<NodeState | undef
   const output = await runChecked(hostCtx, 'read the state of the upgrade', status);
   return output === '' ? undefined : parseState(hostCtx, output);
 }
+
+/** Returns the states of the nodes on which an upgrade is in progress. */
+export const readStates = async (upgrade: Upgrade, ids = nodeIds(upgrade)): Promise<NodeState[]> =>
+  (await allFinished(ids.map((id) => readState(hostOf(upgrade, id))))).filter((node) => node !== undefined);
 
 export async function requireState(upgrade: Upgrade, id: NodeId): Promise<NodeState> {
   const state = await readState(hostOf(upgrade, id));
@@ -159,8 +170,7 @@ export async function runUpgradeJob(
   script: string,
   ...args: string[]
 ): Promise<string> {
-  // Clients may be paused, so the result is polled frequently.
-  const result = await runCloneJob(node.hostCtx, `${node['work-dir']}/job`, { script, args, pollMs: 100 });
+  const result = await runCloneJob(node.hostCtx, `${node['work-dir']}/job`, { script, args, isUrgent: true });
   if (result.code !== 0) throw hostScriptError(node.id, purpose, result);
   return result.stdout.trim();
 }

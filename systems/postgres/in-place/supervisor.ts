@@ -24,7 +24,10 @@ export interface Supervisor {
   /** Whether the supervisor maintains `synchronous_standby_names`. Otherwise, the upgrade adjusts it temporarily. */
   selectsSynchronousStandbys(job: InPlaceJob): Promise<boolean>;
   suspendFailover(job: InPlaceJob, ctx: EffectContext): Promise<void>;
-  /** Does nothing unless `suspendFailover` is in effect. Nodes that await a rebuild are still stopped. */
+  /**
+   * Does nothing unless `suspendFailover` is in effect. The primary may be down, and nodes that await a rebuild are
+   * still stopped. The caller first records `resumed` on a host, which rejects a superseded worker.
+   */
   resumeFailover(job: InPlaceJob, version: Version, ctx: EffectContext): Promise<void>;
   /** Performs a fast shutdown, and returns when the server has exited. */
   stop(job: InPlaceJob, node: NodeId, version: Version, ctx: EffectContext): Promise<void>;

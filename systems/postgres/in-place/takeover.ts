@@ -1,5 +1,15 @@
 import { exactReplicas } from './fence.js';
-import { allFinished, hostOf, type NodeState, readState, recordOnce, type Upgrade } from './state.js';
+import {
+  allFinished,
+  hostOf,
+  type NodeState,
+  readState,
+  readStates,
+  recordOnce,
+  replicaIds,
+  type Upgrade,
+} from './state.js';
+import type { Version } from './supervisor.js';
 
 /*
  * The decision between the versions is stored on the primary's host. If that host is lost, the spare may take over
@@ -42,4 +52,28 @@ export const readSpare = async (upgrade: Upgrade): Promise<NodeState | undefined
 export async function requestTakeover(upgrade: Upgrade): Promise<boolean> {
   if (!permitsTakeover(upgrade) || !(await readSpare(upgrade))?.proven) return false;
   return (await allFinished(exactReplicas(upgrade).map((id) => vote(upgrade, id, 'granted')))).every(Boolean);
+}
+
+/** Returns the choice of the primary to the supervisor, after recording that on `nodes`. */
+export async function resumeFailover(
+  upgrade: Upgrade,
+  version: Version,
+  nodes: readonly NodeState[],
+): Promise<void> {
+  await allFinished(nodes.map((node) => recordOnce(node, 'resumed', 'yes')));
+  await upgrade.supervisor.resumeFailover(upgrade.job, version, upgrade.ctx);
+}
+
+/**
+ * Gives up the upgrade without the primary's host if no replica has been fenced, and returns whether it did. The new
+ * version cannot start then, because that requires every replica to be fenced, which its decision now prevents.
+ */
+export async function abandonBeforeFence(upgrade: Upgrade): Promise<boolean> {
+  const isUnfenced = (node: NodeState): boolean => !node.moved && node.fenced === undefined;
+  const replicas = await readStates(upgrade, replicaIds(upgrade));
+  if (replicas.length === 0 || !replicas.every(isUnfenced)) return false;
+  const decided = await allFinished(replicas.map((node) => recordOnce(node, 'decision', 'rollback')));
+  if (!decided.every(isUnfenced)) return false;
+  await resumeFailover(upgrade, 'old', decided);
+  return true;
 }

@@ -11,6 +11,8 @@
 operation=$1 job=$2 job_id=$3; shift 3
 running_lock=$job/alive id_file=$job/which exit_code_file=$job/code
 if [ "$operation" != begin ] && [ ! -d "$job" ]; then echo none; exit; fi
+# With a further argument, a poll first waits up to that many seconds for the job to finish.
+if [ "$operation" = look ] && [ $# -gt 0 ]; then (flock -w "$1" 8 8<"$running_lock") 2>/dev/null; fi
 # The control lock on the parent directory serializes concurrent calls of this script.
 exec 9<"${job%/*}/"
 flock -w 15 9 || { echo "timed out waiting for the lock on ${job%/*}" >&2; exit 1; }

@@ -52,8 +52,8 @@ export interface Job extends Script {
    * another release's script, it is awaited instead of restarted. Keep the arguments of such a job stable.
    */
   readonly isIdentifiedByArgs?: boolean;
-  /** The longest pause between two checks for the result. It defaults to 2 seconds. */
-  readonly pollMs?: number;
+  /** Waits for the result on the host, which occupies a shell but adds no polling delay. */
+  readonly isUrgent?: boolean;
 }
 
 /**
@@ -83,7 +83,7 @@ export const runScript = (
  * @throws HOST_UNKNOWN if the job cannot be controlled or has disappeared, such as after a reboot.
  */
 export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Promise<ToolResult> {
-  const { directory, script, args, env, pollMs = 2000 } = job;
+  const { directory, script, args, env, isUrgent } = job;
   const idOf = (text: string): string =>
     createHash('sha256')
       .update(JSON.stringify([ctx.runId, text, args]))
@@ -91,9 +91,9 @@ export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Prom
   const begin = () => controlJob(host, ['begin', directory, idOf(script), script, ...args], ctx, env);
   const awaitResult = (text: string) =>
     poll(
-      () => controlJob(host, ['look', directory, idOf(text)], ctx),
+      () => controlJob(host, ['look', directory, idOf(text), ...(isUrgent ? ['1'] : [])], ctx),
       ({ state }) => state !== 'runs',
-      { pollMs, soon: true, details: () => ({ node: host.node.id, job: directory }) },
+      { pollMs: isUrgent ? 10 : 2000, soon: true, details: () => ({ node: host.node.id, job: directory }) },
       ctx,
     );
   try {

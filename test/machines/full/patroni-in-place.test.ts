@@ -1,11 +1,16 @@
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { onMachine } from '../../../lab/machines/machine.js';
+import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
 import { lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import { callPatroniApi, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
-import { createInPlaceCluster, powerCycle, upgradeTo18 } from '../../../lab/patroni/in-place.js';
+import {
+  createInPlaceCluster,
+  powerCycle,
+  untilRecorded,
+  upgradeTo18,
+} from '../../../lab/patroni/in-place.js';
 import type { ServedCluster } from '../../../lab/scenario/patroni.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { approve, waitForApproval } from '../major.js';
@@ -19,16 +24,28 @@ const settings = {
 };
 const readFiles = () => Promise.all([1, 2, 3].map((machine) => onMachine(machine, `cat ${file}`)));
 
-const setup: ScenarioSetup<ServedCluster> = {
+/** Patroni as `pg_createconfig_patroni` sets it up, with WAL in the root directory of a volume. */
+const debian = {
+  unit: 'patroni@14-patroni',
+  script: `systemctl disable -q patroni; systemctl enable -q patroni@14-patroni; ln -s ${file} /etc/patroni/14-patroni.yml
+    sed -i -e 's/^scope: .*/scope: 14-patroni/' ${file} \\
+      -e '/^bootstrap:/a\\  method: pg_createcluster\\n  pg_createcluster:\\n    command: /usr/share/patroni/pg_createcluster_patroni' \\
+      -e '/^postgresql:/a\\  config_dir: /etc/postgresql/14/patroni\\n  use_unix_socket: true\\n  create_replica_method:\\n    - pg_clonecluster\\n  pg_clonecluster:\\n    command: /usr/share/patroni/pg_clonecluster_patroni'
+    mkdir /wal; install -d -o postgres /srv/disk/wal; mkdir -m 700 /srv/disk/wal/lost+found
+    echo '/srv/disk/wal /wal none bind' >>/etc/fstab; mount /wal
+    sed -i -e 's/ -X stream/& -c fast/' -e 's,^exit .*,mv $DATADIR/pg_wal/* /wal \\&\\& rmdir $DATADIR/pg_wal \\&\\& ln -s /wal $DATADIR/pg_wal,' /usr/share/patroni/*`,
+};
+
+const setup = (variant?: typeof debian): ScenarioSetup<ServedCluster> => ({
   async make(where) {
-    const sample = await createInPlaceCluster(where);
+    const sample = await createInPlaceCluster({ ...where, variant });
     await callPatroniApi('n1', 'config', settings);
     const clients = await startClients({ ...lightLoad, pauseMs: 200 });
     return { ...sample, clients, destroy: () => clients.leave().then(() => sample.destroy()) };
   },
   start: (client, cluster) =>
     client.startInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name, { onFailure: 'rollback' }) }),
-};
+});
 
 async function expectHealthy(sample: ServedCluster, major: number, log: string): Promise<void> {
   await untilCleanedUp(sample);
@@ -41,20 +58,20 @@ async function expectHealthy(sample: ServedCluster, major: number, log: string):
   await expectNoClientErrors(sample.clients, log);
 }
 
-it('upgrades in place under Patroni, which leaves the spare alone after a reboot', async () => {
-  await runOn(setup, {
+it("upgrades in place under Debian's Patroni, which leaves the spare alone after a reboot", async () => {
+  await runOn(setup(debian), {
     async during(context) {
       const { client, cluster, sample } = context;
       await waitForApproval(context, 'cutover');
       await onMachine(2, `chown root ${file}`);
-      await onMachine(3, 'echo PATRONI_POSTGRESQL_BIN_DIR=/usr/lib/postgresql/14/bin >/etc/patroni_env.conf');
+      await onMachine(3, 'echo PATRONI_POSTGRESQL_BIN_DIR=/usr/lib/postgresql/14/bin >/etc/patroni/env.conf');
       const refused = JSON.stringify(
         await client.planInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name) }),
       );
       expect(refused).toContain(`chown postgres ${file}`);
       expect(refused).toContain('PATRONI_UPGRADE_CONFIG');
       await onMachine(2, `chown postgres ${file}`);
-      await onMachine(3, 'rm /etc/patroni_env.conf');
+      await onMachine(3, 'rm /etc/patroni/env.conf');
 
       await approve(context, 'cutover');
       const spare = (await waitForApproval(context, 'accept')).plan?.inPlace?.layout.spare ?? '';
@@ -66,7 +83,7 @@ it('upgrades in place under Patroni, which leaves the spare alone after a reboot
         .poll(async () => (await sample.members()).find(({ name }) => name === spare))
         .toMatchObject({ state: 'stopped', tags: { nostream: true } });
       await expect
-        .poll(() => onMachine(machineOf(spare), 'journalctl -b -u patroni'))
+        .poll(() => onMachine(machineOf(spare), `journalctl -b -u ${debian.unit}`))
         .toContain('system ID is invalid');
       expect(await listFiles()).toBe(before);
       await approve(context, 'accept');
@@ -75,9 +92,14 @@ it('upgrades in place under Patroni, which leaves the spare alone after a reboot
       expect(outcomeOf(state), runLog(state)).toBe('completed');
       await expectHealthy(sample, 18, runLog(state));
       expect(
-        await onMachine(1, "journalctl -u patroni | sed -n '/starting PostgreSQL 18/,$p'"),
+        await onMachine(1, `journalctl -u ${debian.unit} | sed -n '/starting PostgreSQL 18/,$p'`),
       ).not.toContain('"synchronous_standby_names" removed');
-      expect((await readFiles()).join()).not.toMatch(/nostream|create_replica_methods/);
+      expect((await readFiles()).join()).not.toMatch(/nostream|waldir/);
+      for (const text of await readFiles()) expect(text).toContain('create_replica_methods: ["basebackup"]');
+      for (const machine of [1, 2, 3])
+        expect(
+          await onMachine(machine, 'cd /wal; echo * $(readlink /var/lib/postgresql/18/patroni/pg_wal)'),
+        ).toBe('lost+found wal_18 /wal/wal_18');
       expect(
         await runSql(1, 'postgres', 'SELECT slot_name, active FROM pg_replication_slots ORDER BY 1'),
       ).toBe('n2|t\nn3|t');
@@ -96,7 +118,7 @@ it.each([
   'rolls back to the $target under Patroni if $binary fails',
   async ({ target, binary, failure }) => {
     let original: string[] = [];
-    await runOn(setup, {
+    await runOn(setup(target === 'spare' ? debian : undefined), {
       async during(context) {
         await waitForApproval(context, 'cutover');
         original = await readFiles();
@@ -117,6 +139,46 @@ X`,
           state.plan?.inPlace?.layout[target],
         );
         expect(await readFiles()).toEqual(original);
+      },
+    });
+  },
+);
+
+it.each([
+  { moment: 'before', outcome: 'rolled-back' },
+  { moment: 'after', outcome: 'completed' },
+])(
+  'lets Patroni replace a primary whose host is lost just $moment the outage',
+  async ({ moment, outcome }) => {
+    await runOn(setup(), {
+      async during(context) {
+        const { sample } = context;
+        const [converted = ''] =
+          (await waitForApproval(context, 'cutover')).plan?.inPlace?.layout.replicas ?? [];
+        await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 2, retry_timeout: 5 });
+        await approve(context, 'cutover');
+        await expect
+          .poll(() => callPatroniApi(converted, 'config'), { interval: 50, timeout: 120_000 })
+          .toHaveProperty('pause');
+        if (moment === 'after') {
+          await untilRecorded('decision');
+          const confirmed = sample.clients.confirmed();
+          await expect.poll(() => sample.clients.confirmed(), { interval: 10 }).toBeGreaterThan(confirmed);
+        }
+        await cutPower(1);
+        expect(await callPatroniApi(converted, 'config')).toHaveProperty('pause');
+        await expect
+          .poll(async () => (await sample.members()).find(({ role }) => role === 'leader')?.name, {
+            timeout: 240_000,
+          })
+          .toMatch(/n[23]/);
+        await boot(1);
+        if (moment === 'after') await approve(context, 'accept');
+      },
+      async after({ sample }, { state }) {
+        expect(outcomeOf(state), runLog(state)).toBe(outcome);
+        await untilCleanedUp(sample);
+        expect((await sample.clients.finish()).lost).toBe(0);
       },
     });
   },

@@ -96,8 +96,10 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
         await client.rejoin(cluster.name, 'db1');
       },
       after: async ({ client, cluster }, { state }) => {
-        const inPlace = await client.planInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name) });
-        expect(JSON.stringify(inPlace)).toContain('REPMGR_IN_PLACE');
+        const inPlace = upgradeTo18(cluster.name, { accept: ['failover-manager'] });
+        const inPlaceCodes = async () =>
+          (await client.planInPlaceUpgrade({ cluster, inPlace })).refusals.map(({ code }) => code);
+        expect(await inPlaceCodes()).toContain('REPMGR_IN_PLACE');
         expect(outcomeOf(state), runLog(state)).toBe('completed');
         const primary = state.switchovers[0]?.to ?? '';
         expect(await registeredPrimary()).toBe(primary);
@@ -111,6 +113,8 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
         await onMachine(1, asPostgres('repmgr cluster show'));
         await onMachine(Number(primary.slice(2)), `systemctl stop ${unit}`);
         await expect.poll(registeredPrimary, { interval: 1000 }).toMatch(new RegExp(`^(?!${primary})db`));
+        for (const machine of machines) await onMachine(machine, 'systemctl stop repmgrd');
+        expect(await inPlaceCodes()).not.toContain('REPMGR_IN_PLACE');
       },
     },
   );

@@ -67,7 +67,7 @@ describe.concurrent('an in-place major upgrade', () => {
     expect(changes(model)).toBe(allChanges);
     expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
     expect(state.nodes.map((n) => n.version)).toEqual(['2.3', '2.3', '2.3']);
-    expect(renderText(summarize(state))).toMatch(/measured .*predicted[^]*cluster\.yaml/);
+    expect(renderText(summarize(state))).toMatch(/measured .*predicted[^]*1\.kept[^]*cluster\.yaml/);
     expect(renderHtml(summarize(state), state)).toContain('Take a base backup');
     expect(() => buildDowngrade(state)).toThrow('restore a backup');
     expect((await upgraded(model)).plan?.kind).toBe('done');
@@ -116,6 +116,22 @@ describe.concurrent('an in-place major upgrade', () => {
     await run.until('the cluster is down', () => !model.primary);
     await request(run);
     expectRestored(model, await run.result(), outcome);
+  });
+
+  it('neither reports the planned outage as a failure nor cancels the verification at the limit', async () => {
+    const model = new InPlaceModel();
+    let status = '';
+    model.duringVerification = async ({ signal }) => {
+      model.unwritable = [{ since: new Date().toISOString() }];
+      status = statusText(await run.until('the probe stalls', (s) => s.probeStall !== undefined));
+      model.unwritable = [];
+      await delay(20, undefined, { signal });
+    };
+    const run = await harness.upgradeInPlace(model, { cutover: { approval: false, maxWritePause: '10ms' } });
+    const state = await run.result();
+    expectCleanRun(state);
+    expect(state.events.filter(({ kind }) => kind === 'failure')).toEqual([]);
+    expect(status).not.toContain('WRITES BLOCKED');
   });
 
   it('pauses the clients once if the cutover is retried while the cluster is down or already open', async () => {

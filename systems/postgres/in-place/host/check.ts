@@ -1,4 +1,3 @@
-import { dirname } from 'node:path';
 import type { EffectContext, NodeId, Obstacle } from '../../../../core/index.js';
 import type { InPlaceRequest, InPlaceView } from '../../../../core/ports/in-place.js';
 import { loadScript } from '../../../../shell/load-script.js';
@@ -6,7 +5,7 @@ import { taggedValues } from '../../../../shell/output.js';
 import { filterFailing, runChecked } from '../../clone/host-context.js';
 import { inspectConfiguration } from './configuration.js';
 import type { HostDeps } from './definition.js';
-import { bindNode, describeNode, type UpgradeNode } from './locate.js';
+import { bindNode, configDirs, describeNode, type UpgradeNode } from './locate.js';
 
 const pathsScript = loadScript(import.meta.url, './check-paths.sh');
 
@@ -37,10 +36,13 @@ async function checkHost(
   const { host } = bound.old;
   // A host that has services but cannot switch them throws here, and the error names the missing port.
   const needsPort = host.has('majors') || host.lifecycle.usesServiceConfig === true;
-  const obstacles = needsPort ? [...(await host.majors.check(bound.change, ctx))] : [];
-  if (obstacles.some(({ cause }) => cause === 'installer')) return { obstacles, notes: [] };
+  const software = needsPort ? await host.majors.check(bound.change, ctx) : [];
+  if (software.some(({ cause }) => cause === 'installer')) return { obstacles: software, notes: [] };
   const node = { ...bound, ...(await describeNode(bound)) };
-  obstacles.push(...(await layoutObstacles(node)));
+  const layout = await layoutObstacles(node);
+  // The unit of Debian's default cluster stops with its server.
+  const isUnitFreed = layout.some(({ cause }) => cause === 'default-cluster');
+  const obstacles = [...software.filter(({ cause }) => !(isUnitFreed && cause === 'unit-taken')), ...layout];
   const { oldData, newData, newBin } = node.paths;
   const notes =
     oldData === newData
@@ -58,18 +60,15 @@ async function checkHost(
 /** Checks that the directories of the new version are unused, and that both version directories are intact. */
 export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
   const { old, paths, change, startMode } = node;
-  const configDirs = [paths.oldConfigFile, paths.newConfigFile].map((file) =>
-    startMode ? dirname(file) : '',
-  );
   const output = await runChecked(old, 'check the directories of the new version', {
     script: pathsScript,
-    args: [node.stateDir, paths.oldData, paths.retiredData, paths.stagedData, ...configDirs, change.to],
+    args: [node.stateDir, paths.oldData, paths.retiredData, paths.stagedData, ...configDirs(node), change.to],
   });
   const problems: Record<string, readonly [string, string]> = {
     occupied: [
       'already exists, and the upgrade needs that path',
       startMode
-        ? `Run "pg_lsclusters" on the host. If the package created an unused cluster, remove it with "pg_dropcluster --stop ${change.to} NAME". Otherwise, move the directory.`
+        ? `Run "pg_lsclusters" on the host. If that cluster is unused, remove it with "pg_dropcluster --stop ${change.to} NAME". Otherwise, move the directory.`
         : 'Move the directory, or remove it if it is unused.',
     ],
     unwritable: [
@@ -78,7 +77,15 @@ export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
     ],
     'mount-point': [
       'is a mount point, so it cannot be exchanged for the new data directory',
-      'Move the data into a subdirectory of the volume, and update host.dataDir.',
+      'Keep the data in a subdirectory of the volume, as the PostgreSQL manual recommends. To avoid an outage, change one node at a time with "rollgate drain".',
+    ],
+    'inner-mount': [
+      'is a mount point inside the data directory, which the upgrade replaces',
+      'Mount the volume outside the data directory, and replace the mount point with a symbolic link. To avoid an outage, change one node at a time with "rollgate drain".',
+    ],
+    'default-cluster': [
+      `has a PostgreSQL ${change.to} cluster without tables, such as the package creates, and the upgrade needs its name`,
+      'If the cluster is unused, acknowledge this risk. rollgate then stops it, and renames its directories with the suffix .rollgate-unused.',
     ],
     'other-volume': [
       `would not be on the volume of ${paths.oldData}`,
@@ -93,6 +100,7 @@ export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
       subject: path,
       message: `${path} on ${old.id} ${problem}`,
       remedy,
+      ...(cause === 'default-cluster' && { acceptAs: 'empty-cluster' }),
     })),
   );
   return [...obstacles, ...(await releaseObstacles(node))];

@@ -12,7 +12,7 @@ import {
 } from '../../clone/host-context.js';
 import { autoConf } from '../../upgrade/auto-conf.js';
 import { type ConfigLine, isInclude, readConfigLines } from './config-lines.js';
-import type { UpgradeNode } from './locate.js';
+import { configDirs, type UpgradeNode } from './locate.js';
 import { isSwitched } from './switch.js';
 
 /*
@@ -56,9 +56,6 @@ async function findRemoved(node: UpgradeNode, lines: readonly ConfigLine[]): Pro
   const output = (await whyRejected(node, lines))?.toLowerCase() ?? '';
   return lines.filter(({ name }) => output.includes(`unrecognized configuration parameter "${name}"`));
 }
-
-const configDirs = ({ paths, startMode }: UpgradeNode): [string, string] =>
-  startMode ? [dirname(paths.oldConfigFile), dirname(paths.newConfigFile)] : ['', ''];
 
 const isCopied = (node: UpgradeNode, file: string): boolean =>
   [node.paths.oldData, configDirs(node)[0]].some((root) => root !== '' && isBelow(root, file));
@@ -145,7 +142,7 @@ export async function inspectConfiguration(
   );
   if (large.length > 0) {
     notes.push(
-      `${paths.oldData} on ${old.id} contains large files that do not belong to PostgreSQL, such as ${large.slice(0, 3).join(', ')}. They are not copied, so move them before finalization removes the directory.`,
+      `${paths.oldData} on ${old.id} contains large files that do not belong to PostgreSQL, such as ${large.slice(0, 3).join(', ')}. They are not copied to the new data directory.`,
     );
   }
   return { obstacles, notes };

@@ -34,8 +34,7 @@ copy_directory() {
 
 owner=$(id -u)
 [ -d "$staged_data" ] || mkdir -m 700 "$staged_data" || exit
-# The files from initdb would be misleading if the real ones are located elsewhere.
-rm -f "$staged_data/postgresql.conf" "$staged_data/pg_hba.conf" "$staged_data/pg_ident.conf" || exit
+[ ! -e "$staged_data/PG_VERSION" ] || fail "$staged_data belongs to another cluster"
 copy_directory "$old_data" "$staged_data"
 [ -n "$new_config" ] || exit 0
 umask 022

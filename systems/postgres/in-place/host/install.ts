@@ -2,11 +2,13 @@ import { type EffectContext, RollgateError } from '../../../../core/index.js';
 import type { InPlaceRequest } from '../../../../core/ports/in-place.js';
 import { loadScript } from '../../../../shell/load-script.js';
 import { changeHost, runChecked } from '../../clone/host-context.js';
+import { allFinished } from '../state.js';
 import { layoutObstacles } from './check.js';
 import { checkConfiguration } from './configuration.js';
 import type { HostDeps } from './definition.js';
-import { bindNode, describeNode, readRecord } from './locate.js';
+import { bindNode, configDirs, describeNode, readRecord } from './locate.js';
 
+const moveDefaultScript = loadScript(import.meta.url, './move-default-cluster.sh');
 const recordScript = loadScript(import.meta.url, './record.sh');
 
 /** Installs the same release of the new version on every host, and checks that it accepts the configuration. */
@@ -16,10 +18,7 @@ export async function installNewVersion(
   ctx: EffectContext,
 ): Promise<void> {
   const { nodes } = request.cluster;
-  const installations = nodes.map(({ id }) => installOn(deps, request, id, ctx));
-  // A rollback must not start while another host is still installing.
-  await Promise.allSettled(installations);
-  const versions = await Promise.all(installations);
+  const versions = await allFinished(nodes.map(({ id }) => installOn(deps, request, id, ctx)));
   if (versions.every((version) => version === versions[0] && version.split('.')[0] === request.to)) return;
   throw new RollgateError(
     'HOST_INSTALL_FAILED',
@@ -36,8 +35,13 @@ async function installOn(...input: Parameters<typeof bindNode>): Promise<string>
   if (record?.runId !== old.ctx.runId) {
     if (old.host.has('majors')) await old.host.majors.install(change, old.ctx);
     record = await describeNode(bound);
-    const [blocker] = await layoutObstacles({ ...bound, ...record });
+    const obstacles = await layoutObstacles({ ...bound, ...record });
+    const blocker = obstacles.find(({ cause }) => cause !== 'default-cluster');
     if (blocker) throw new RollgateError('HOST_INSTALL_FAILED', blocker.message, blocker.remedy);
+    if (obstacles.length > 0) {
+      const args = [configDirs(record)[1], change.to];
+      await changeHost(old, 'move the empty cluster aside', { script: moveDefaultScript, args });
+    }
     await changeHost(old, 'record the paths of the upgrade', {
       script: recordScript,
       args: [stateDir, JSON.stringify(record), record.paths.stagedData],

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { z } from 'zod';
 import { type EffectContext, type LaunchSpec, type NodeId, nodeSpec } from '../../../../core/index.js';
 import { declaredRelease } from '../../../../core/plan/major-artifact.js';
@@ -62,6 +63,10 @@ interface BoundNode {
 }
 
 export type UpgradeNode = BoundNode & HostRecord;
+
+/** Returns the old and new configuration directories of Debian's layout, or otherwise empty strings. */
+export const configDirs = ({ paths, startMode }: HostRecord): [string, string] =>
+  startMode ? [dirname(paths.oldConfigFile), dirname(paths.newConfigFile)] : ['', ''];
 
 export function bindNode(deps: HostDeps, request: InPlaceRequest, id: NodeId, ctx: EffectContext): BoundNode {
   const upgraded = upgradedCluster(deps, request);

@@ -1,7 +1,6 @@
-import { dirname } from 'node:path';
 import { loadScript } from '../../../../shell/load-script.js';
 import { changeHost, readHostText } from '../../clone/host-context.js';
-import { readRecord, type UpgradeNode } from './locate.js';
+import { configDirs, readRecord, type UpgradeNode } from './locate.js';
 
 /* Selects the version that a node's service starts, on request and at boot. */
 
@@ -69,6 +68,6 @@ export async function discardHost(node: UpgradeNode): Promise<void> {
   await startAtBoot(node, 'old');
   await changeHost(node.old, 'remove the configuration of the new version', {
     script: discardScript,
-    args: [node.stateDir, node.startMode ? dirname(node.paths.newConfigFile) : ''],
+    args: [node.stateDir, configDirs(node)[1]],
   });
 }

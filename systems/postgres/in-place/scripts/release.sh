@@ -5,9 +5,9 @@
 # shellcheck disable=SC2154
 . ./work.sh
 if has record; then
-  if [ "$1" = new ]; then remove_placeholder "$retired_data"; else remove_placeholder "$staged_data"; fi
+  if [ "$1" = new ]; then remove_placeholder "$retired_data"; rm -rf "$host_state_dir"; else remove_placeholder "$staged_data"; fi
   if [ -e "$fenced_dir/global/pg_control" ]; then mv "$fenced_dir/global/pg_control" "$fenced_dir/global/pg_control.old" || exit; fi
-  if [ -d "$fenced_dir" ]; then move_directory "$fenced_dir" "$old_data.$2"; printf %s "$old_data.$2"; fi
+  if [ -d "$fenced_dir" ]; then move_directory "$fenced_dir" "$old_data.$2"; fi
 fi
 # The rename removes all state files at once.
 if [ -d "$work_dir" ]; then rm -rf "$work_dir.removed"; move_directory "$work_dir" "$work_dir.removed"; fi

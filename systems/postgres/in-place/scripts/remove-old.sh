@@ -8,10 +8,13 @@
 has fenced || fail 'the old data was never fenced'
 [ -d "$fenced_dir" ] || exit 0
 cd "$fenced_dir" || exit
+if server_pid "$fenced_dir" >/dev/null || { [ "$role" = replica ] && [ -e global/pg_control ] && [ ! -e standby.signal ]; }; then
+  fail "$fenced_dir is running or was promoted, so it may contain other writes. Stop its server and move the directory away"
+fi
 if old_wal=$(readlink -e pg_wal); then
   find "$old_wal" -mindepth 1 -maxdepth 1 -regextype posix-extended \
     -regex '.*/([0-9A-F]{8,24}(\.[^/]*)?|archive_status|summaries|RECOVERY[A-Z]+|xlogtemp\.[0-9]+)' -exec rm -rf {} + || exit
-  rmdir --ignore-fail-on-non-empty "$old_wal" || exit
+  has wal-volume || rmdir --ignore-fail-on-non-empty "$old_wal" || exit
 fi
 for link in pg_tblspc/*; do
   directory=$(readlink -e "$link") || continue

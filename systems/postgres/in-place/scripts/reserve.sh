@@ -8,7 +8,11 @@ eval "$VARIABLES"
 . ./work.sh
 lock_state
 if has record; then exit 0; fi
-if [ -L "$old_data/pg_wal" ]; then old_wal=$(readlink -m "$old_data/pg_wal"); new_wal=${old_wal%"_$from"}_$to; fi
+if [ -L "$old_data/pg_wal" ]; then
+  old_wal=$(readlink -m "$old_data/pg_wal"); new_wal=${old_wal%"_$from"}_$to
+  # If the directory cannot be renamed, the new WAL goes into a subdirectory, which the old version ignores.
+  if mountpoint -q "$old_wal" || [ ! -w "${old_wal%/*}/" ]; then new_wal=$old_wal/wal_$to; record wal-volume "$old_wal"; fi
+fi
 for path in "$fenced_dir" "$build_dir" ${new_wal:+"$new_wal"} "$old_data"/pg_tblspc/*/"PG_${to}_"*; do
   if [ -e "$path" ]; then rm -r "$work_dir"; fail "$path already exists"; fi
 done

@@ -7,6 +7,7 @@
 . ../../clone/config-files.sh
 lock_state
 ! has emptied || fail 'the rebuild has already started'
-if [ "$1" = old ]; then source=$fenced_dir target=$old_data; else source=$work_dir/config target=$new_data; fi
+if [ "$1" = old ]; then source=$fenced_dir target=$old_data major=$from; else source=$work_dir/config target=$new_data major=$to; fi
 remove_placeholder "$target"; cp -a "$work_dir/links" "$target" && cd "$source" || exit
+if has wal-volume; then ln -sfn "$(read_state "$state/wal-volume")/wal_$major" "$target/pg_wal" || exit; fi
 find_config_files -exec cp -a --parents -t "$target" {} + && cat >>"$target/postgresql.auto.conf" && printf %s "$fenced_dir"

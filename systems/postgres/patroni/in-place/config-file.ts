@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { z } from 'zod';
 import { RollgateError } from '../../../../core/index.js';
 import { loadScript } from '../../../../shell/load-script.js';
 import { changeHost, type HostContext, runUnchecked, summarizeStderr } from '../../clone/host-context.js';
@@ -15,6 +16,8 @@ const script = loadScript(import.meta.url, './config-file.sh');
 export interface ConfigState {
   readonly version: Version;
   readonly role: 'member' | 'detached' | 'cloning';
+  /** The separate WAL directory of a node that is cloning. */
+  readonly walDir?: string | undefined;
 }
 
 /** Returns the keys of the `postgresql` section that select the new version. */
@@ -24,9 +27,26 @@ export const newPaths = ({ paths, new: upgraded }: UpgradeNode, config: PatroniC
   ...(config.setting('postgresql.config_dir') && { config_dir: posix.dirname(paths.newConfigFile) }),
 });
 
-function overridesFor(node: UpgradeNode, config: PatroniConfig, { version, role }: ConfigState): Overrides {
+/** Patroni accepts the options of `pg_basebackup` as a list or as a mapping. */
+const withWalDir = (options: unknown, waldir: string): unknown =>
+  Array.isArray(options)
+    ? [...(options as unknown[]).filter((option) => !('waldir' in Object(option))), { waldir }]
+    : { ...(options as object | undefined), waldir };
+
+function overridesFor(
+  node: UpgradeNode,
+  config: PatroniConfig,
+  { version, role, walDir }: ConfigState,
+): Overrides {
+  // Debian's `pg_clonecluster` method takes the major version from the scope, which does not change.
+  const methods = z.array(z.string()).catch([]).parse(config.value('postgresql.create_replica_method'));
   const postgresql = {
     ...(version === 'new' && newPaths(node, config)),
+    ...(version === 'new' &&
+      methods.includes('pg_clonecluster') && {
+        create_replica_methods: methods.map((name) => (name === 'pg_clonecluster' ? 'basebackup' : name)),
+      }),
+    ...(walDir !== undefined && { basebackup: withWalDir(config.value('postgresql.basebackup'), walDir) }),
     // Another method, such as pgBackRest, could restore a backup of the wrong version.
     ...(role === 'cloning' && { create_replica_methods: ['basebackup'] }),
   };

@@ -1,6 +1,6 @@
 import { type ClusterSpec, type EffectContext, type NodeId, RollgateError } from '../../../../core/index.js';
 import { sleep } from '../../../../util/poll.js';
-import { ifReachable, locatePrimary } from '../../server/primary.js';
+import { filterNodes, ifReachable, isPrimaryServer } from '../../server/primary.js';
 import { patchConfig, readDynamicConfig } from '../dynamic-config.js';
 import { loopGraceMs } from '../maintenance.js';
 import { controlMember, type Dependencies } from './member.js';
@@ -46,10 +46,12 @@ export async function resumeFailover(
 ): Promise<void> {
   const { client, sessions } = deps;
   if (!(await readDynamicConfig(client, cluster)).rollgate_upgrade) return;
-  // Patroni would demote a primary that does not hold the leader lock.
-  const primary = controlMember(deps, cluster, (await locatePrimary(sessions, cluster)).node, ctx);
-  await primary.waitFor('acquire the leader lock', primary.hasLeaderLock);
-  await primary.host.lock.claim(ctx);
+  const primaries = await filterNodes(cluster, ({ id }) =>
+    ifReachable(sessions.withClient(cluster, id, isPrimaryServer)),
+  );
+  // Patroni would demote a primary that does not hold the leader lock. Without a primary, it starts or elects one.
+  for (const primary of primaries.map((id) => controlMember(deps, cluster, id, ctx)))
+    await primary.waitFor('acquire the leader lock', primary.hasLeaderLock);
   await patchConfig(client, cluster, { pause: null, rollgate_upgrade: null });
   await Promise.all(cluster.nodes.map(({ id }) => ifReachable(controlMember(deps, cluster, id, ctx).wake())));
 }

@@ -1,10 +1,12 @@
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import type { InPlaceJob } from '../../../../core/ports/in-place.js';
+import { withOnly } from '../../../../core/with-only.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { runUnchecked } from '../../clone/host-context.js';
 import { dropSlot, reserveSlot } from '../../clone/slot.js';
-import { killBaseBackups } from '../../growth/directory.js';
+import { inspectDiskLayout, killBaseBackups } from '../../growth/directory.js';
 import { locateNode, upgradedCluster } from '../../in-place/host/index.js';
+import { allFinished } from '../../in-place/state.js';
 import type { Supervisor, Version } from '../../in-place/supervisor.js';
 import { ifReachable, locatePrimary } from '../../server/primary.js';
 import { readDynamicConfig } from '../dynamic-config.js';
@@ -51,18 +53,17 @@ export function createPatroniSupervisor(deps: Dependencies): Supervisor {
         const config = await configure(job, id, state, ctx);
         if (id === nodes[0]) await setSystemIdentifier(member, config, systemId);
       });
-      // A rollback must not overlap with changes that are still in progress.
-      await Promise.allSettled(switching);
-      await Promise.all(switching);
+      await allFinished(switching);
     },
 
     async rebuild(job, { node, members, slot }, version, ctx) {
-      const all = clusterOf(job, version);
-      const cluster = { ...all, nodes: all.nodes.filter(({ id }) => id === node || members.includes(id)) };
+      const cluster = withOnly(clusterOf(job, version), [...members, node]);
       const member = controlMember(deps, cluster, node, ctx);
       const isCloning = (await readState(deps.client, cluster, node)) === 'creating replica';
       if (!isCloning && !(await member.isServerRunning())) {
-        await configure(job, node, { version, role: 'cloning' }, ctx);
+        const { directories } = await inspectDiskLayout(member, []);
+        const walDir = directories.find(({ link }) => link === 'pg_wal')?.path;
+        await configure(job, node, { version, role: 'cloning', walDir }, ctx);
         await member.stopPatroni('active');
         await killBaseBackups(member);
         const primary = await locatePrimary(deps.sessions, cluster);

@@ -52,19 +52,30 @@ export async function repmgrObstacles(
   ];
 }
 
-/** Blocks an in-place major upgrade, which neither pauses repmgrd nor changes the paths in `repmgr.conf`. */
+/** An in-place major upgrade needs repmgrd to be stopped, because its pause does not carry over to the new version. */
 export async function repmgrInPlaceObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const ids = cluster.nodes.map(({ id }) => id);
+  const queryDaemon = async (id: NodeId) => {
+    const repmgr = await findRepmgr(sessions, cluster, id);
+    return repmgr && readDaemon(sessions, repmgr, id);
+  };
   // Another check reports unreachable nodes.
-  const found = await Promise.all(ids.map((id) => ifReachable(findRepmgr(sessions, cluster, id))));
-  if (!found.some(Boolean)) return [];
+  const daemons = await Promise.all(cluster.nodes.map(({ id }) => ifReachable(queryDaemon(id))));
+  if (!daemons.some(Boolean)) return [];
+  const running = daemons.flatMap((daemon) => (daemon?.running ? daemon.node : []));
   return [
-    {
-      code: 'REPMGR_IN_PLACE',
-      message: `repmgr manages ${cluster.name} and could promote a replica while pg_upgrade runs`,
-      remedy:
-        'Stop repmgrd on every node, remove repmgr from shared_preload_libraries, and drop the repmgr extension. Register the nodes again after the upgrade.',
-    },
+    running.length > 0
+      ? {
+          code: 'REPMGR_IN_PLACE',
+          message: `repmgrd is running on ${running.join(', ')}, and could promote a replica while pg_upgrade runs`,
+          remedy: 'Stop and disable repmgrd on every node until the upgrade is finalized.',
+        }
+      : {
+          code: 'REPMGR_IN_PLACE',
+          message: `repmgr manages ${cluster.name}, and an in-place upgrade updates neither repmgr.conf nor repmgr.nodes`,
+          remedy:
+            'Keep repmgrd disabled during the run. Afterward, update data_directory, pg_bindir and the commands in repmgr.conf, check "repmgr cluster show", and start repmgrd.',
+          acceptAs: 'failover-manager',
+        },
   ];
 }
 

@@ -153,10 +153,14 @@ test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any add
   expect(found('db-1:5432', { isMajorUpgrade: true })).toEqual(['ROUTER_BETWEEN']);
 });
 
-test('reports a risk if query_wait_timeout is shorter than a planned outage', () => {
-  expect(blockers([], false, 120_001)).toMatchObject([
+test.each([
+  ['query_wait_timeout', 30_000],
+  ['query_timeout', 30_000],
+  ['client_login_timeout', 60_000],
+])('reports a risk if %s is too short for a planned outage', (name, longestMs) => {
+  expect(blockers([`config ${name} 60`], false, longestMs + 1)).toMatchObject([
     { code: 'ROUTER_IMPATIENT', acceptAs: 'router-wait-timeout' },
   ]);
-  expect(blockers([], false, 120_000)).toEqual([]);
-  expect(blockers(['config query_wait_timeout 0'], false, 120_001)).toEqual([]);
+  expect(blockers([`config ${name} 60`], false, longestMs)).toEqual([]);
+  expect(blockers([`config ${name} 0`], false, longestMs + 1)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { scriptNamed } from '../../../../systems/postgres/in-place/state.js';
@@ -156,9 +156,22 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
       expect(fails('primary', name), name).toBe(true);
 
     run('primary', 'remove-old', ['kept']);
-    expect(readdirSync(run('primary', 'release', ['new', 'kept']))).toEqual(['backup.sql']);
-    expect(readdirSync(at('primary'))).toEqual(['14.kept', '18', 'space']);
+    run('primary', 'release', ['new', 'rollgate-20260101T000000Z']);
+    expect(readdirSync(run('primary', 'retained'))).toEqual(['backup.sql']);
+    expect(readdirSync(at('primary'))).toEqual(['14.rollgate-20260101T000000Z', '18', 'space']);
     expect(readdirSync(at('primary/space'))).toEqual(['PG_18_1']);
+  });
+
+  it('keeps the old data of a promoted spare, and rebuilds WAL in a subdirectory of its volume', () => {
+    stub.stand('mountpoint');
+    prepare('replica');
+    run('replica', 'fence');
+    expect(fails('replica', 'remove-old')).toBe(true);
+    stub.write('replica/14.rollgate-fenced/standby.signal', '');
+    run('replica', 'remove-old');
+    run('replica', 'stage-rebuild', ['new']);
+    expect(readdirSync(at('replica/wal'))).toEqual([]);
+    expect(readlinkSync(at('replica/18/pg_wal'))).toBe(at('replica/wal/wal_18'));
   });
 
   it('restores linked files if the new version could not start, and then rejects the conversion', () => {

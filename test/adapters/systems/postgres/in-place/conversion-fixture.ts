@@ -124,7 +124,7 @@ export async function conversionFixture(
     leftovers: () =>
       ids.flatMap((id) =>
         readdirSync(dirname(dataOf(id)))
-          .filter((name) => /\.rollgate-(?!host|token|mode)/.test(name))
+          .filter((name) => /\.rollgate-(?!token|mode)/.test(name))
           .map((name) => `${id}/${name.replace(/\d{8}T\d{6}Z/, 'TIME')}`),
       ),
   };

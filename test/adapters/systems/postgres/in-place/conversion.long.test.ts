@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { errorCode } from '../../../../../util/errors.js';
 import { until } from '../fixture.js';
@@ -66,7 +67,10 @@ test('link mode preserves tablespaces, WAL directories, unlogged tables, slots a
   await expect(f.run('discard')).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
   expect(existsSync(`${f.dataOf('pg-3')}.rollgate-fenced/global/pg_control`)).toBe(true);
 
-  await f.run('finalize', 'finalize');
+  await f.run('finalize');
+  expect(await facet.finalize(job, ctx)).toMatchObject([
+    { what: expect.stringContaining(`${f.dataOf('pg-1')}.rollgate-2`) as unknown },
+  ]);
   await f.expectServing(18);
   expect(await f.value('pg-1', 'SHOW synchronous_standby_names')).toBe(synchronous);
   expect(await facet.rollBack(job, ctx)).toEqual({ kind: 'opened' });
@@ -102,7 +106,17 @@ test('copy mode converts a cascading replica and rebuilds a delayed one, even if
   await f.run('prepare', 'convert', 'open');
   await f.expectServing(14, 'pg-1', ['pg-1', 'pg-2', 'pg-3']);
   expect((await real.status('pg-4')).kind).toBe('stopped');
-  await f.run('restoreRedundancy', 'restoreRedundancy');
+  const slowRebuild = f.intercepted(async (_, call, proceed) => {
+    const analyzed = "SELECT analyze_count > 1 FROM pg_stat_user_tables WHERE relname = 't'";
+    if (call.includes('pg_basebackup'))
+      await until(
+        'both passes have analyzed the table',
+        async () => (await f.value('pg-1', analyzed)) === true,
+      );
+    return proceed();
+  });
+  await slowRebuild.restoreRedundancy(f.job, f.ctx);
+  await f.run('restoreRedundancy');
   await real.streaming('pg-2', ['pg-3', 'pg-4']);
   expect(await f.value('pg-4', 'SHOW recovery_min_apply_delay')).toBe('1h');
   expect(await f.value('pg-1', slotNames)).toBe('pg_2');
@@ -162,6 +176,28 @@ test('a single node recovers from crashes before and during pg_upgrade, and cann
   await f.run('open', 'restoreRedundancy', 'finalize');
   await f.expectServing(18);
   expect(await f.value('pg-1', 'SHOW data_checksums')).toBe('off');
+}, 240_000);
+
+test('a subscription acknowledges nothing until the new version is opened', async () => {
+  const f = await conversionFixture({ mode: 'copy', replicas: ['pg-2'] }, { nodes: 2, version: '17.10' });
+  const publisher = await conversionFixture({ mode: 'copy', replicas: [] }, { nodes: 1, synchronous: null });
+  await publisher.configure('pg-1', { wal_level: 'logical' });
+  for (const { real } of [f, publisher]) await real.sql('pg-1', 'CREATE TABLE public.events (n int)');
+  await publisher.real.sql('pg-1', 'CREATE PUBLICATION p FOR TABLE public.events');
+  const { host, port, user, password, database } = publisher.real.sample.connection('pg-1');
+  await f.real.sql(
+    'pg-1',
+    `CREATE SUBSCRIPTION s CONNECTION 'host=${host} port=${port} user=${user} dbname=${database} password=${password}' PUBLICATION p WITH (copy_data = false)`,
+  );
+  await f.run('prepare', 'convert');
+  await publisher.real.sql('pg-1', 'INSERT INTO public.events VALUES (1)');
+  await delay(1000);
+  expect(await publisher.value('pg-1', 'SELECT active FROM pg_replication_slots')).toBe(false);
+  // The limit of the pause no longer applies to converted data.
+  await f.facet.convert(f.job, f.ctx, AbortSignal.abort());
+  await f.withCrashes((facet) => facet.open(f.job, f.ctx));
+  await f.expectServing(18);
+  await until('the row arrives', async () => (await f.value('pg-2', 'TABLE public.events')) === 1);
 }, 240_000);
 
 test('the plan rejects overrides of the login gate, and a WAL link into the data directory', async () => {

@@ -25,7 +25,8 @@ test('the primary returns after any failure before the new version has started',
   // The conversion has not begun.
   const before = await real.status('pg-1');
   await f.run('prepare');
-  await rollBack();
+  await expect(facet.convert(job, ctx, AbortSignal.abort())).rejects.toMatchObject({ name: 'AbortError' });
+  await rollBack(f.without('pg-1'));
   expect(await real.status('pg-1')).toEqual(before);
 
   // The spare does not reach the shutdown checkpoint.

@@ -1,4 +1,13 @@
-import { chmodSync, existsSync, readdirSync, readlinkSync, renameSync, statSync, symlinkSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { bindHost, ClusterSpec, type EffectContext } from '../../../../../core/index.js';
 import { createInstalledHost } from '../../../../../hosts/installed/host.js';
@@ -155,6 +164,19 @@ it('neither overwrites nor removes a cluster that was created after the plan', a
   expect(stub.read(`${newEtc}/postgresql.conf`)).toBe('other');
 });
 
+it("moves Debian's default cluster aside, unless it has a table", async () => {
+  const request = createNode('17/main', oldEtc, '');
+  stub.write(`${newEtc}/postgresql.conf`, `data_directory = '${at('18/main')}' # comment\n`);
+  for (const name of ['PG_VERSION', 'base/5/1259', 'pg_tblspc/.keep']) stub.write(`18/main/${name}`, '18');
+  const table = stub.write('18/main/base/5/16384', '');
+  await expect(install(request)).rejects.toMatchObject({ code: 'HOST_INSTALL_FAILED' });
+  rmSync(table);
+  expect((await checkHosts(deps, request, ctx)).obstacles).toMatchObject([{ acceptAs: 'empty-cluster' }]);
+  await install(request);
+  for (const parent of ['18', 'etc/postgresql/18'])
+    expect(readdirSync(at(parent))).toEqual(['main.rollgate-unused']);
+});
+
 it('reports occupied paths, other volumes, and settings that cannot be migrated', async () => {
   const request = createNode(
     '17/main',
@@ -162,9 +184,12 @@ it('reports occupied paths, other volumes, and settings that cannot be migrated'
     `include '${stub.write('shared.conf', 'gone = 1')}'\nx = invalid`,
   );
   stub.write(`${newEtc}/postgresql.conf`, '');
+  stub.stand('findmnt', `printf '%s\\n' / ${at('17/main/pg_wal')} ${at('18/main')}`);
   stub.stand('df', 'echo; case $2 in */17/*) echo 1% /volume ;; *) echo 1% / ;; esac');
   expect((await checkHosts(deps, request, ctx)).obstacles).toMatchObject([
     { code: 'HOST_MAJOR_LAYOUT', cause: 'occupied', subject: at(newEtc) },
+    { code: 'HOST_MAJOR_LAYOUT', cause: 'mount-point' },
+    { code: 'HOST_MAJOR_LAYOUT', cause: 'inner-mount' },
     { code: 'HOST_MAJOR_LAYOUT', cause: 'other-volume' },
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'shared-file', subject: 'gone' },
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'value' },

@@ -1,0 +1,9 @@
+# Usage: retained.sh DATA_DIRECTORY
+#
+# Prints the directories that release.sh has kept, and their WAL and tablespace directories if a rebuild has moved
+# those aside. Read-only.
+for kept in "$(readlink -m "$1")".rollgate-????????T??????Z; do
+  for path in "$kept" "$kept/pg_wal" "$kept"/pg_tblspc/*; do
+    case $(readlink -e "$path") in *".${kept##*.}") readlink -e "$path" ;; esac
+  done
+done
