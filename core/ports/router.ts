@@ -25,7 +25,7 @@ export interface Router {
    *
    * @param migrates Whether the run is a major upgrade. In that case, `cluster` contains the nodes of both
    * the source and target clusters.
-   * @param outageMs How long clients may be paused, if the run stops all nodes.
+   * @param outageMs The limit of the pause, without a rollback, if the run stops all nodes.
    */
   obstacles?(
     cluster: ClusterSpec,

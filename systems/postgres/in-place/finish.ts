@@ -15,7 +15,6 @@ import {
   hostOf,
   isHostUnreachable,
   nodeIds,
-  type NodeState,
   outOfOrder,
   readState,
   readStates,

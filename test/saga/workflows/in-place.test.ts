@@ -130,7 +130,7 @@ describe.concurrent('an in-place major upgrade', () => {
     const run = await harness.upgradeInPlace(model, { cutover: { approval: false, maxWritePause: '10ms' } });
     const state = await run.result();
     expectCleanRun(state);
-    expect(state.events.filter(({ kind }) => kind === 'failure')).toEqual([]);
+    expect(state.timeline.filter(({ kind }) => kind === 'failure')).toEqual([]);
     expect(status).not.toContain('WRITES BLOCKED');
   });
 

@@ -147,7 +147,7 @@ test('an upgrade survives a worker crash after every host operation, and the res
   expect(errors).not.toContain('committed');
   await real.kill('pg-1', 'SIGQUIT');
   for (const step of ['open', 'restoreRedundancy', 'finalize'] as const)
-    await f.withCrashes((facet) => facet[step](job, ctx));
+    await f.withCrashes<unknown>((facet) => facet[step](job, ctx));
   await f.expectServing(18);
   expect(f.leftovers()).toEqual([]);
 }, 400_000);
