@@ -50,8 +50,8 @@ ls "$LAB"/repo/patroni_*.deb >/dev/null 2>&1 ||
 # The test machines cannot reach Debian's mirrors, so download these packages in advance.
 ls "$LAB"/repo/dpkg-repack_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libdpkg-perl dpkg-repack) >&2 ||
   fail 'apt-get could not download dpkg-repack'
-ls "$LAB"/repo/rsync_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libpopt0 rsync) >&2 ||
-  fail 'apt-get could not download rsync'
+ls "$LAB"/repo/zstd_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libpopt0 rsync zstd) >&2 ||
+  fail 'apt-get could not download rsync and zstd'
 # Debian builds repmgr only for its own PostgreSQL version.
 [ -d "$LAB/repmgr" ] || (mkdir -p "$LAB/repmgr.partial" && cd "$LAB/repmgr.partial" &&
   apt-get download -q postgresql-15 postgresql-client-15 postgresql-15-repmgr libicu72 libxml2 && mv "$PWD" "$LAB/repmgr") >&2 ||

@@ -27,7 +27,10 @@ export async function createInPlaceCluster(where: PatroniClusterOptions): Promis
       const rules =
         sudoers('rollgate', settings, artifacts) +
         majorSudoers('rollgate', settings, { to: '18', artifacts, isSupervised: true });
-      return onMachine(machineOf(id), `chown postgres /etc/patroni/config.yml\n${grantAccessScript(rules)}`);
+      return onMachine(
+        machineOf(id),
+        `dpkg -i /srv/repo/zstd_*.deb; chown postgres /etc/patroni/config.yml\n${grantAccessScript(rules)}`,
+      );
     }),
   );
   return {

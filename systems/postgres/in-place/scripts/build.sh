@@ -20,7 +20,13 @@ run_initdb() {
   record initialized "$(control_value "$new_bin" "$build_dir" 'Database system identifier')"
 }
 
-sync_build() { "$new_bin/initdb" --sync-only --pgdata "$build_dir" >/dev/null; }
+# Concurrent fsync calls share their disk flushes, so this is several times faster than `initdb --sync-only`. The
+# `sync` of uutils would flush every file system instead.
+sync_build() (
+  case $(sync --version) in *uutils*) exec "$new_bin/initdb" --sync-only --pgdata "$build_dir" >/dev/null ;; esac
+  cd "$build_dir" && find -L . -path './pg_tblspc/*/*' ! -path "./pg_tblspc/*/PG_${to}_*" -prune -o -print0 >"$work_dir/unsynced" || exit
+  xargs -0 -P 16 -n 80 sync <"$work_dir/unsynced" && flush .. ${new_wal:+"${new_wal%/*}/"}
+)
 
 # `pack NAME TAR_ARGUMENT...` and `unpack NAME` handle the archives that the worker relays. The compressor's checksum
 # detects a damaged archive. `-P` permits extraction through the WAL and tablespace links.

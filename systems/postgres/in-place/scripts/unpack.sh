@@ -9,7 +9,7 @@ require_decision none
 if has converted; then exit 0; fi
 remove_build
 for directory in "$build_dir" "${new_wal:-$build_dir/pg_wal}"; do mkdir "$directory" && chmod --reference="$fenced_dir" "$directory" || exit; done
-if [ -n "$new_wal" ]; then ln -s "$new_wal" "$build_dir/pg_wal" && flush "${new_wal%/*}/" || exit; fi
+if [ -n "$new_wal" ]; then ln -s "$new_wal" "$build_dir/pg_wal" || exit; fi
 cp -a "$work_dir/links/pg_tblspc" "$build_dir/" && : >"$build_dir/standby.signal" || exit
 unpack catalog.tar
 
