@@ -68,7 +68,7 @@ it("upgrades in place under Debian's Patroni, which leaves the spare alone after
       const refused = JSON.stringify(
         await client.planInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name) }),
       );
-      expect(refused).toContain(`chown postgres ${file}`);
+      expect(refused).toContain('chown postgres /etc/patroni/14-patroni.yml');
       expect(refused).toContain('PATRONI_UPGRADE_CONFIG');
       await onMachine(2, `chown postgres ${file}`);
       await onMachine(3, 'rm /etc/patroni/env.conf');
