@@ -32,7 +32,7 @@ export function alterEachTable(
         FOR pending IN ${pending} LOOP
           BEGIN
             EXECUTE pending.statement;
-          EXCEPTION WHEN lock_not_available OR deadlock_detected THEN NULL;
+          EXCEPTION WHEN lock_not_available OR deadlock_detected OR undefined_table THEN NULL;
           END;
           COMMIT;
         END LOOP;

@@ -89,7 +89,7 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
       );
       // Rows are loaded by temporary copy roles, each of which inherits from one table owner. The policy
       // limits such a role to the progress rows of that owner's tables. The REVOKE statements cancel any
-      // grants to PUBLIC from default privileges.
+      // access from default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
         COMMENT ON SCHEMA ${bookkeeping} IS '${ownerComment}';
@@ -104,7 +104,9 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
           SELECT FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass("table") AND pg_has_role(relowner, 'USAGE')));
         CREATE FUNCTION ${copySnapshotFunction} RETURNS text LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
           AS $$SELECT value ->> 'position' FROM ${factTable} WHERE name = '${copySnapshotFact}' FOR SHARE$$;
-        REVOKE ALL ON SCHEMA ${bookkeeping} FROM PUBLIC;
+        DO $$ BEGIN EXECUTE (
+          SELECT concat('REVOKE ALL ON SCHEMA ${bookkeeping} FROM PUBLIC', string_agg(', ' || grantee::regrole, ''))
+            FROM pg_namespace, aclexplode(nspacl) WHERE nspname = '${bookkeeping}' AND grantee NOT IN (0, nspowner)); END $$;
         REVOKE ALL ON FUNCTION ${copySnapshotFunction} FROM PUBLIC;
         REVOKE ALL ON ALL TABLES IN SCHEMA ${bookkeeping} FROM PUBLIC`);
     }),

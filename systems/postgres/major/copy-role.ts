@@ -11,7 +11,7 @@ import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLoggin
  * directly, because a function could undo a superuser's SET ROLE.
  */
 
-const copyRolePrefix = 'rollgate_copy_';
+export const copyRolePrefix = 'rollgate_copy_';
 
 /** Concurrent grants on a parameter fail, even from different databases. */
 const lockParameterGrants = 'LOCK TABLE pg_catalog.pg_parameter_acl IN SHARE ROW EXCLUSIVE MODE';

@@ -1,22 +1,28 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
 import { bookkeeping, guardBypassSetting, bypassDdlGuard } from '../server/objects.js';
-import { onPrimary } from '../server/primary.js';
+import { locatePrimary, onPrimary } from '../server/primary.js';
 import { queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, exclusiveTransaction, createBookkeeping } from './bookkeeping.js';
+import { isUnguarded } from './ddl/adopt.js';
+import { checkCommand, checkDrops, droppedObjects } from './ddl/commands.js';
+import { createRoutines } from './ddl/install.js';
+import { catalogScan, refreshBaseline } from './ddl/journal.js';
+import { baselineTable, entrySettings, reject, rejectedState } from './ddl/routines.js';
 
 /*
- * Logical replication does not replicate schema changes, so a major upgrade blocks them with the DDL guard, a
- * set of event triggers. A superuser can bypass the guard with a session setting.
+ * Logical replication does not replicate schema changes, so a major upgrade checks them with the DDL guard, a
+ * set of event triggers. It rejects the changes that ddl/ cannot replicate. A superuser can bypass the guard
+ * with a session setting.
  */
 
 /**
- * Blocks DDL in the database. Idempotent.
+ * Installs the DDL guard in the database. Idempotent.
  *
  * The triggers are ENABLE ALWAYS, so `session_replication_role` does not bypass them. TRUNCATE, REINDEX,
  * REFRESH MATERIALIZED VIEW and changes to the owners and privileges of large objects remain allowed, as is
- * DDL on temporary objects (except triggers, rules, policies and CONCURRENTLY).
+ * DDL on temporary objects (except CONCURRENTLY).
  * https://www.postgresql.org/docs/18/event-trigger-definition.html
  *
  * Event triggers do not fire for roles, databases, tablespaces, ALTER SYSTEM, other event triggers, VACUUM
@@ -31,21 +37,24 @@ export async function setDdlGuard(
 ): Promise<void> {
   ctx.signal.throwIfAborted();
   await createBookkeeping(sessions, cluster);
-  await onPrimary(sessions, cluster, async (client) => {
+  const { withClient } = await locatePrimary(sessions, cluster);
+  await withClient(async (client) => {
     if (await isInstalled(client, ctx.runId)) return;
     await changeGuard(client, async () => {
       await dropTriggers(client);
-      for (const { name, event, forbidden } of triggers) {
+      await createRoutines(client);
+      await refreshBaseline(client);
+      for (const { name, event, check } of triggers) {
         await client.query(
           `CREATE FUNCTION ${functionName(name)}() RETURNS event_trigger LANGUAGE plpgsql
-                 SET search_path = pg_catalog, pg_temp AS ${escapeLiteral(functionBody(ctx.runId, forbidden))};
+                 SECURITY ${event === 'ddl_command_start' ? 'INVOKER' : 'DEFINER'} ${entrySettings} AS ${escapeLiteral(functionBody(ctx.runId, check))};
                CREATE EVENT TRIGGER ${escapeIdentifier(name)} ON ${event} EXECUTE FUNCTION ${functionName(name)}();
                ALTER EVENT TRIGGER ${escapeIdentifier(name)} ENABLE ALWAYS`,
         );
       }
     });
     if (!(await isInstalled(client, ctx.runId))) throw guardError('install');
-  });
+  }, catalogScan);
 }
 
 /**
@@ -73,50 +82,38 @@ const guardError = (action: string): RollgateError =>
 
 interface Trigger {
   readonly name: string;
-  readonly event: 'ddl_command_start' | 'ddl_command_end' | 'sql_drop';
-  /** The SQL condition under which the trigger rejects a command. */
-  readonly forbidden: string;
+  readonly event: 'ddl_command_start' | 'ddl_command_end' | 'sql_drop' | 'table_rewrite';
+  /** PL/pgSQL that rejects a command by raising `rejectedState`. */
+  readonly check: string;
 }
 
 const functionName = (name: string): string => `${bookkeeping}.${escapeIdentifier(name)}`;
 
-/**
- * The command tags that applications use on temporary objects. Whether an object is temporary is unknown when
- * a command starts, so these commands are checked when they end.
- */
+/** The commands whose effects are reported when they end, and can then be rolled back. */
 const deferredTags =
-  '^((CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|VIEW)|(CREATE|DROP) (FUNCTION|PROCEDURE|TYPE|DOMAIN)|CREATE TABLE AS|SELECT INTO|COMMENT|GRANT|REVOKE)$';
-
-/**
- * Matches commands on an existing object in a session that has no temporary objects. They are rejected at the
- * start, before they wait for a lock and block other sessions.
- */
-const nothingTemporary = `tg_tag ~ '^(ALTER|COMMENT)' AND NOT EXISTS (SELECT FROM pg_depend
-  WHERE refclassid = 'pg_namespace'::regclass AND refobjid = pg_my_temp_schema())`;
+  '^((CREATE|DROP) (?!SUBSCRIPTION).*|ALTER (TABLE|INDEX|SEQUENCE|(MATERIALIZED )?VIEW|FUNCTION|PROCEDURE|ROUTINE|TYPE|DOMAIN|SCHEMA|EXTENSION|PUBLICATION|DEFAULT PRIVILEGES)|SELECT INTO|COMMENT|GRANT|REVOKE)$';
 
 /** Matches whitespace, a semicolon or an SQL comment. */
 const gap = String.raw`(\s|;|--[^\n\r]*[\n\r]|/\*.*\*/)`;
-/** Matches a run of identifiers, including a one-character UESCAPE literal but no other string. */
-const names = String.raw`(${gap}|"[^"]*"|'.'|[^-/'"])*`;
 /**
- * Matches CONCURRENTLY commands, which must be rejected at the start because their intermediate commits
+ * Matches concurrent index commands, which must be rejected at the start because their intermediate commits
  * cannot be rolled back. They cannot run in a function, a transaction block or a multi-statement query, so
  * the query text starts with the command.
  */
-const concurrently = String.raw`^${gap}*(CREATE${gap}+(UNIQUE${gap}+)?INDEX|DROP${gap}+INDEX|ALTER${gap}+TABLE\y${names}\yDETACH${gap}+PARTITION\y${names})${gap}*\yCONCURRENTLY\y`;
+const concurrently = String.raw`^${gap}*(CREATE${gap}+(UNIQUE${gap}+)?INDEX|DROP${gap}+INDEX)${gap}*\yCONCURRENTLY\y`;
 
-/**
- * `pg_event_trigger_ddl_commands` reports neither the tables of a GRANT nor implicitly created types. This
- * condition finds them as catalog rows of permanent objects that are as new as the current transaction.
- */
-const hasUnlistedChanges = `CASE
-  WHEN tg_tag IN ('GRANT', 'REVOKE') THEN EXISTS (
-    SELECT FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
-     WHERE c.relpersistence <> 't' AND least(age(c.xmin), age(a.xmin)) <= 0)
-  WHEN tg_tag IN ('CREATE FUNCTION', 'CREATE TYPE') THEN EXISTS (
-    SELECT FROM pg_type
-     WHERE age(xmin) <= 0 AND typnamespace <> pg_my_temp_schema() AND NOT pg_is_other_temp_schema(typnamespace))
-  ELSE false END`;
+const identifier = '(?:"[^"]+"|[a-z_][a-z_0-9]*)';
+const relation = String.raw`(?:${identifier}\.)?(${identifier})`;
+const matchQuery = (pattern: string): string =>
+  `regexp_matches(current_query(), ${escapeLiteral(pattern)}, 'i') m`;
+
+/** Matches the concurrent commands that have nothing to do, whichever schema their names resolve to. */
+const isIdle = `(
+  (SELECT bool_and(EXISTS (SELECT FROM pg_class x WHERE x.relname = (parse_ident(m[1]))[1]::name AND x.relnamespace = c.relnamespace))
+     FROM ${matchQuery(String.raw`^\s*CREATE\s+(?:UNIQUE\s+)?INDEX\s+CONCURRENTLY\s+IF\s+NOT\s+EXISTS\s+(${identifier})\s+ON\s+${relation}(?:\s*\(|\s+USING\s)`)}
+     JOIN pg_class c ON c.relname = (parse_ident(m[2]))[1]::name AND lower(m[2]) <> 'only') IS TRUE
+  OR EXISTS (SELECT FROM ${matchQuery(String.raw`^\s*DROP\s+INDEX\s+CONCURRENTLY\s+IF\s+EXISTS\s+${relation}[\s;]*$`)}
+              WHERE NOT EXISTS (SELECT FROM pg_class WHERE relname = (parse_ident(m[1]))[1]::name)))`;
 
 /** Excludes the commands that leave the schema unchanged. The cutover copies the data that they change. */
 const mayChangeSchema = "tg_tag NOT IN ('REINDEX', 'REFRESH MATERIALIZED VIEW', 'ALTER LARGE OBJECT')";
@@ -125,62 +122,78 @@ const mayChangeSchema = "tg_tag NOT IN ('REINDEX', 'REFRESH MATERIALIZED VIEW', 
 const internalAlter = String.raw`^[^\n]*\n[^\n"\u00ab\u00bb]*["\u00ab\u00bb]\s?ALTER TABLE pg_temp(_\d+)?\.pg_temp_\d+_2 ADD COLUMN newdata pg_temp(_\d+)?\.pg_temp_\d+\s?["\u00ab\u00bb]`;
 
 /**
- * The commands of a function that runs during a refresh are not reported when they end, so they are rejected
- * at the start. A refresh is a security-restricted operation, in which UNLISTEN fails. Drops are reported.
+ * Rejects the commands of a function that runs in a security-restricted operation, such as a refresh, in which
+ * UNLISTEN fails. Except for drops, those commands are not reported when they end.
  */
-const detectUnreported = `
-  IF tg_event = 'ddl_command_start' AND tg_tag !~ '^DROP' THEN
-    BEGIN
-      UNLISTEN ${ddlGuard};
-    EXCEPTION WHEN insufficient_privilege THEN
-      GET DIAGNOSTICS stack = PG_CONTEXT;
-      is_unreported := stack !~ ${escapeLiteral(internalAlter)};
-    END;
-  END IF;`;
+const rejectIfRestricted = `
+  BEGIN
+    UNLISTEN ${ddlGuard};
+  EXCEPTION WHEN insufficient_privilege THEN
+    GET DIAGNOSTICS stack = PG_CONTEXT;
+    IF stack !~ ${escapeLiteral(internalAlter)} THEN ${reject('The command runs in a security-restricted operation.')} END IF;
+  END;`;
 
-/** https://www.postgresql.org/docs/18/functions-event-triggers.html */
+/** A command that drops the bookkeeping schema leaves nothing to update. */
+const skipOwnCommands = `
+  IF is_bypassed AND (tg_tag ~ 'PUBLICATION|SUBSCRIPTION' OR to_regclass('${baselineTable}') IS NULL) THEN RETURN; END IF;
+  IF ${isUnguarded} THEN RETURN; END IF;`;
+
+/**
+ * Only the first trigger runs as the current user. An owner's function can run in rollgate's session, so that
+ * trigger denies it the bypass on behalf of the others. rollgate itself assumes another role only as a grantor.
+ */
 const triggers: readonly Trigger[] = [
   {
     name: ddlGuard,
     event: 'ddl_command_start',
-    forbidden: `${mayChangeSchema} AND (tg_tag !~ '${deferredTags}' OR is_unreported OR ${nothingTemporary}
-           OR current_query() ~* ${escapeLiteral(concurrently)})`,
+    check: `
+      IF is_bypassed THEN
+        IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN RETURN; END IF;
+        IF tg_tag NOT IN ('GRANT', 'REVOKE') THEN ${reject('Only a superuser can bypass the DDL guard.')} END IF;
+      END IF;
+      IF tg_tag !~ '${deferredTags}' THEN ${reject('This type of command is not replicated.')} END IF;
+      IF tg_tag !~ '^DROP' THEN ${rejectIfRestricted} END IF;
+      IF tg_tag ~ 'INDEX' AND current_query() ~* ${escapeLiteral(concurrently)} THEN
+        IF NOT ${isIdle} THEN ${reject('Indexes cannot be created or dropped concurrently.')} END IF;
+      END IF;`,
   },
-  {
-    name: `${ddlGuard}_end`,
-    event: 'ddl_command_end',
-    // GRANT and REVOKE report an uppercase `object_type` and no schema.
-    forbidden: `${mayChangeSchema} AND NOT EXISTS (SELECT FROM pg_event_trigger_ddl_commands() WHERE object_type = 'LARGE OBJECT')
-           AND (${hasUnlistedChanges} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
-           WHERE schema_name IS DISTINCT FROM 'pg_temp' AND object_type NOT IN ('TABLE', 'SEQUENCE')))`,
-  },
+  { name: `${ddlGuard}_end`, event: 'ddl_command_end', check: `${skipOwnCommands} ${checkCommand}` },
   {
     name: `${ddlGuard}_drop`,
     event: 'sql_drop',
-    // PostgreSQL does not flag the rule of a temporary view or the cast of a temporary range type as
-    // temporary.
-    forbidden: `${mayChangeSchema} AND EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
-           WHERE (is_temporary OR address_names[1] ~ '^pg_temp([.]|$)') IS NOT TRUE)`,
+    check: `
+      IF NOT EXISTS (SELECT FROM ${droppedObjects}) THEN RETURN; END IF;
+      ${skipOwnCommands}
+      IF NOT is_bypassed THEN ${rejectIfRestricted} END IF;
+      ${checkDrops}`,
+  },
+  {
+    // A rewrite can change rows without changing the catalog, and is not decoded.
+    name: `${ddlGuard}_rewrite`,
+    event: 'table_rewrite',
+    check: `
+      IF NOT is_bypassed AND (SELECT relpersistence FROM pg_class WHERE oid = pg_event_trigger_table_rewrite_oid()) IS DISTINCT FROM 't' THEN
+        ${reject('The command would rewrite %.', 'pg_event_trigger_table_rewrite_oid()::regclass')}
+      END IF;`,
   },
 ];
 
-/** An owner's function can run in rollgate's session, so the bypass also requires a superuser as `current_user`. */
-const functionBody = (runId: string, forbidden: string): string => `
+const functionBody = (runId: string, check: string): string => `
 DECLARE
+  is_bypassed boolean := coalesce(current_setting('${guardBypassSetting}', true) = 'on', false)
+                         AND (SELECT rolsuper FROM pg_roles WHERE rolname = session_user);
   stack text;
-  is_unreported boolean := false;
+  item record;
 BEGIN
-  IF current_setting('${guardBypassSetting}', true) = 'on'
-     AND (SELECT bool_and(rolsuper) FROM pg_roles WHERE rolname IN (session_user, current_user)) THEN
-    RETURN;
-  END IF;${detectUnreported}
-  IF ${forbidden} THEN
-    RAISE EXCEPTION USING
-      ERRCODE = 'object_not_in_prerequisite_state',
-      MESSAGE = format('%s is not allowed until the major upgrade of this database (rollgate run %s) is finalized or discarded',
-                       tg_tag, ${escapeLiteral(runId)}),
-      HINT = 'Logical replication does not replicate schema changes. Temporary tables, TRUNCATE, REINDEX and REFRESH MATERIALIZED VIEW are still allowed.';
+  IF ${mayChangeSchema} THEN ${check}
   END IF;
+EXCEPTION WHEN SQLSTATE '${rejectedState}' THEN
+  RAISE EXCEPTION USING
+    ERRCODE = 'object_not_in_prerequisite_state',
+    MESSAGE = format('%s is not allowed until the major upgrade of this database (rollgate run %s) is finalized or discarded',
+                     tg_tag, ${escapeLiteral(runId)}),
+    DETAIL = SQLERRM,
+    HINT = 'Commands that change nothing, changes to partitions, privileges and roles, temporary tables, TRUNCATE, REINDEX and REFRESH MATERIALIZED VIEW are still allowed.';
 END`;
 
 /** Runs `body` past the guard, and serializes callers because concurrent catalog updates would conflict. */
@@ -214,11 +227,9 @@ const readTriggers = (client: ClientBase): Promise<InstalledTrigger[]> =>
 
 async function isInstalled(client: ClientBase, runId: string): Promise<boolean> {
   const installed = await readTriggers(client);
-  return triggers.every(({ name, event, forbidden }) => {
+  return triggers.every(({ name, event, check }) => {
     const actual = installed.find((trigger) => trigger.name === name);
     // `A` stands for ENABLE ALWAYS.
-    return (
-      actual?.event === event && actual.enabled === 'A' && actual.body === functionBody(runId, forbidden)
-    );
+    return actual?.event === event && actual.enabled === 'A' && actual.body === functionBody(runId, check);
   });
 }

@@ -1,6 +1,6 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { messageOf, RollgateError } from '../../../core/index.js';
-import { currentDatabaseOid, majorVersion, nullableLiteral, queryRow, queryRows } from '../server/query.js';
+import { majorVersion, nullableLiteral, queryRow, queryRows } from '../server/query.js';
 import { readFact, writeFact } from './bookkeeping.js';
 import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
@@ -56,7 +56,7 @@ export async function settingsUndo(
   const before = await readDatabase(client);
   return [
     ...databaseStatements(before, before.name, known),
-    ...settingStatements(await readSettings(client), before.name, shared),
+    ...settingStatements(await readSettings(client), before.name, [null, ...shared]),
     ...(await missingGrants(client, source, known))
       .filter((g) => g.to === null || shared.has(g.to))
       .map((g) => `REVOKE ${g.privilege} ON ${g.on} FROM ${grantee(g)}`),
@@ -78,7 +78,7 @@ export async function copySettings(
   const statements = [
     // Defer the connection limit, which would also apply to the unprivileged roles that copy the rows.
     ...databaseStatements({ ...source.database, connections: -1 }, name, known),
-    ...settingStatements(source.settings, name, names),
+    ...settingStatements(source.settings, name, [null, ...names]),
     ...grants.map(grantStatement),
   ];
   for (const statement of statements) {
@@ -93,6 +93,44 @@ export async function copySettings(
       );
     }
   }
+}
+
+export const readRoleProperties = async (client: ClientBase, database?: string): Promise<SourceSettings> => ({
+  settings: await readSettings(client, database),
+  database: await readDatabase(client, database),
+  grants: await readServerGrants(client),
+});
+
+/** Returns the statements that give `roles` the `wanted` settings and privileges, and PUBLIC the privileges. */
+export function rolePropertyChanges(
+  wanted: SourceSettings,
+  existing: SourceSettings,
+  roles: ReadonlySet<string>,
+): string[] {
+  const { name } = existing.database;
+  const grantsIn = ({ database, grants }: SourceSettings) =>
+    new Map(
+      [
+        ...grants,
+        ...(database.grants ?? defaultGrants).map((g) => ({
+          ...g,
+          on: `DATABASE ${escapeIdentifier(name)}`,
+        })),
+      ]
+        .filter(({ to }) => to === null || (roles.has(to) && to !== existing.database.owner))
+        .map((grant) => [grantStatement(grant), grant]),
+    );
+  const [after, before] = [grantsIn(wanted), grantsIn(existing)];
+  const settingsOf = ({ settings }: SourceSettings, role: string): string =>
+    JSON.stringify(settings.filter((s) => s.role === role));
+  const changed = [...roles].filter((role) => settingsOf(wanted, role) !== settingsOf(existing, role));
+  return [
+    ...[...before].flatMap(([key, g]) =>
+      after.has(key) ? [] : [`REVOKE ${g.privilege} ON ${g.on} FROM ${grantee(g)} CASCADE`],
+    ),
+    ...[...after.keys()].filter((statement) => !before.has(statement)),
+    ...settingStatements(wanted.settings, name, changed),
+  ];
 }
 
 /** A privilege on a configuration parameter or tablespace. */
@@ -139,25 +177,24 @@ interface ScopedSettings {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-db-role-setting.html */
-export const readSettings = (client: ClientBase): Promise<ScopedSettings[]> =>
+export const readSettings = (client: ClientBase, database?: string): Promise<ScopedSettings[]> =>
   queryRows(
     client,
     `SELECT r.rolname AS role, s.setdatabase <> 0 AS "inDatabase", ${withoutFenceSettings('s.setconfig')} AS settings
        FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole
-      WHERE s.setdatabase IN (0, ${currentDatabaseOid})
+      WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = coalesce($1, current_database())))
         AND (s.setrole = 0 OR r.rolname IS NOT NULL)
       ORDER BY r.rolname COLLATE "C" NULLS FIRST, s.setdatabase`,
+    [database],
   );
 
-/** Returns the statements that replace the settings of `roles`, and those for all roles, with `settings`. */
+/** Returns the statements that replace the settings of `roles`, in which `null` stands for all roles. */
 function settingStatements(
   settings: readonly ScopedSettings[],
   database: string,
-  roles: ReadonlySet<string>,
+  roles: readonly (string | null)[],
 ): string[] {
-  const targets = [null, ...roles].flatMap((role) =>
-    [false, true].map((inDatabase) => ({ role, inDatabase })),
-  );
+  const targets = roles.flatMap((role) => [false, true].map((inDatabase) => ({ role, inDatabase })));
   return targets.flatMap(({ role, inDatabase }) => {
     const target = alterPrefix(role, inDatabase, database);
     const wanted = settings.filter((s) => s.role === role && s.inDatabase === inDatabase);
@@ -206,6 +243,12 @@ function splitIdentifiers(list: string): string[] {
   return names;
 }
 
+const defaultGrants = ['CONNECT', 'TEMPORARY'].map((privilege) => ({
+  to: null,
+  privilege,
+  grantable: false,
+}));
+
 /** The properties of a database that a schema dump omits. */
 interface DatabaseProperties {
   readonly name: string;
@@ -218,7 +261,7 @@ interface DatabaseProperties {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-database.html */
-export const readDatabase = (client: ClientBase): Promise<DatabaseProperties> =>
+export const readDatabase = (client: ClientBase, name?: string): Promise<DatabaseProperties> =>
   queryRow(
     client,
     `SELECT d.datname AS name, CASE WHEN d.datdba <> 10 THEN o.rolname END AS owner,
@@ -229,7 +272,8 @@ export const readDatabase = (client: ClientBase): Promise<DatabaseProperties> =>
                  FROM aclexplode(d.datacl) a LEFT JOIN pg_roles g ON g.oid = a.grantee
                 WHERE a.grantee = 0 OR (g.rolname IS NOT NULL AND g.oid <> d.datdba))
             END AS grants
-       FROM pg_database d LEFT JOIN pg_roles o ON o.oid = d.datdba WHERE d.datname = current_database()`,
+       FROM pg_database d LEFT JOIN pg_roles o ON o.oid = d.datdba WHERE d.datname = coalesce($1, current_database())`,
+    [name],
   );
 
 /**
@@ -247,7 +291,7 @@ function databaseStatements(
     `ALTER DATABASE ${database} CONNECTION LIMIT ${connections}`,
     `COMMENT ON DATABASE ${database} IS ${nullableLiteral(comment)}`,
     `REVOKE ALL ON DATABASE ${database} FROM PUBLIC`,
-    ...(grants ?? ['CONNECT', 'TEMPORARY'].map((privilege) => ({ to: null, privilege, grantable: false })))
+    ...(grants ?? defaultGrants)
       .filter(({ to }) => to === null || known.has(to) || to.startsWith('pg_'))
       .map((grant) => grantStatement({ ...grant, on: `DATABASE ${database}` })),
   ];

@@ -25,7 +25,8 @@ import {
 /** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
 
-interface Role {
+export interface Role {
+  readonly oid: number;
   readonly name: string;
   readonly superuser: boolean;
   readonly inherit: boolean;
@@ -108,11 +109,11 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
   await withClient((client) => endDatabaseClients(client, node, ctx));
 }
 
-function readRoles(client: ClientBase): Promise<Role[]> {
+export function readRoles(client: ClientBase): Promise<Role[]> {
   // Roles whose names start with pg_ are predefined.
   return queryRows(
     client,
-    `SELECT rolname AS name, rolsuper AS superuser, rolinherit AS inherit, rolcreaterole AS createrole,
+    `SELECT oid, rolname AS name, rolsuper AS superuser, rolinherit AS inherit, rolcreaterole AS createrole,
             rolcreatedb AS createdb, rolcanlogin AS login, rolreplication AS replication, ${isRewindRole} AS rewind,
             rolbypassrls AS bypassrls, rolconnlimit AS connections, rolpassword AS verifier, rolvaliduntil::text AS until,
             shobj_description(oid, 'pg_authid') AS comment
@@ -120,11 +121,11 @@ function readRoles(client: ClientBase): Promise<Role[]> {
   );
 }
 
-function roleStatements(role: Role, existing: Role | undefined): string[] {
+export function roleStatements(role: Role, existing: Role | undefined, login = false): string[] {
   const name = escapeIdentifier(role.name);
   const flag = (enabled: boolean, keyword: string): string => (enabled ? keyword : `NO${keyword}`);
   const options = [
-    'NOLOGIN',
+    flag(login, 'LOGIN'),
     flag(role.superuser, 'SUPERUSER'),
     flag(role.inherit, 'INHERIT'),
     flag(role.createrole, 'CREATEROLE'),
@@ -170,7 +171,7 @@ function rolesUndo(
   ];
 }
 
-const isOperational = ({ superuser, replication, rewind }: Role): boolean =>
+export const isOperational = ({ superuser, replication, rewind }: Role): boolean =>
   superuser || replication || rewind;
 
 const namesOf = (roles: readonly Role[]): Set<string> => new Set(roles.map((role) => role.name));
@@ -180,7 +181,7 @@ const passwordClause = ({ verifier }: Role): string => `PASSWORD ${nullableLiter
 const commentOn = ({ name, comment }: Role): string =>
   `COMMENT ON ROLE ${escapeIdentifier(name)} IS ${nullableLiteral(comment)}`;
 
-interface Membership {
+export interface Membership {
   readonly role: string;
   readonly member: string;
   /**
@@ -194,7 +195,7 @@ interface Membership {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-auth-members.html */
-const readMemberships = (client: ClientBase): Promise<Membership[]> =>
+export const readMemberships = (client: ClientBase): Promise<Membership[]> =>
   queryRows(
     client,
     `SELECT r.rolname AS role, m.rolname AS member, CASE WHEN a.grantor <> 10 THEN g.rolname END AS grantor,
@@ -205,19 +206,25 @@ const readMemberships = (client: ClientBase): Promise<Membership[]> =>
       ORDER BY r.rolname COLLATE "C", m.rolname COLLATE "C", g.rolname COLLATE "C"`,
   );
 
-/**
- * Returns the GRANT statements for the memberships of the `copied` roles, ordered so that each grantor
- * receives the ADMIN option before using it. https://www.postgresql.org/docs/17/sql-grant.html
- */
+/** Returns the GRANT statements for the memberships of the `copied` roles. */
 function membershipStatements(
   memberships: readonly Membership[],
   copied: ReadonlySet<string>,
   known: ReadonlySet<string>,
 ): string[] {
   const isKnown = (name: string): boolean => known.has(name) || name.startsWith('pg_');
-  let waiting = memberships.filter(
+  const wanted = memberships.filter(
     (m) => (copied.has(m.role) || copied.has(m.member)) && isKnown(m.role) && isKnown(m.member),
   );
+  return orderMemberships(wanted).map(grantStatement);
+}
+
+/**
+ * Orders memberships so that each grantor receives the ADMIN option before using it.
+ * https://www.postgresql.org/docs/17/sql-grant.html
+ */
+export function orderMemberships(memberships: readonly Membership[]): Membership[] {
+  let waiting = memberships;
   const ordered: Membership[] = [];
   while (waiting.length > 0) {
     const ready = waiting.filter(
@@ -230,10 +237,10 @@ function membershipStatements(
     ordered.push(...next);
     waiting = ready.length > 0 ? waiting.filter((m) => !ready.includes(m)) : [];
   }
-  return ordered.map(grantStatement);
+  return ordered;
 }
 
-function grantStatement({ role, member, grantor, admin, inherit, set }: Membership): string {
+export function grantStatement({ role, member, grantor, admin, inherit, set }: Membership): string {
   const options = [`ADMIN ${admin}`, `INHERIT ${inherit}`, `SET ${set}`];
   const grantedBy = grantor === null ? '' : ` GRANTED BY ${escapeIdentifier(grantor)}`;
   return `GRANT ${escapeIdentifier(role)} TO ${escapeIdentifier(member)} WITH ${options.join(', ')}${grantedBy}`;

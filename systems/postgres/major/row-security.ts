@@ -11,7 +11,7 @@ import { dropFacts, readFact, relationName, userTables, writeFact } from './book
  */
 
 /** The fact on a fenced cluster that lists the tables whose FORCE ROW LEVEL SECURITY is suspended. */
-const unforcedFact = 'unforced';
+export const unforcedFact = 'unforced';
 
 /** Returns the quoted names of the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 export const unforcedTables = async (client: ClientBase): Promise<readonly string[]> =>

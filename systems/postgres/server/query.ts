@@ -109,6 +109,7 @@ const sqlStates = {
   transaction_timeout: '25P04',
   invalid_catalog_name: '3D000',
   deadlock_detected: '40P01',
+  undefined_table: '42P01',
   undefined_object: '42704',
   disk_full: '53100',
   configuration_limit_exceeded: '53400',

@@ -292,17 +292,18 @@ const roles: DefinitionQuery = () => `
            replication: yesNo('r.rolreplication'),
            bypassrls: yesNo('r.rolbypassrls'),
            'connection limit': 'r.rolconnlimit',
-           'valid until': "r.rolvaliduntil AT TIME ZONE 'UTC'",
+           'valid until': "nullif(r.rolvaliduntil, 'infinity') AT TIME ZONE 'UTC'",
            password: `CASE WHEN NOT r.rolreplication THEN '${secretPrefix}' || md5(r.rolpassword) END`,
            comment: "shobj_description(r.oid, 'pg_authid')",
          })} AS aspects
     FROM pg_authid r WHERE r.rolname !~ '^pg_'`;
 
 /**
- * Before PostgreSQL 16, a member can always SET ROLE, and its own INHERIT attribute controls inheritance.
+ * Before PostgreSQL 16, a member can always SET ROLE, and its own INHERIT attribute controls inheritance. Such
+ * a version has no equivalent of the membership with only ADMIN that the creator of a role gets.
  * https://www.postgresql.org/docs/18/catalog-pg-auth-members.html
  */
-const memberships: DefinitionQuery = ({ local }) => `
+const memberships: DefinitionQuery = ({ local, lower }) => `
   SELECT 'role ' || quote_ident(m.rolname) AS parent,
          'role ' || quote_ident(m.rolname) || ', member of ' || quote_ident(g.rolname) AS object,
          ${aspects({
@@ -311,7 +312,8 @@ const memberships: DefinitionQuery = ({ local }) => `
            set: yesNo(local >= 16 ? 'bool_or(a.set_option)' : 'true'),
          })} AS aspects
     FROM pg_auth_members a JOIN pg_authid m ON m.oid = a.member JOIN pg_authid g ON g.oid = a.roleid
-   WHERE m.rolname !~ '^pg_' GROUP BY m.rolname, g.rolname`;
+   WHERE m.rolname !~ '^pg_' ${local >= 16 && lower < 16 ? 'AND (a.inherit_option OR a.set_option)' : ''}
+   GROUP BY m.rolname, g.rolname`;
 
 /** https://www.postgresql.org/docs/18/catalog-pg-db-role-setting.html */
 const settings: DefinitionQuery = () => `

@@ -113,7 +113,8 @@ const alignSpelling = (
 const readDefinitions = (server: Server, lower: number): Promise<Definition[]> =>
   server.withClient(
     async (client) => {
-      await client.query(`${beginSnapshot}; ${outputSettings}`);
+      // Deparsing locks tables. In a deadlock with partition maintenance, this session must be the one to fail.
+      await client.query(`${beginSnapshot}; ${outputSettings}; SET LOCAL deadlock_timeout = '50ms'`);
       const local = await majorVersion(client);
       const definitions: Definition[] = [];
       for (const query of queries) {
@@ -171,23 +172,9 @@ export function diffDefinitions(
     if (a && b) return diffAspects(a, b);
     // The target may have additional superusers and replication roles.
     if (!a && isOperationalRole(definition)) return [];
-    return [
-      `${object}: only on ${a ? 'source' : 'target'}${isRole(definition) ? missingRoleHint(a !== undefined) : ''}`,
-    ];
+    return [`${object}: only on ${a ? 'source' : 'target'}`];
   });
 }
-
-const isRole = ({ object, parent }: Definition): boolean => parent === null && object.startsWith('role ');
-
-/**
- * Role changes are neither blocked nor replicated, so they are the one common difference and come with a
- * remedy.
- */
-const missingRoleHint = (onSource: boolean): string =>
-  ` (drop the role, or run CREATE ROLE … NOLOGIN on the ${onSource ? 'target' : 'source'}; rollgate enables the login when that cluster becomes active)`;
-
-const passwordHint =
-  ' (on the cluster with the old password, run ALTER ROLE … PASSWORD with the value of pg_authid.rolpassword from the other cluster)';
 
 const byObject = (definitions: readonly Definition[]): Map<string, Definition> =>
   new Map(definitions.map((d) => [d.object, d]));
@@ -204,10 +191,7 @@ function diffAspects(a: Definition, b: Definition): string[] {
     const [x, y] = [a.aspects[name] ?? null, b.aspects[name] ?? null];
     if (x === y || isExpected(name, a, b)) return [];
     const label = name === '' ? a.object : `${a.object}, ${name}`;
-    if ([x, y].some(isHidden)) {
-      const hint = isRole(a) && name === 'password' ? passwordHint : '';
-      return [`${label}: differs between source and target${hint}`];
-    }
+    if ([x, y].some(isHidden)) return [`${label}: differs between source and target`];
     return [`${label}: ${x ?? 'none'} on source, ${y ?? 'none'} on target`];
   });
 }

@@ -125,7 +125,8 @@ const columns: DefinitionQuery = (majors) => `
            default: `CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END`,
            generated: `CASE a.attgenerated WHEN '' THEN NULL WHEN 'v' THEN 'virtual ' ELSE 'stored ' END
              || pg_get_expr(d.adbin, d.adrelid)`,
-           identity: `CASE a.attidentity WHEN 'a' THEN 'always' WHEN 'd' THEN 'by default' END`,
+           // Partitions inherit an identity only in PostgreSQL 17 and later.
+           identity: `CASE WHEN c.relispartition THEN NULL WHEN a.attidentity = 'a' THEN 'always' WHEN a.attidentity = 'd' THEN 'by default' END`,
            collation: `CASE WHEN a.attcollation <> t.typcollation THEN a.attcollation::regcollation END`,
            storage: codeLabel('a.attstorage', { p: 'plain', e: 'external', m: 'main', x: 'extended' }),
            compression: majors.local >= 14 ? codeLabel('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",

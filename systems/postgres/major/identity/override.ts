@@ -24,7 +24,7 @@ import { currentIdentity, tablesWithoutIdentity, temporaryIdentity } from './cho
  * record of them, so that it can be restored after the other is lost.
  */
 
-const identitiesFact = 'replica-identities';
+export const identitiesFact = 'replica-identities';
 
 /** A quoted table name and two REPLICA IDENTITY clauses. */
 interface Override {
