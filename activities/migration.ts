@@ -66,8 +66,8 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
         Date.now(),
       ),
 
-    listTables: async ({ pair, side, direction, from }, ctx) => {
-      const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx);
+    listTables: async ({ pair, side, direction, cut, from }, ctx) => {
+      const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx, cut);
       const next = from + tablesPerPage;
       return { tables: tables.slice(from, next), ...(next < tables.length && { next }) };
     },
@@ -92,6 +92,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
           rows: (before?.rows ?? 0) + hash.rows,
           sum: (BigInt(before?.sum ?? '0') + BigInt(hash.sum)).toString(),
           void: before?.void === true || hash.void === true,
+          ...((before?.dropped ?? hash.dropped) === true && { dropped: true }),
         });
         done++;
         ctx.heartbeat({ done, sums: [...sums.values()] });

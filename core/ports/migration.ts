@@ -75,6 +75,7 @@ export interface MigrationFacet {
    * Returns the tables to copy and compare, with their sizes on one cluster.
    * @param direction The replication direction, or `undefined` before replication starts. In that case, the
    * source returns the sizes at the export, so that a resumed copy uses the same ranges.
+   * @param cut The snapshots to be compared. The result lists the tables that existed in them.
    * @throws `MIGRATION_RESTART` if there is no export, or `CUT_REFUSED` if no table is replicated.
    */
   tables(
@@ -82,6 +83,7 @@ export interface MigrationFacet {
     side: Side,
     direction: Direction | undefined,
     ctx: EffectContext,
+    cut?: Cut,
   ): Promise<readonly TableSize[]>;
   /** Copies the schema and roles to the target, with logins disabled. */
   createSchema(pair: Pair, ctx: EffectContext): Promise<void>;

@@ -498,6 +498,8 @@ export interface TableHash {
   readonly sum: string;
   /** Whether the result is invalid because the table can no longer be read in the snapshot. */
   readonly void: boolean;
+  /** Whether the table is a partition that was dropped after the snapshot, so that nothing is left to compare. */
+  readonly dropped?: boolean;
 }
 
 /** The read-only activities of a major upgrade. See `MigrationFacet`. */
@@ -508,7 +510,7 @@ export interface MigrationReadingActivities {
    * first remaining table, if any.
    */
   listTables(
-    input: PairTarget & { side: Side; direction?: Direction; from: number },
+    input: PairTarget & { side: Side; direction?: Direction; cut?: Cut; from: number },
   ): Promise<{ readonly tables: readonly TableSize[]; readonly next?: number }>;
   /** Hashes table ranges. A retry resumes at the range that was interrupted. */
   hashRanges(

@@ -117,8 +117,8 @@ export async function compareSnapshots(
   const startedAt = now();
   const { streams: concurrency } = spec.validation;
   const sizes = {
-    source: await listTables(run, 'source', direction),
-    destination: await listTables(run, 'destination', direction),
+    source: await listTables(run, 'source', direction, snapshots),
+    destination: await listTables(run, 'destination', direction, snapshots),
   };
   const sides = (['source', 'destination'] as const).map((side) => {
     const ranges = splitIntoRanges(sizes[side], concurrency);

@@ -1,4 +1,4 @@
-import type { Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
+import type { Cut, Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
 import { whyCannotEnterPhase } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgrade/state.js';
 import { phaseDescriptions } from '../../core/kinds/major-upgrade/labels.js';
@@ -96,6 +96,7 @@ export async function listTables(
   run: MigrationRun,
   side: Side,
   direction: Direction | undefined,
+  cut?: Cut,
 ): Promise<TableSize[]> {
   const { pairInput, pair } = migrationParts(run);
   const tables: TableSize[] = [];
@@ -105,7 +106,7 @@ export async function listTables(
       ...pairInput,
       side,
       from,
-      ...(direction !== undefined && { direction }),
+      ...(direction !== undefined && { direction, cut }),
     });
     tables.push(...page.tables);
     from = page.next;

@@ -53,7 +53,7 @@ export async function requireFullyReplicable(run: MigrationRun, direction: Direc
   failStep(
     'COPIES_DIFFER',
     `schemas or roles differ between the clusters: ${verdict.observed}`,
-    'Changes to schemas, roles and passwords are not replicated. Apply the missing changes manually so that both clusters match, then retry. Alternatively, roll back and start the upgrade again.',
+    'Only changes to partitions, privileges and roles are replicated. Apply the missing changes manually so that both clusters match, then retry. Alternatively, roll back and start the upgrade again.',
   );
 }
 

@@ -110,6 +110,8 @@ export interface RangeHash {
   readonly sum: string;
   /** Whether the result is invalid because the table was truncated or rewritten after the snapshot. */
   readonly void?: boolean;
+  /** Whether the table is a partition that was dropped after the snapshot, so that nothing is left to compare. */
+  readonly dropped?: boolean;
 }
 
 /** A row that differs between the source and the target. */

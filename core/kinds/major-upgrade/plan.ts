@@ -210,7 +210,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
       effects: [
         'creates temporary test tables on the source for the write probe',
         `${probeEffect(probe)}${probe.enabled ? ', which always writes to the active cluster' : ''}`,
-        `creates tables that track the upgrade's progress on ${isFromStandby ? 'the source' : 'both clusters'} and blocks schema changes (DDL) on the source`,
+        `creates tables that track the upgrade's progress on ${isFromStandby ? 'the source' : 'both clusters'} and blocks schema changes (DDL) on the source, except for partitions and privileges`,
       ],
     },
     ...(isFromStandby ? stepsFromStandby(pair, migration) : rowCopySteps(pair, migration)),
@@ -297,8 +297,8 @@ const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInpu
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`
     : `After cutover, clients must reconnect to ${pair.destination.name}.`,
   migration.observe.synchronousReverse
-    ? 'Until finalization, DDL is blocked, and commits on the target also wait for the source.'
-    : 'DDL is blocked until finalization.',
+    ? 'Until finalization, most DDL is blocked, and commits on the target also wait for the source.'
+    : 'Most DDL is blocked until finalization.',
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];
 

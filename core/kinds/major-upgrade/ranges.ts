@@ -117,7 +117,7 @@ interface TableSums {
 /**
  * Compares the row counts and hash sums of each table. A table with an unreadable range on either cluster is
  * listed in `unread` and is neither equal nor different. A table that exists on only one cluster differs even
- * if it is empty.
+ * if it is empty. Partitions that were dropped after the snapshots are omitted.
  */
 export function compareSums(
   sizes: Readonly<Record<Side, readonly TableSize[]>>,
@@ -125,7 +125,8 @@ export function compareSums(
 ): { readonly tables: readonly TableSums[]; readonly unread: readonly string[] } {
   const inSource = new Set(sizes.source.map((t) => t.table));
   const inTarget = new Set(sizes.destination.map((t) => t.table));
-  const names = [...new Set([...inSource, ...inTarget])].sort();
+  const dropped = new Set(hashes.filter((hash) => hash.dropped).map((hash) => hash.table));
+  const names = [...new Set([...inSource, ...inTarget])].filter((table) => !dropped.has(table)).sort();
   const sums = sumByTable(hashes);
   const tables: TableSums[] = [];
   const unread: string[] = [];

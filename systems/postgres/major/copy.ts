@@ -14,6 +14,7 @@ import { requireExport, exportLostError } from './export.js';
 import { importSnapshot } from './held-snapshot.js';
 import { rangeScanSql, wasRewritten } from './pages.js';
 import { pairPrimaries } from './servers.js';
+import { lockAtSnapshot } from './ddl/snapshot.js';
 
 /*
  * The initial copy of a major upgrade loads the rows of the source cluster into the target (`destination`),
@@ -88,12 +89,12 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
       }
 
       await beginRead(source, node, cut);
-      const sourceTable = await requireTable(source, range.table, node);
-      await source.query(`LOCK TABLE ONLY ${sourceTable.name} IN ACCESS SHARE MODE`);
-      const copy: TableCopy = { source, destination, sourceTable, targetTable, moved, ctx };
-      const sent = (await wasRewritten(source, sourceTable.name))
-        ? await copyWhole(copy, node, cut)
-        : await transfer(copy, range);
+      const sourceTable = await lockSourceTable(source, range.table, node);
+      const copy: TableCopy = { source, destination, targetTable, moved, ctx };
+      const sent =
+        sourceTable && (await wasRewritten(source, sourceTable.name))
+          ? await copyWhole(copy, node, cut)
+          : await transfer(copy, sourceTable, range);
       await destination.query('COMMIT');
       await source.query('ROLLBACK');
       return sent;
@@ -103,7 +104,6 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
 
 /** The sessions and tables of one copy operation. `moved` is updated as the copy proceeds. */
 interface TableCopy extends CopySessions {
-  readonly sourceTable: CopiedTable;
   readonly targetTable: CopiedTable;
   readonly moved: { rows: number; bytes: number };
   readonly ctx: EffectContext;
@@ -119,7 +119,7 @@ async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
 
 /** Copies all of a table that was rewritten after the snapshot, replacing any ranges copied so far. */
 async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise<CopySize> {
-  const { source, destination, sourceTable, targetTable } = copy;
+  const { source, destination, targetTable } = copy;
   // Release the locks first. Two sessions that upgrade their locks would deadlock, possibly across the
   // clusters.
   await source.query('ROLLBACK');
@@ -127,16 +127,34 @@ async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise
   await beginLoad(destination, cut);
   await destination.query(`LOCK TABLE ONLY ${targetTable.name} IN ACCESS EXCLUSIVE MODE`);
   // Every range of the table detects the rewrite, but only the first to get the lock copies it.
-  if (await wasCopiedWhole(destination, sourceTable.name)) return { rows: 0, bytes: 0 };
+  if (await wasCopiedWhole(destination, targetTable.name)) return { rows: 0, bytes: 0 };
   await destination.query(`TRUNCATE ONLY ${targetTable.name}`);
-  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [sourceTable.name]);
+  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [targetTable.name]);
   await beginRead(source, node, cut);
-  await source.query(`LOCK TABLE ONLY ${sourceTable.name} IN ACCESS SHARE MODE`);
-  return transfer(copy, { table: sourceTable.name, from: wholeTable });
+  const table = targetTable.name;
+  return transfer(copy, await lockSourceTable(source, table, node), { table, from: wholeTable });
 }
 
-async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
-  const { source, destination, sourceTable, targetTable, moved, ctx } = copy;
+/** Returns the table under its current name, or `undefined` for a partition that was dropped after the snapshot. */
+async function lockSourceTable(
+  source: Client,
+  table: string,
+  node: string,
+): Promise<CopiedTable | undefined> {
+  const found = await lockAtSnapshot(source, table);
+  if (found.kind === 'dropped') return undefined;
+  const name = found.kind === 'locked' ? found.name : table;
+  return { ...(await requireTable(source, table, node, name)), name };
+}
+
+async function transfer(
+  copy: TableCopy,
+  sourceTable: CopiedTable | undefined,
+  range: TableRange,
+): Promise<CopySize> {
+  // Replication drops the partition on the target too.
+  if (!sourceTable) return { rows: 0, bytes: 0 };
+  const { source, destination, targetTable, moved, ctx } = copy;
   const rows = await rangeScanSql(source, { ...range, table: sourceTable.name });
   // Both databases have the same encoding, so no conversion is needed.
   const options = `(FORMAT text, ENCODING ${source.escapeLiteral(sourceTable.encoding)})`;
@@ -162,7 +180,7 @@ async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
   }
   await destination.query(
     `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes) VALUES ($1, $2, $3, $4, $5)`,
-    [sourceTable.name, range.from, range.below ?? null, moved.rows, moved.bytes],
+    [targetTable.name, range.from, range.below ?? null, moved.rows, moved.bytes],
   );
   return { ...moved };
 }
@@ -221,7 +239,12 @@ interface CopiedTable {
  * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
  * @throws SYSTEM_REFUSED if the table does not exist
  */
-async function requireTable(client: ClientBase, name: string, node: string): Promise<CopiedTable> {
+async function requireTable(
+  client: ClientBase,
+  name: string,
+  node: string,
+  currentName = name,
+): Promise<CopiedTable> {
   const [row] = await queryRows<CopiedTable>(
     client,
     `SELECT ${quotedName()} AS name, current_setting('server_encoding') AS encoding,
@@ -230,7 +253,7 @@ async function requireTable(client: ClientBase, name: string, node: string): Pro
                    ORDER BY a.attnum) AS columns
        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       WHERE c.oid = to_regclass($1) AND c.relkind = 'r'`,
-    [name],
+    [currentName],
   );
   if (row?.name === name) return { ...row, columns: row.columns.map(escapeIdentifier) };
   throw new RollgateError(

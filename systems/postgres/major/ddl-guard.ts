@@ -43,7 +43,7 @@ export async function setDdlGuard(
     await changeGuard(client, async () => {
       await dropTriggers(client);
       await createRoutines(client);
-      await refreshBaseline(client);
+      await refreshBaseline(client, ctx);
       for (const { name, event, check } of triggers) {
         await client.query(
           `CREATE FUNCTION ${functionName(name)}() RETURNS event_trigger LANGUAGE plpgsql
@@ -102,6 +102,12 @@ const gap = String.raw`(\s|;|--[^\n\r]*[\n\r]|/\*.*\*/)`;
  */
 const concurrently = String.raw`^${gap}*(CREATE${gap}+(UNIQUE${gap}+)?INDEX|DROP${gap}+INDEX)${gap}*\yCONCURRENTLY\y`;
 
+/** Matches a run of identifiers, including a one-character UESCAPE literal but no other string. */
+const names = String.raw`(${gap}|"[^"]*"|'.'|[^-/'"])*`;
+/** Without a journal, the same applies to a concurrent detach. */
+const concurrentDetach = String.raw`^${gap}*ALTER${gap}+TABLE\y${names}\yDETACH${gap}+PARTITION\y${names}\yCONCURRENTLY\y`;
+const lacksJournal = `NOT EXISTS (SELECT FROM pg_class WHERE relname = 'ddl_journal' AND relnamespace = '${bookkeeping}'::regnamespace)`;
+
 const identifier = '(?:"[^"]+"|[a-z_][a-z_0-9]*)';
 const relation = String.raw`(?:${identifier}\.)?(${identifier})`;
 const matchQuery = (pattern: string): string =>
@@ -153,6 +159,9 @@ const triggers: readonly Trigger[] = [
       END IF;
       IF tg_tag !~ '${deferredTags}' THEN ${reject('This type of command is not replicated.')} END IF;
       IF tg_tag !~ '^DROP' THEN ${rejectIfRestricted} END IF;
+      IF tg_tag = 'ALTER TABLE' AND ${lacksJournal} AND current_query() ~* ${escapeLiteral(concurrentDetach)} THEN
+        ${reject('This upgrade does not replicate DDL.')}
+      END IF;
       IF tg_tag ~ 'INDEX' AND current_query() ~* ${escapeLiteral(concurrently)} THEN
         IF NOT ${isIdle} THEN ${reject('Indexes cannot be created or dropped concurrently.')} END IF;
       END IF;`,

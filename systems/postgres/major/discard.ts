@@ -14,7 +14,7 @@ import { unfence } from './cutover/unfence.js';
 import { isUserObject } from './definitions/definition.js';
 import { longSession } from './long-session.js';
 import { databaseFact } from './role-settings.js';
-import { rolesFact } from './roles.js';
+import { createdRoles, rolesFact } from './roles.js';
 import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
 import { restoreTablespace } from './tablespace.js';
@@ -85,11 +85,11 @@ export const createDiscard =
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
     await dropCreatedDatabases(sessions, destination, ctx);
-    const roles = await destination.withClient((client) => readFact<readonly string[]>(client, rolesFact));
+    const roles = await destination.withClient(createdRoles);
     // The main database is last, because roles can be dropped only when no database refers to them.
     await sequentially([...(await remainingDatabases(sessions, destination))].reverse(), async (database) => {
       await longSession(database, ctx, { name: 'discard' }, unlinkCopiedLargeObjects);
-      await emptyDestination(database, roles ?? [], ctx);
+      await emptyDestination(database, roles, ctx);
       await database.withClient(endReadOnlySessions);
       await restoreTablespace(sessions, database, ctx);
     });

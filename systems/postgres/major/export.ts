@@ -13,6 +13,7 @@ import { longSession } from './long-session.js';
 import { limitRetainedWal, type WalLimit } from './stream/wal-retention.js';
 import { dropSlot, ensurePublications, readSlot, replicatedTables } from './stream/publication.js';
 import { slotName } from './databases/scope.js';
+import { readSnapshot } from './validation/row-hash.js';
 
 /*
  * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
@@ -62,7 +63,7 @@ export const createExport =
       await releaseSnapshot(server, exportName);
       return withSlotSnapshot(server, streamName('forward'), timeoutMs, ctx, async (created) => {
         const id = await holdSnapshot(server, exportName, ctx, { import: created.snapshot });
-        const tables = await server.withClient(replicatedTables);
+        const tables = await readSnapshot(server, id, ctx, replicatedTables);
         const cut = { position: created.position, snapshot: { id }, at: new Date().toISOString() };
         // Reset the target first, so that a recorded export implies that the target has no rows from an
         // earlier one.

@@ -30,6 +30,7 @@ import { restoreIdentities } from './identity/override.js';
 import { sequentially } from './databases/each.js';
 import { remainingDatabases } from './databases/record.js';
 import { isAdditional } from './databases/scope.js';
+import { closeJournal } from './ddl/journal.js';
 
 /*
  * Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback.
@@ -128,6 +129,7 @@ export async function removeUpgradeObjects(
  */
 async function cleanDatabase(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
   await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
+  await closeJournal(server);
   await restoreIdentities(server, ctx);
   // A retired source keeps its fence.
   if (!(await server.withClient((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))

@@ -11,7 +11,7 @@ import {
 import { createHostContext } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
 import { withSchemaTest } from '../scratch/blue-green.js';
-import { onPrimary, primaryOrError, locatePrimary } from '../server/primary.js';
+import { isUnreachable, onPrimary, primaryOrError, locatePrimary } from '../server/primary.js';
 import { currentSettings, hasSqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
@@ -34,7 +34,7 @@ import { createRecheck } from './obstacles/recheck.js';
 import { requireEmpty } from './obstacles/destination.js';
 import { durabilityFollowUps } from './obstacles/durability.js';
 import { createWalLimit, checkTargetDisks, checkSourceWalSpace } from './obstacles/server.js';
-import { createSchema, finishSchema, isSchemaCopied } from './schema.js';
+import { finishSchema, isSchemaCopied } from './schema.js';
 import { restoreWalLimit } from './stream/wal-retention.js';
 import { createStream } from './stream/stream.js';
 import { recordSuperusers } from './superusers.js';
@@ -51,6 +51,10 @@ import { forAllDatabases } from './databases/facet.js';
 import { inspectAdditional, inspectDatabases, selectDatabases } from './databases/inspect.js';
 import { isAdditional, slotNames } from './databases/scope.js';
 import { streamName } from '../server/objects.js';
+import { copySchemaAtExport, withSchemaCopy } from './ddl/initial-copy.js';
+import { createJournal } from './ddl/install.js';
+import { lastingDifferences, lastingFindings } from './ddl/lasting.js';
+import { synchronizeActiveRoles } from './ddl/role-sync.js';
 
 /*
  * The workflow calls these operations roughly in this order:
@@ -81,6 +85,11 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   const copyRange = createCopyRange(sessions);
   const walLimit = host && createWalLimit(host);
   const stream = createStream(sessions, walLimit);
+  const recheck = createRecheck(sessions);
+  const compare = createCompareDefinitions(sessions);
+  const synchronizeRoles = async (pair: Pair, ctx: EffectContext): Promise<void> => {
+    if (!isAdditional(pair.source)) await synchronizeActiveRoles(await pairPrimaries(sessions, pair), ctx);
+  };
   return forAllDatabases(sessions, {
     async inspect(pair, ctx, options) {
       const selection = options?.allDatabases ? await selectDatabases(sessions, pair) : undefined;
@@ -106,7 +115,14 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         return { hostCtx: createHostContext(host(spec), ctx), bin };
       });
     },
-    obstacles: createRecheck(sessions),
+    obstacles: (pair, direction, ctx) =>
+      lastingFindings(
+        sessions,
+        pair,
+        ctx,
+        () => recheck(pair, direction, ctx),
+        ({ code }) => code,
+      ),
     async prepare(pair, ctx) {
       const { cluster, node, withClient } = await locatePrimary(sessions, pair.destination);
       // Check again, because the plan may have waited a long time for approval.
@@ -119,11 +135,12 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       if (!(await withClient(isSchemaCopied)))
         await moveToSourceTablespace(sessions, await pairPrimaries(sessions, pair), ctx);
     },
-    exportAt: createExport({ sessions, walLimit }),
+    exportAt: withSchemaCopy(sessions, createExport({ sessions, walLimit })),
     tables: createListTables(sessions),
     createSchema: (pair, ctx) =>
       failOnFullDisk(pair, async () => {
-        await createSchema(sessions, pair, ctx);
+        await copySchemaAtExport(sessions, pair, ctx);
+        await synchronizeRoles(pair, ctx);
         await setDdlGuard(sessions, pair.destination, ctx);
         await synchronizeFromActive(sessions, pair, 'extensions', ctx);
       }),
@@ -132,11 +149,12 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     ...stream,
     async startStream(pair, direction, options, ctx) {
       const servers = await pairPrimaries(sessions, pair);
+      await synchronizeRoles(pair, ctx);
       if (direction === 'forward') await copyIdentityRecord(servers);
       await servers[receiverOf(direction)].withClient(addEqualityOperators);
       await synchronizeFromActive(sessions, pair, 'bulk', ctx);
       await stream.startStream(pair, direction, options, ctx);
-      // Reverse replication cannot replicate DDL, so block it before clients reach the target.
+      // The target needs its DDL guard before clients reach it.
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
@@ -153,7 +171,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     ...createCut({ sessions }),
     hashRange: createHashRange({ sessions }),
     locate: createLocate({ sessions }),
-    compareDefinitions: createCompareDefinitions(sessions),
+    compareDefinitions: (pair, ctx) => lastingDifferences(sessions, pair, ctx, () => compare(pair, ctx)),
     fence: (...args) => fence(sessions, ...args),
     unfence: (...args) => unfence(sessions, ...args),
     cutOver: (...args) => cutOver(sessions, ...args),
@@ -169,6 +187,10 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
           ctx.warn?.(`could not restore the WAL retention limit on ${sender.node}: ${messageOf(error)}`),
         );
       }
+      // The audit must also run while the active cluster is unreachable.
+      await synchronizeRoles(pair, ctx).catch((error: unknown) => {
+        if (!isUnreachable(error)) ctx.warn?.(`could not synchronize the roles: ${messageOf(error)}`);
+      });
       return auditFence(sessions, pair, side, ctx);
     },
     followUps: (pair) => durabilityFollowUps(sessions, pair),
@@ -188,6 +210,7 @@ export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: Effec
   const isLegacy = await onPrimary(sessions, pair.source, isLegacyUpgrade);
   await createBookkeeping(sessions, pair.destination, isLegacy);
   await recordSuperusers(sessions, pair.destination);
+  if (!isLegacy) await createJournal(await locatePrimary(sessions, pair.source));
   await setDdlGuard(sessions, pair.source, ctx);
   await overrideIdentities(await locatePrimary(sessions, pair.source), ctx);
 }

@@ -147,7 +147,7 @@ interface ServerGrant {
  * Reads the grants on parameters and on the tablespaces that the database uses.
  * https://www.postgresql.org/docs/18/catalog-pg-parameter-acl.html
  */
-export const readServerGrants = async (client: ClientBase): Promise<ServerGrant[]> =>
+const readServerGrants = async (client: ClientBase): Promise<ServerGrant[]> =>
   queryRows(
     client,
     `SELECT o.on, x.privilege_type AS privilege, g.rolname AS to, x.is_grantable AS grantable
@@ -261,7 +261,7 @@ interface DatabaseProperties {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-database.html */
-export const readDatabase = (client: ClientBase, name?: string): Promise<DatabaseProperties> =>
+const readDatabase = (client: ClientBase, name?: string): Promise<DatabaseProperties> =>
   queryRow(
     client,
     `SELECT d.datname AS name, CASE WHEN d.datdba <> 10 THEN o.rolname END AS owner,

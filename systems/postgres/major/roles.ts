@@ -1,20 +1,20 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
-import type { EffectContext, Pair } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, Pair } from '../../../core/index.js';
 import { onPrimary, locatePrimary } from '../server/primary.js';
 import { nullableLiteral, queryRows } from '../server/query.js';
-import { type Sessions, settingsOf } from '../server/sessions.js';
-import { exclusiveTransaction, readFact, suppressLogging, writeFact } from './bookkeeping.js';
+import { inDatabase, type Sessions, settingsOf } from '../server/sessions.js';
+import { exclusiveTransaction, ownerComment, readFact, suppressLogging, writeFact } from './bookkeeping.js';
 import { endDatabaseClients, isRewindRole } from './cutover/clients.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { loginsFact } from './cutover/side-state.js';
 import {
   copySettings,
   databaseFact,
-  readDatabase,
-  readServerGrants,
+  readRoleProperties,
   readSettings,
   settingsUndo,
 } from './role-settings.js';
+import { isAdditional, migratedDatabases } from './databases/scope.js';
 
 /*
  * Copies roles to the target cluster (`destination`) of a major upgrade, before its schema is restored. Facts
@@ -24,6 +24,12 @@ import {
 
 /** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
+
+/** Lists the roles in {@link rolesFact}, and the placeholders that the DDL journal has created. */
+export const createdRoles = async (target: ClientBase): Promise<string[]> => [
+  ...((await readFact<string[]>(target, rolesFact)) ?? []),
+  ...(await readRoles(target)).filter(({ comment }) => comment === ownerComment).map(({ name }) => name),
+];
 
 export interface Role {
   readonly oid: number;
@@ -55,19 +61,24 @@ export interface Role {
  */
 export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
+  // The main database records the roles that rollgate creates, so an additional one only configures existing ones.
+  let copied: ReadonlySet<string> | undefined;
+  if (isAdditional(pair.source)) {
+    const main = (cluster: ClusterSpec) => inDatabase(cluster, migratedDatabases(cluster)[0]);
+    await copyRoles(sessions, { source: main(pair.source), destination: main(pair.destination) }, ctx);
+    copied = namesOf(await onPrimary(sessions, pair.destination, readRoles));
+  }
   const source = await onPrimary(sessions, pair.source, async (client) => ({
-    roles: await readRoles(client),
+    roles: (await readRoles(client)).filter(({ name }) => copied?.has(name) ?? true),
     memberships: await readMemberships(client),
-    settings: await readSettings(client),
-    database: await readDatabase(client),
-    grants: await readServerGrants(client),
+    ...(await readRoleProperties(client)),
   }));
   const { node, withClient } = await locatePrimary(sessions, pair.destination);
   const copy = (client: ClientBase) => async (): Promise<void> => {
     // The statements contain password hashes.
     await client.query(suppressLogging);
     const onTarget = new Map((await readRoles(client)).map((role) => [role.name, role]));
-    const recorded = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
+    const recorded = new Set(await createdRoles(client));
     // On a retry, the roles that an earlier attempt created exist already, but do not count as shared.
     const created = source.roles.filter(({ name }) => recorded.has(name) || !onTarget.has(name));
     const shared = source.roles.filter((role) => !created.includes(role));

@@ -18,6 +18,8 @@ import { applyConnectionLimit } from './role-settings.js';
 import { copyRoles } from './roles.js';
 import { suspendForcedRls } from './row-security.js';
 import { readExtensionOwners, setExtensionOwners, withExtensionCreator } from './extension-owners.js';
+import { journalIds } from './ddl/journal.js';
+import { readSnapshot } from './validation/row-hash.js';
 
 /*
  * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
@@ -50,17 +52,13 @@ const settings = { event_triggers: 'off', enable_bitmapscan: 'off' };
 export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await locatePrimary(sessions, pair.destination);
   if (await destination.withClient(isSchemaCopied)) {
-    // When the copy restarts, refresh the roles, whose changes the DDL guard cannot block. The rest of the
-    // schema is unchanged, and is compared before the cutover.
+    // When the copy restarts, refresh the roles. ddl/initial-copy.ts applies the other changes.
     await copyRoles(sessions, pair, ctx);
     return;
   }
 
   const source = await locatePrimary(sessions, pair.source);
   const { snapshot } = await requireExport(source);
-  // Fail early on user code that would run as a superuser, and on rows that violate a foreign key.
-  await requireTrustedCode(sessions, pair.source);
-  await requireNoOrphans(sessions, pair.source, ctx);
   const dump = async (section: DumpSection): Promise<SchemaStatement[]> =>
     schemaStatements(await dumpSchema(sessions, { source, destination }, snapshot.id, section, ctx)).flatMap(
       withoutColumnVersion,
@@ -69,7 +67,12 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const hasPublic = await source.withClient((client) =>
     yieldsRows(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
   );
-  const [definitions, rest] = [await dump('pre-data'), await dump('post-data')];
+  // Both dumps lock the tables as soon as possible, before a partition is dropped.
+  const [definitions, rest] = await Promise.all([dump('pre-data'), dump('post-data')]);
+  const journal = await readSnapshot(source, snapshot.id, ctx, journalIds);
+  // Fail early on user code that would run as a superuser, and on rows that violate a foreign key.
+  await requireTrustedCode(sessions, pair.source);
+  await requireNoOrphans(sessions, pair.source, ctx);
   const beforeCopy = [...definitions, ...rest.filter(isValidatedCheck)];
   const afterCopy = rest.filter((statement) => !isValidatedCheck(statement));
   await copyRoles(sessions, pair, ctx);
@@ -92,7 +95,7 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       // from writing to the new tables until the cutover.
       await suspendForcedRls(client);
       await fenceIdleDatabase(client, pair.destination);
-      await writeFact(client, preData, { at: new Date().toISOString() });
+      await writeFact(client, preData, { at: new Date().toISOString(), journal });
       await writeFact(client, postData, afterCopy.filter(isUserStatement));
     }),
   );

@@ -5,7 +5,7 @@ import { locatePrimary } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { exportedTables } from './export.js';
 import { queryTableSizes } from './pages.js';
-import { publishedTables } from './validation/row-hash.js';
+import { publishedTables, readSnapshot } from './validation/row-hash.js';
 import { isAdditional } from './databases/scope.js';
 
 /**
@@ -16,7 +16,7 @@ import { isAdditional } from './databases/scope.js';
  */
 export const createListTables =
   (sessions: Sessions): MigrationFacet['tables'] =>
-  async (pair, side, direction) => {
+  async (pair, side, direction, ctx, cut) => {
     const server = await locatePrimary(sessions, pair[side]);
     if (direction === undefined) {
       const exported = await exportedTables(await locatePrimary(sessions, pair.source));
@@ -25,7 +25,10 @@ export const createListTables =
       return server.withClient((client) => tableSizes(client, tables));
     }
     const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
-    const names = await sender.withClient((client) => publishedTables(client, streamName(direction)));
+    const list = (client: ClientBase) => publishedTables(client, streamName(direction));
+    const names = await (cut
+      ? readSnapshot(sender, cut.snapshots[senderOf(direction)].id, ctx, list)
+      : sender.withClient(list));
     if (names.length > 0 || isAdditional(pair.source))
       return server.withClient((client) => tableSizes(client, names));
     throw new RollgateError(

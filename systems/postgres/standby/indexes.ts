@@ -5,7 +5,7 @@ import { isUserSchema, readFact, writeFact } from '../major/bookkeeping.js';
 import { longSession } from '../major/long-session.js';
 import { bookkeeping, guardBypassSetting } from '../server/objects.js';
 import { locatePrimary } from '../server/primary.js';
-import { yieldsRows, majorVersion, scalar, sqlState, transaction } from '../server/query.js';
+import { yieldsRows, majorVersion, scalar, hasSqlState, sqlState, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
 /*
@@ -49,6 +49,7 @@ async function queryCollationVersions(client: ClientBase): Promise<ReadonlyMap<s
 }
 
 interface Index {
+  readonly oid: number;
   readonly name: string;
   readonly isBtree: boolean;
   readonly collations: readonly string[];
@@ -64,7 +65,7 @@ interface Index {
  * unique indexes, or through any index of a table with REPLICA IDENTITY FULL.
  */
 const indexesSql = `
-  SELECT i.indexrelid::regclass::text AS name, m.amname = 'btree' AS "isBtree",
+  SELECT i.indexrelid AS oid, i.indexrelid::regclass::text AS name, m.amname = 'btree' AS "isBtree",
          ARRAY(SELECT l::regcollation::text FROM unnest(i.indcollation::oid[]) l WHERE l <> 0) AS collations,
          i.indexprs IS NOT NULL OR i.indpred IS NOT NULL OR EXISTS (
            SELECT FROM pg_opclass o WHERE o.oid = ANY (i.indclass::oid[]) AND m.amname <> 'gin'
@@ -102,7 +103,17 @@ export const createCheckIndexes =
       for (const index of suspects) {
         progress.index = index.name;
         const verdict =
-          (await readFact<Verdict>(client, verdictKey(index.name))) ?? (await verifyOrRebuild(client, index));
+          (await readFact<Verdict>(client, verdictKey(index.name))) ??
+          (await verifyOrRebuild(client, index).catch(async (error: unknown) => {
+            // Replicated DDL can drop or rename the index of a partition.
+            if (!hasSqlState(error, 'undefined_table')) throw error;
+            const name = await scalar<string>(
+              client,
+              'SELECT oid::regclass::text FROM pg_class WHERE oid = $1',
+              [index.oid],
+            );
+            return name === undefined ? undefined : verifyOrRebuild(client, { ...index, name });
+          }));
         if (verdict === 'built anew') rebuilt.push(index.name);
       }
       if (scope === 'others') await refreshVersions(client);

@@ -20,6 +20,7 @@ import { sequentially } from '../major/databases/each.js';
 import { pairsFor, slotNames } from '../major/databases/scope.js';
 import { qualifiedTable } from '../major/databases/findings.js';
 import { createBookkeeping } from '../major/bookkeeping.js';
+import { createJournal } from '../major/ddl/install.js';
 
 /**
  * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
@@ -64,6 +65,8 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
         await recordDatabases(primary, 'source', databases);
       }
       await sequentially(pairs, async ({ source: database }) => {
+        await createBookkeeping(sessions, database);
+        await createJournal(await locatePrimary(sessions, database));
         await setDdlGuard(sessions, database, ctx);
         await requireTrustedCode(sessions, database);
         await overrideIdentities(await locatePrimary(sessions, database), ctx);

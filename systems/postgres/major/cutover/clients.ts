@@ -5,6 +5,7 @@ import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '..
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 import { isRollgateSlot, auditSlot } from '../../server/objects.js';
+import { shareLockSql } from '../ddl/journal.js';
 
 /*
  * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
@@ -273,9 +274,8 @@ export async function blockWriters(
 }
 
 async function tryLockTables(client: ClientBase, tables: readonly string[]): Promise<boolean> {
-  const list = tables.map((table) => `ONLY ${table}`).join(', ');
   try {
-    if (tables.length > 0) await client.query(`LOCK TABLE ${list} IN SHARE MODE`);
+    if (tables.length > 0) await client.query(shareLockSql(tables));
     await client.query('SET LOCAL statement_timeout = 0');
     return true;
   } catch (error) {

@@ -36,6 +36,8 @@ import { hasLargeObjects } from '../unreplicated/large-objects.js';
 import { hasUnreplicatedData, synchronize } from '../unreplicated/synchronize.js';
 import { databaseOf, isAdditional } from '../databases/scope.js';
 import { revertAdditional } from './additional-databases.js';
+import { withJournal } from '../ddl/journal.js';
+import { roleDigest, synchronizeRoles } from '../ddl/role-sync.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
@@ -78,6 +80,8 @@ export interface FenceSessions {
   readonly priorFence: FenceFact | undefined;
   /** The identity of the receiver, which is recorded with the fence. */
   readonly receiverIdentity: ClusterIdentity;
+  /** Copies the last role changes, if there are any. Only for the main database. */
+  readonly catchUpRoles: () => Promise<void>;
   /** Runs the last pass over the data that is not replicated, if there is any. `close` and `abort` cancel it. */
   readonly synchronizeUnreplicated: () => Promise<void>;
   /** Closes the sessions, which releases the table locks. Idempotent. */
@@ -144,6 +148,12 @@ export async function openFenceSessions(
   const unreplicated = await sender.withClient(unreplicatedRelations);
   const hadUnreplicatedData = await hasUnreplicatedData(sender, receiver);
 
+  const lockedTables = await sender.withClient((client) => withJournal(client, tables));
+  const servers =
+    direction === 'forward'
+      ? { source: sender, destination: receiver }
+      : { source: receiver, destination: sender };
+  const synchronizedRoles = isMain ? await synchronizeRoles(servers, direction, ctx) : undefined;
   const closed = new AbortController();
   const opened: { end(): Promise<void> }[] = [];
   const track = async <T extends { end(): Promise<void> }>(opening: Promise<T>): Promise<T> => {
@@ -191,13 +201,21 @@ export async function openFenceSessions(
       receiver,
       receiverIdentity,
       // A materialized view cannot be locked, so a running refresh ends with its session.
-      tables: [...tables, ...unreplicated.filter((r) => r.kind !== 'materialized view').map((r) => r.name)],
+      tables: [
+        ...lockedTables,
+        ...unreplicated.filter((r) => r.kind !== 'materialized view').map((r) => r.name),
+      ],
       markers,
       exemptRoles,
       method,
       snapshotName,
       priorFence,
       attempt,
+      async catchUpRoles() {
+        // The sender's idle session reads the digest concurrently with the other steps.
+        if (synchronizedRoles === undefined || (await roleDigest(locker.client)) !== synchronizedRoles)
+          await synchronizeRoles(servers, direction, ctx);
+      },
       async synchronizeUnreplicated() {
         // Creating the first large object needs no DDL, so it can happen until the clients are gone.
         if (!hadUnreplicatedData && !(await hasLargeObjects(onSender.client))) return;

@@ -6,6 +6,7 @@ import { hasRollgateSchema } from '../../server/query.js';
 import { isExtensionMember, isUserSchema, ownerComment, relationName } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 import { alterEachTable, alteringSession } from '../alter-tables.js';
+import { whileDdlPaused } from '../ddl/journal.js';
 
 /*
  * Manages the table triggers that reject writes on the inactive cluster of a major upgrade (the method
@@ -84,7 +85,11 @@ export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: Effe
   longSession(server, ctx, session, async (client) => {
     // Called only for its error if a user schema has the same name.
     await hasFenceSchema(client);
-    await client.query(`SET ${guardBypassSetting} = on; DO $$ BEGIN ${createFunction} END $$`);
+    await client.query(`SET ${guardBypassSetting} = on`);
+    // Partitions that are created after this commit get their triggers from the DDL guard.
+    await whileDdlPaused(client, 'create the fence triggers', () =>
+      client.query(`DO $$ BEGIN ${createFunction} END $$`),
+    );
     const locked = await alterEachTable(client, unfencedTables, timeoutMs, ctx);
     if (locked.length === 0) return;
     throw new RollgateError(

@@ -335,6 +335,8 @@ async function applyFence(
         leftMs,
         database.synchronizeUnreplicated,
       ),
+      database === prepared &&
+        withinPause('the copy of the last role changes did not finish', leftMs, database.catchUpRoles),
     ]);
     const [sourceId, targetId] = direction === 'forward' ? [senderId, receiverId] : [receiverId, senderId];
     const snapshots = { source: { id: sourceId }, destination: { id: targetId } };

@@ -81,9 +81,12 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
       ];
     },
     exportAt: async (pair, ctx) => withParts(await inEach(pair, (p) => one.exportAt(p, ctx))),
-    async tables(pair, ...rest) {
-      const lists = await inEach(pair, async (p) =>
-        (await one.tables(p, ...rest)).map((size) => ({ ...size, table: qualifiedTable(p, size.table) })),
+    async tables(pair, side, direction, ctx, cut) {
+      const lists = await inEach(pair, async (p, index) =>
+        (await one.tables(p, side, direction, ctx, cut && partOf(cut, index))).map((size) => ({
+          ...size,
+          table: qualifiedTable(p, size.table),
+        })),
       );
       return lists.flat();
     },

@@ -1,12 +1,12 @@
 import { escapeLiteral } from 'pg';
 import { auditPublication, streamName } from '../../server/objects.js';
-import { currentDatabaseOid } from '../../server/query.js';
 import { factTable } from '../bookkeeping.js';
 import { hasFenceFunction, unfencedTables } from '../cutover/fence-triggers.js';
 import { currentIdentity, tablesWithoutIdentity, temporaryIdentity } from '../identity/choice.js';
 import { identitiesFact } from '../identity/override.js';
 import { unforcedFact } from '../row-security.js';
 import { baselineTable, journalFact, reject, routine } from './routines.js';
+import { subscribeTo } from './journal.js';
 
 /*
  * Gives a new partition what the upgrade has given to every other table: membership in the publications and
@@ -33,17 +33,6 @@ const runUnguarded = routine(
      DELETE FROM ${baselineTable} WHERE class = 0 AND object = pg_backend_pid()::oid;
    END`,
 );
-
-/**
- * Returns SQL that makes this database's subscription apply the changes to the tables whose OIDs `tables`
- * selects. It writes the rows that REFRESH PUBLICATION WITH (copy_data = false) would write. That command cannot
- * run in a transaction, and until it has run, the apply worker silently skips the changes to a new table.
- * https://www.postgresql.org/docs/18/catalog-pg-subscription-rel.html
- */
-export const subscribeTo = (tables: string): string => `
-  INSERT INTO pg_catalog.pg_subscription_rel (srsubid, srrelid, srsubstate)
-  SELECT s.oid, t.oid, 'r' FROM pg_subscription s, (${tables}) t (oid)
-   WHERE s.subname IN (${streams}) AND s.subdbid = ${currentDatabaseOid}`;
 
 const adoptTable = routine(
   'adopt_table(relation regclass) RETURNS void',

@@ -1,9 +1,10 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { type ClientBase, escapeLiteral } from 'pg';
 import { type EffectContext, RollgateError } from '../../../../core/index.js';
-import { sleep } from '../../../../util/poll.js';
-import { bookkeeping, bypassDdlGuard } from '../../server/objects.js';
+import { bookkeeping, bypassDdlGuard, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import {
+  currentDatabaseOid,
   hasSqlState,
   queryValues,
   relationExists,
@@ -38,6 +39,9 @@ export const replicatesPartitions = (client: ClientBase): Promise<boolean> =>
 export const journalLength = async (client: ClientBase): Promise<number> =>
   (await hasJournal(client)) ? Number(await scalar(client, `SELECT count(*) FROM ${journalTable}`)) : 0;
 
+export const journalIds = async (client: ClientBase): Promise<string[]> =>
+  (await hasJournal(client)) ? queryValues(client, `SELECT id FROM ${journalTable}`) : [];
+
 /** Describes the latest entries that this cluster could not apply. */
 export const journalFailures = async (client: ClientBase): Promise<string[]> =>
   (await hasJournal(client))
@@ -59,7 +63,6 @@ const lockRetryMs = 5000;
 export async function whileDdlPaused(
   client: ClientBase,
   action: string,
-  ctx: EffectContext,
   body: () => Promise<unknown>,
 ): Promise<void> {
   const deadline = Date.now() + lockRetryMs;
@@ -86,23 +89,24 @@ export async function whileDdlPaused(
         );
       }
     }
-    await sleep(100, ctx.signal);
+    await delay(100);
   }
 }
 
 /** Stops giving temporary replica identities to new partitions, so that the cleanup can restore all of them. */
-export const closeJournal = ({ withClient }: Server, ctx: EffectContext): Promise<void> =>
+export const closeJournal = ({ withClient }: Server): Promise<void> =>
   withClient(async (client) => {
     if (await replicatesPartitions(client))
-      await whileDdlPaused(client, 'stop replicating DDL', ctx, () =>
-        writeFact(client, journalFact, 'closed'),
-      );
+      await whileDdlPaused(client, 'stop replicating DDL', () => writeFact(client, journalFact, 'closed'));
   });
 
 /** Updates the baseline with the changes that the DDL guard has not seen, such as the schema restore. */
-export async function refreshBaseline(client: ClientBase): Promise<void> {
-  if (await relationExists(client, baselineTable))
-    await client.query(`SELECT ${bookkeeping}.refresh_baseline(), ${bookkeeping}.record_privileges(false)`);
+export async function refreshBaseline(client: ClientBase, ctx: EffectContext): Promise<void> {
+  if (!(await relationExists(client, baselineTable))) return;
+  const heartbeat = setInterval(() => ctx.heartbeat(), 1000);
+  await client
+    .query(`SELECT ${bookkeeping}.refresh_baseline(), ${bookkeeping}.record_privileges(false)`)
+    .finally(() => clearInterval(heartbeat));
 }
 
 /** Selects the OIDs of the user's tables that logical replication migrates. */
@@ -119,6 +123,7 @@ export const withJournal = async (client: ClientBase, tables: readonly string[])
  * the tables that exist at that point.
  */
 export function shareLockSql(tables: readonly string[]): string {
+  if (tables.length === 0) return '';
   if (!tables.includes(journalTable))
     return `LOCK TABLE ${tables.map((table) => `ONLY ${table}`).join(', ')} IN SHARE MODE`;
   const block = `BEGIN EXECUTE (
@@ -126,3 +131,14 @@ export function shareLockSql(tables: readonly string[]): string {
       FROM (${replicatedOids} UNION SELECT to_regclass(name)::oid FROM json_array_elements_text(${escapeLiteral(JSON.stringify(tables))}) name) t); END`;
   return `LOCK TABLE ${journalTable} IN SHARE MODE; DO ${escapeLiteral(block)}`;
 }
+
+/**
+ * Returns SQL that makes this database's subscription apply the changes to the tables whose OIDs `tables`
+ * selects. It writes the rows that REFRESH PUBLICATION WITH (copy_data = false) would write. That command cannot
+ * run in a transaction, and until it has run, the apply worker silently skips the changes to a new table.
+ * https://www.postgresql.org/docs/18/catalog-pg-subscription-rel.html
+ */
+export const subscribeTo = (tables: string): string => `
+  INSERT INTO pg_catalog.pg_subscription_rel (srsubid, srrelid, srsubstate)
+  SELECT s.oid, t.oid, 'r' FROM pg_subscription s, (${tables}) t (oid)
+   WHERE s.subname IN ('${streamName('forward')}', '${streamName('back')}') AND s.subdbid = ${currentDatabaseOid}`;

@@ -11,10 +11,11 @@ import type { Sessions } from '../../server/sessions.js';
 import { markerTable } from '../bookkeeping.js';
 import { newMarker, waitForMarker, writeMarker } from '../cutover/markers.js';
 import { everyDatabase } from '../databases/scope.js';
-import { pairPrimaries, type Servers } from '../servers.js';
+import { onBothSides, pairPrimaries, type Servers } from '../servers.js';
 import { readSubscription } from '../stream/subscription.js';
-import { journalLength } from './journal.js';
+import { journalFailures, journalLength } from './journal.js';
 import { activeDirection, roleDigest, synchronizeActiveRoles } from './role-sync.js';
+import { onPrimary } from '../../server/primary.js';
 
 const maxRounds = 6;
 const catchUpMs = 30_000;
@@ -65,6 +66,26 @@ export async function lastingFindings<T>(
       if (!(cause instanceof DatabaseError) || (await isFinal())) throw error;
     }
   }
+}
+
+/** Runs the schema comparison in this way, and explains its differences with any entries that failed. */
+export async function lastingDifferences(
+  sessions: Sessions,
+  pair: Pair,
+  ctx: EffectContext,
+  compare: () => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  const differences = await lastingFindings(sessions, pair, ctx, compare, (line) =>
+    line.split(': ', 1).join(),
+  );
+  if (differences.length === 0) return [];
+  const failures = await onBothSides((side) => onPrimary(sessions, pair[side], journalFailures));
+  return [
+    ...Object.values(failures)
+      .flat()
+      .map((failure) => `could not replicate ${failure}`),
+    ...differences,
+  ];
 }
 
 /** If the receiver does not catch up, the check reports the entries that it lacks as differences. */

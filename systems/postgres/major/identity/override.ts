@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { counted } from '../../../../core/format.js';
 import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
-import { guardBypassSetting, rollgatePublications } from '../../server/objects.js';
+import { guardBypassSetting, rollgatePublications, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { queryRows, queryValues } from '../../server/query.js';
 import { alterEachTable, alteringSession } from '../alter-tables.js';
@@ -16,6 +16,7 @@ import {
 import { longSession } from '../long-session.js';
 import type { Servers } from '../servers.js';
 import { currentIdentity, tablesWithoutIdentity, temporaryIdentity } from './choice.js';
+import { readSubscription } from '../stream/subscription.js';
 
 /*
  * UPDATE and DELETE fail on a published table without a replica identity. A major upgrade therefore gives
@@ -71,6 +72,8 @@ export async function overrideIdentities(source: Server, ctx: EffectContext): Pr
 
 /** Copies the record to the target. Call it before the target can be finalized. Idempotent. */
 export async function copyIdentityRecord({ source, destination }: Servers): Promise<void> {
+  // Once the target subscribes, the DDL journal keeps its record current.
+  if (await destination.withClient((client) => readSubscription(client, streamName('forward')))) return;
   const overrides = await source.withClient(readOverrides);
   if (overrides.length > 0)
     await destination.withClient((client) => writeFact(client, identitiesFact, overrides));

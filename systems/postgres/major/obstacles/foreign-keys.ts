@@ -78,7 +78,7 @@ async function hasOrphan(server: Inspected, query: string): Promise<boolean> {
   try {
     return await yieldsRows(server.client, query);
   } catch (error) {
-    if (hasSqlState(error, 'query_canceled', 'lock_not_available')) return false;
+    if (hasSqlState(error, 'query_canceled', 'lock_not_available', 'undefined_table')) return false;
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { queryValues, currentDatabaseOid } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { quotedName } from '../bookkeeping.js';
 import { isRewindRole } from '../cutover/clients.js';
-import { replicatedTables } from '../stream/publication.js';
+import { replicatedOids } from '../ddl/journal.js';
 import { newSuperusers } from '../superusers.js';
 import { publishedTables } from '../validation/row-hash.js';
 import { applyChecks, codeChecks } from './code.js';
@@ -111,18 +111,26 @@ const replicatedTablesCheck = (sender: Inspected, receiver: Inspected): UpgradeC
     const published = await publishedTables(sender.client, stream);
     // A completed failback has dropped the publication, and its tables were compared at the fence.
     if (sender.side === 'destination' && published.length === 0) return [];
-    const applied = await queryValues<string>(
-      receiver.client,
-      `SELECT ${quotedName()} AS name
-         FROM pg_subscription s JOIN pg_subscription_rel r ON r.srsubid = s.oid AND r.srsubstate = 'r'
-         JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-        WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid}`,
-      [stream],
+    const without = ({ client }: Inspected, members: string): Promise<string[]> =>
+      queryValues(
+        client,
+        `SELECT ${quotedName()} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+          WHERE c.oid IN (${replicatedOids} EXCEPT ${members}) ORDER BY 1`,
+        [stream],
+      );
+    // Each cluster is checked in one snapshot. The schema comparison finds tables that the receiver lacks.
+    const unsubscribed = await without(
+      receiver,
+      `SELECT srrelid FROM pg_subscription s JOIN pg_subscription_rel ON srsubid = s.oid AND srsubstate = 'r'
+        WHERE subname = $1 AND subdbid = ${currentDatabaseOid}`,
     );
-    const replicated = new Set(published.filter((table) => applied.includes(table)));
-    const missing = (await replicatedTables(sender.client))
-      .map((t) => t.table)
-      .filter((t) => !replicated.has(t));
+    const missing = [
+      ...(await without(
+        sender,
+        'SELECT prrelid FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = $1',
+      )),
+      ...unsubscribed.filter((table) => published.includes(table)),
+    ];
     return obstaclesFrom(sender, missing, (first) => ({
       code: 'PG_NOT_CARRIED',
       message: `${serverLabel(sender)} has ${counted(missing.length, 'table')}, probably created during the upgrade, that will not be replicated to ${serverLabel(receiver)}: ${listed(missing)}`,

@@ -2,15 +2,9 @@ import { type ClientBase, escapeIdentifier } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import {
-  auditPublication,
-  markerPublication,
-  bypassDdlGuard,
-  streamName,
-  isOwnSlot,
-} from '../../server/objects.js';
-import { onPrimary } from '../../server/primary.js';
-import { hasSqlState, scalar, transaction } from '../../server/query.js';
+import { auditPublication, markerPublication, streamName, isOwnSlot } from '../../server/objects.js';
+import { locatePrimary } from '../../server/primary.js';
+import { hasSqlState, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   legacyMarkerTable,
@@ -24,6 +18,8 @@ import {
 import { readSideState } from '../cutover/side-state.js';
 import { queryTableSizes } from '../pages.js';
 import { allOperations } from './muting.js';
+import { catalogScan, hasJournal, refreshBaseline, whileDdlPaused } from '../ddl/journal.js';
+import { journalTable } from '../ddl/routines.js';
 
 /*
  * Manages the publisher's part of a major upgrade's logical replication: its publications and replication
@@ -66,21 +62,15 @@ export async function ensurePublications(
   only?: string,
 ): Promise<void> {
   ctx.signal.throwIfAborted();
-  await onPrimary(sessions, sender, (client) =>
-    transaction(client, async () => {
-      await client.query(`SET LOCAL lock_timeout = '5s'; ${bypassDdlGuard}`);
+  const { withClient } = await locatePrimary(sessions, sender);
+  await withClient(async (client) => {
+    if ((await readPublication(client, auditPublication(direction))) === undefined)
+      await refreshBaseline(client, ctx);
+    await whileDdlPaused(client, 'create the publication', async () => {
       for (const wanted of await wantedPublications(client, direction))
         if (only === undefined || wanted.name === only) await publish(client, wanted);
-    }),
-  ).catch((error: unknown) => {
-    if (!hasSqlState(error, 'lock_not_available')) throw error;
-    throw new RollgateError(
-      'CUT_REFUSED',
-      'could not create the publication: timed out after 5 s waiting for a table lock',
-      'Wait for maintenance commands such as VACUUM, ANALYZE or CREATE INDEX to finish. rollgate retries automatically.',
-      { cause: error },
-    );
-  });
+    });
+  }, catalogScan);
 }
 
 interface Publication {
@@ -94,6 +84,7 @@ async function wantedPublications(client: ClientBase, direction: Direction): Pro
   const tables = (await replicatedTables(client)).map((t) => t.table);
   // An upgrade that an earlier release started keeps its single publication, which is never muted.
   if (await isLegacyUpgrade(client)) return [{ name, tables: [...tables, quoted(legacyMarkerTable)] }];
+  if (await hasJournal(client)) tables.push(quoted(journalTable));
   const { open } = await readSideState(client, senderOf(direction));
   return [
     { name, tables, isMute: !open },

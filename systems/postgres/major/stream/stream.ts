@@ -8,11 +8,16 @@ import {
   auditPublication,
   auditSlot,
   markerPublication,
-  bypassDdlGuard,
   publicationsOf,
   streamName,
 } from '../../server/objects.js';
-import { isUnreachable, primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
+import {
+  isUnreachable,
+  onPrimary,
+  primaryOrError,
+  locatePrimary,
+  type Server,
+} from '../../server/primary.js';
 import { currentSettings, majorVersion, scalar } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isLegacyUpgrade, readFact } from '../bookkeeping.js';
@@ -37,6 +42,8 @@ import {
 import { everyDatabase, slotName } from '../databases/scope.js';
 import { remainingDatabases } from '../databases/record.js';
 import { sequentially } from '../databases/each.js';
+import { createJournal } from '../ddl/install.js';
+import { hasJournal, whileDdlPaused } from '../ddl/journal.js';
 
 /*
  * At most one cluster of a major upgrade accepts writes. The other is fenced against clients, and its
@@ -63,6 +70,8 @@ export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopS
 export function createStream(sessions: Sessions, walLimit?: WalLimit): StreamFacet {
   return {
     async startStream(pair, direction, options, ctx) {
+      if (await onPrimary(sessions, pair.source, hasJournal))
+        await createJournal(await locatePrimary(sessions, pair.destination));
       if (direction === 'forward') await startDestinationAudit(sessions, pair, walLimit, ctx);
       const sender = await startStream(sessions, pair, direction, options, ctx);
       const maxBytes = await walLimit?.(sender, ctx);
@@ -249,8 +258,8 @@ const stopSending = ({ withClient }: Server, direction: Direction, ctx: EffectCo
     const publications = publicationsOf(direction).filter(
       (name) => !keepsAudit || name !== auditPublication(direction),
     );
-    await client.query(
-      `BEGIN; ${bypassDdlGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`,
+    await whileDdlPaused(client, 'drop the publications', () =>
+      client.query(`DROP PUBLICATION IF EXISTS ${publications.join(', ')}`),
     );
   });
 

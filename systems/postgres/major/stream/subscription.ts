@@ -14,6 +14,8 @@ import {
   writeFact,
   factTable,
 } from '../bookkeeping.js';
+import { replicatedOids, replicatesPartitions, subscribeTo, whileDdlPaused } from '../ddl/journal.js';
+import { journalTable } from '../ddl/routines.js';
 
 /*
  * Manages the subscriber's part of a major upgrade's logical replication.
@@ -132,20 +134,30 @@ export async function createSubscription(
     // is a second safeguard. It is silently ignored with an older publisher.
     ...(Math.min(version, sender.version) >= 16 ? ['origin = none'] : []),
   ];
-  await runDdl(client, async () => {
+  // CREATE SUBSCRIPTION expects the publisher's current tables, but its partitions can be ahead of the slot. In
+  // that case, the command gets only the last publication, that of the markers, and the local tables are added.
+  const addsLocalTables = await replicatesPartitions(client);
+  const create = async (): Promise<void> => {
     // The statement contains the password.
     await client.query(suppressLogging);
     await client.query(
       `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(spec.conninfo)}
-         PUBLICATION ${sender.publications.join(', ')} WITH (${options.join(', ')})`,
+         PUBLICATION ${sender.publications.slice(addsLocalTables ? -1 : 0).join(', ')} WITH (${options.join(', ')})`,
     );
+    if (addsLocalTables) {
+      await client.query(
+        `ALTER SUBSCRIPTION ${name} SET PUBLICATION ${sender.publications.join(', ')} WITH (refresh = false);
+         ${subscribeTo(`${replicatedOids} UNION SELECT '${journalTable}'::regclass`)}`,
+      );
+    }
     await client.query(
       `SELECT pg_replication_origin_advance('pg_' || s.oid, (f.value #>> '{}')::pg_lsn) FROM pg_subscription s, ${factTable} f
         WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid} AND f.name = '${startLsnFact}'`,
       [spec.name],
     );
     await writeFact(client, subscribedFact(spec.name), { node, timeline: await queryTimeline(client) });
-  });
+  };
+  await translatingErrors(whileDdlPaused(client, 'create the subscription', create));
 }
 
 /** Enables an existing subscription and updates the options that differ. */
@@ -199,13 +211,19 @@ const isConnectionFailure = (error: unknown): boolean =>
   ) ||
   (hasSqlState(error, 'internal_error') && messageOf(error).includes('could not connect to the publisher'));
 
-/** Runs subscription DDL past the DDL guard, and translates failures to connect to the publisher. */
-async function runDdl(client: ClientBase, body: () => Promise<void>): Promise<void> {
-  try {
-    await transaction(client, async () => {
+/** Runs subscription DDL past the DDL guard. */
+const runDdl = (client: ClientBase, body: () => Promise<void>): Promise<void> =>
+  translatingErrors(
+    transaction(client, async () => {
       await client.query(bypassDdlGuard);
       await body();
-    });
+    }),
+  );
+
+/** Translates failures to connect to the publisher. */
+async function translatingErrors(work: Promise<void>): Promise<void> {
+  try {
+    await work;
   } catch (error) {
     if (!isConnectionFailure(error)) throw error;
     // An older libpq takes `sslrootcert=system` for a file name, and quotes it in its error.

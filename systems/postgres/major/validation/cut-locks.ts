@@ -3,6 +3,7 @@ import { bookkeeping, bypassDdlGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { yieldsRows, hasSqlState, queryRow, sqlState } from '../../server/query.js';
 import { applicationName, keepalives, type DedicatedSession } from '../../server/sessions.js';
+import { shareLockSql } from '../ddl/journal.js';
 
 /*
  * The locking primitives with which exact-cut.ts takes matching snapshots of both clusters. The publisher's
@@ -47,7 +48,7 @@ export async function lockAndMark(
     // crash.
     await client.query(
       `BEGIN; SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)};
-       ${tables.length === 0 ? '' : `LOCK TABLE ${tables.map((table) => `ONLY ${table}`).join(', ')} IN SHARE MODE`}`,
+       ${shareLockSql(tables)}`,
     );
     const snapshot = await exportSnapshot(exporter);
     await client.query(

@@ -28,6 +28,7 @@ import {
 } from './cut-locks.js';
 import { publishedTables } from './row-hash.js';
 import { isAdditional } from '../databases/scope.js';
+import { withJournal } from '../ddl/journal.js';
 
 /*
  * Lets a major upgrade compare its source and target (`destination`) while clients keep writing. The sender
@@ -99,13 +100,14 @@ export async function takeExactCut<T>(
   const isStreaming = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
   if (!isStreaming)
     throw cutError(options, `subscription ${stream} is not applying changes on ${receiver.node}`);
-  const tables = await sender.withClient(async (client) => {
+  const published = await sender.withClient(async (client) => {
     // Delete the markers of earlier cuts and failed attempts.
     await client.query(`DELETE FROM ${markers} WHERE starts_with(name, $1)`, [markerPrefix]);
     return publishedTables(client, stream);
   });
-  if (tables.length === 0 && !isAdditional(sender.cluster))
+  if (published.length === 0 && !isAdditional(sender.cluster))
     throw cutError(options, `publication ${stream} on ${sender.node} has no tables`);
+  const tables = await sender.withClient((client) => withJournal(client, published));
 
   let longestMs = 0;
   for (let tries = 0; ; tries++) {

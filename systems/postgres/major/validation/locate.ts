@@ -26,8 +26,9 @@ export function createLocate({ sessions }: { sessions: Sessions }): MigrationFac
     const servers = await pairPrimaries(sessions, pair);
     const read: TableReader = (side, body) =>
       readSnapshot(servers[side], cut.snapshots[side].id, ctx, async (client) => {
-        if (await lockIfReadable(client, table))
-          return body({ client, table, columns: await readColumns(client, table) });
+        const found = await lockIfReadable(client, table);
+        if (found.kind === 'locked')
+          return body({ client, table: found.name, columns: await readColumns(client, found.name) });
         throw new RollgateError(
           'CUT_LOST',
           `cannot read table ${table} on ${servers[side].node} in validation snapshot ${cut.name}, because the table was truncated, rewritten or created after the snapshot was taken`,

@@ -8,12 +8,13 @@ import {
 import { sleep } from '../../../../util/poll.js';
 import { bookkeeping } from '../../server/objects.js';
 import { locatePrimary, type Server } from '../../server/primary.js';
-import { queryValues, queryRows, scalar } from '../../server/query.js';
+import { queryValues, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { holdPrefix, quotedName } from '../bookkeeping.js';
 import { importSnapshot } from '../held-snapshot.js';
 import { backendExists } from '../long-session.js';
 import { rangeScanSql, wasRewritten } from '../pages.js';
+import { lockAtSnapshot, type SnapshotTable } from '../ddl/snapshot.js';
 
 /*
  * Computes the table checksums with which a major upgrade validates its copy. Each server hashes its own rows
@@ -220,11 +221,13 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
   return async (pair, cut, side, range, ctx) => {
     const server = await locatePrimary(sessions, pair[side]);
     return readSnapshot(server, cut.snapshots[side].id, ctx, async (client) => {
-      if (!(await lockIfReadable(client, range.table))) return unreadableRange;
-      const columns = await readColumns(client, range.table);
+      const found = await lockIfReadable(client, range.table);
+      if (found.kind !== 'locked')
+        return { ...unreadableRange, ...(found.kind === 'dropped' && { dropped: true }) };
+      const columns = await readColumns(client, found.name);
       const { rows } = await client.query<{ rows: string; sum: string }>(
         `SELECT count(*)::text AS rows, coalesce(sum(${rowHash(columns)}), 0)::text AS sum
-           FROM ${await rangeScanSql(client, range)}`,
+           FROM ${await rangeScanSql(client, { ...range, table: found.name })}`,
       );
       return { rows: Number(rows[0]?.rows), sum: rows[0]?.sum ?? '' };
     });
@@ -232,22 +235,22 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
 }
 
 /**
- * Locks a table against TRUNCATE and rewrites until the transaction ends, and returns whether the snapshot
- * can still read it. These commands are not MVCC-safe, so they hide rows from older snapshots.
+ * Locks a table against TRUNCATE and rewrites until the transaction ends, and reports it as `missing` if the
+ * snapshot can no longer read it. These commands are not MVCC-safe, so they hide rows from older snapshots.
  * https://www.postgresql.org/docs/17/mvcc-caveats.html
  * @param table the quoted, qualified name
  */
-export async function lockIfReadable(client: ClientBase, table: string): Promise<boolean> {
-  if (!(await scalar<boolean>(client, 'SELECT to_regclass($1) IS NOT NULL', [table]))) return false;
-  await client.query(`LOCK TABLE ONLY ${table} IN ACCESS SHARE MODE`);
-  return !(await wasRewritten(client, table));
+export async function lockIfReadable(client: ClientBase, table: string): Promise<SnapshotTable> {
+  const found = await lockAtSnapshot(client, table);
+  return found.kind === 'locked' && (await wasRewritten(client, found.name)) ? { kind: 'missing' } : found;
 }
 
-/** Returns the quoted names of the user tables in a publication. */
+/** Returns the quoted names of the user tables in a publication, as of the transaction's snapshot. */
 export const publishedTables = (client: ClientBase, publication: string): Promise<string[]> =>
   queryValues(
     client,
-    `SELECT ${quotedName('schemaname', 'tablename')}
-       FROM pg_publication_tables WHERE pubname = $1 AND schemaname <> $2 ORDER BY 1`,
+    `SELECT ${quotedName()} FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid
+       JOIN pg_class c ON c.oid = r.prrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+      WHERE p.pubname = $1 AND n.nspname <> $2 ORDER BY 1`,
     [publication, bookkeeping],
   );

@@ -25,22 +25,28 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
   it('reports a new role on the source, and a role that can log in to the target too early', async () => {
     await two.sql('source', "CREATE ROLE late LOGIN PASSWORD 'late'");
     const differences = await createCompareDefinitions(two.sessions)(two.pair, two.ctx);
-    expect(differences.filter((line) => line.includes('late'))).toEqual([
-      expect.stringMatching(/^role late: only on source .*CREATE ROLE … NOLOGIN on the target/),
-    ]);
+    expect(differences.filter((line) => line.includes('late'))).toEqual(['role late: only on source']);
     const codes = async (): Promise<string[]> =>
       (await createRecheck(two.sessions)(two.pair, 'forward', two.ctx)).map((o) => o.code);
     await two.sql('destination', 'CREATE ROLE late LOGIN');
     expect(await codes()).toEqual(['PG_DESTINATION_OPEN']);
     await two.sql('destination', 'ALTER ROLE late NOLOGIN');
     expect(await codes()).toEqual([]);
-    const [there] = await two.sql<{ verifier: string }>(
-      'source',
-      "SELECT rolpassword AS verifier FROM pg_authid WHERE rolname = 'late'",
-    );
-    await two.sql('destination', `ALTER ROLE late PASSWORD '${there?.verifier ?? ''}'`);
-    const left = await createCompareDefinitions(two.sessions)(two.pair, two.ctx);
+    const left = await two.change.compareDefinitions(two.pair, two.ctx);
     expect(left.filter((line) => line.includes('late'))).toEqual([]);
+  });
+
+  it('replicates a grant to a role that the target lacks, and copies its password with the audit', async () => {
+    await two.sql(
+      'source',
+      "CREATE ROLE replicated PASSWORD 'a'; GRANT SELECT ON public.notes TO replicated",
+    );
+    const grantee =
+      "SELECT rolpassword FROM pg_authid WHERE rolname = 'replicated' AND has_table_privilege(oid, 'public.notes', 'SELECT')";
+    await expect.poll(() => two.sql('destination', grantee)).toEqual([{ rolpassword: null }]);
+    await two.change.auditFence?.(two.pair, 'destination', two.ctx);
+    expect(await two.sql('destination', grantee)).toEqual(await two.sql('source', grantee));
+    await two.sql('source', 'DROP OWNED BY replicated; DROP ROLE replicated');
   });
 
   it('LOGIN changes on the source apply to the target after the cutover', async () => {
