@@ -258,6 +258,14 @@ describe('R-MIG-3: validation results', () => {
       expect(compareSums(both, hashes)).toEqual({ tables: [], unread: ['t'] });
   });
 
+  it('omits a partition that was dropped after the snapshots', () => {
+    const hashes = [
+      { ...hash('t', 'source', 0, 0n), void: true, dropped: true },
+      hash('t', 'destination', 1, 5n),
+    ];
+    expect(compareSums(both, hashes)).toEqual({ tables: [], unread: [] });
+  });
+
   it('reports a table that exists on only one cluster as a mismatch, even if empty', () => {
     const { tables, unread } = compareSums({ source: sizes('t'), destination: sizes('u') }, [
       hash('t', 'source', 0, 0n),

@@ -45,6 +45,9 @@ const structure = digest(
   `(SELECT ${commentOf('y')} FROM pg_type y WHERE y.oid = c.reltype)`,
 );
 
+/** PostgreSQL 13 lacks the column, and finds the outer one. `to_jsonb(a)` could run a user's cast on `attmissingval`. */
+const compression = `(SELECT (SELECT nullif(attcompression::text, '') FROM (SELECT a.*) own) FROM (SELECT '' AS attcompression) fallback)`;
+
 /** Selects the parts of relation `c`. Foreign keys and triggers that a partition inherits come and go with ATTACH and DETACH. */
 const relationParts = `
   VALUES ('name', jsonb_build_array(c.relnamespace, c.relname)), ('owner', to_jsonb(c.relowner)),
@@ -60,7 +63,7 @@ const relationParts = `
     VALUES ('not null', nullif(a.attnotnull, false)::text), ('column comment', ${commentOf('c', 'a.attnum')}),
            ('default', (SELECT pg_get_expr(adbin, 0) FROM pg_attrdef WHERE a.attgenerated = '' AND adrelid = c.oid AND adnum = a.attnum)),
            ('storage', nullif(a.attstorage, (SELECT typstorage FROM pg_type WHERE oid = a.atttypid))::text),
-           ('compression', CASE WHEN a.attlen = -1 THEN nullif(to_jsonb(a) ->> 'attcompression', '') END),
+           ('compression', ${compression}),
            ('statistics', nullif(a.attstattarget, -1)::text)) v (kind, value)
   UNION ALL
   SELECT v.* FROM pg_constraint k, LATERAL (

@@ -69,10 +69,12 @@ const statements = {
     WHEN before IS NOT NULL THEN NULL
     WHEN ${renamedIndex('old_parts', 'new_parts')} IS NOT NULL THEN ''
     ELSE regexp_replace(pg_get_indexdef(to_regclass(${index})), '^(CREATE (?:UNIQUE )?INDEX (?:"[^"]*")+ ON) ONLY', E'\\\\1') END`,
-  'index options': ifIndexExists(`format('ALTER INDEX %s %s', ${index}, concat_ws(', ',
+  // The options of a partitioned index are part of its CREATE INDEX, and cannot be altered.
+  'index options':
+    ifIndexExists(`CASE own.relkind WHEN 'p' THEN '' ELSE format('ALTER INDEX %s %s', ${index}, concat_ws(', ',
     (SELECT 'RESET (' || string_agg(quote_ident(split_part(o, '=', 1)), ', ') || ')' FROM jsonb_array_elements_text(before) o),
     (SELECT 'SET (' || string_agg(format('%I = %L', option_name, option_value), ', ') || ')'
-       FROM pg_class, pg_options_to_table(reloptions) WHERE oid = to_regclass(${index}))))`),
+       FROM pg_class, pg_options_to_table(reloptions) WHERE oid = to_regclass(${index})))) END`),
   'index tablespace': ifIndexExists(`format('ALTER INDEX %s SET TABLESPACE %I', ${index}, ${tablespace})`),
   parent: `CASE WHEN after IS NULL THEN format('ALTER TABLE %s DETACH PARTITION %s', (before #>> '{}')::oid::regclass, relation)
     ELSE format('ALTER TABLE %s ATTACH PARTITION %s %s', value::oid::regclass, relation, pg_get_expr(own.relpartbound, relation)) END`,
@@ -105,6 +107,10 @@ export const partitionsSql = routine(
      IF old_parts IS NULL THEN
        IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attgenerated = 'v') THEN
          ${reject('Virtual generated columns are not replicated.')}
+       END IF;
+       IF EXISTS (SELECT FROM pg_partitioned_table JOIN pg_opclass o ON o.oid = ANY (partclass)
+                   WHERE partrelid = relation AND partstrat = 'h' AND opcintype = 'anyenum'::regtype) THEN
+         ${reject('The hash of an enum value differs between the clusters.')}
        END IF;
        old_parts := '{}';
        PERFORM write_journal(${createTable}, true);

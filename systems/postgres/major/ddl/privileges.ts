@@ -1,5 +1,5 @@
 import { bookkeeping, fenceSchema } from '../../server/objects.js';
-import { entrySettings, privilegesTable, restrictToSuperusers, routine } from './routines.js';
+import { entrySettings, privilegesTable, reject, restrictToSuperusers, routine } from './routines.js';
 
 /*
  * Replicates GRANT, REVOKE, ALTER DEFAULT PRIVILEGES and DROP OWNED. An event trigger is not told which objects
@@ -103,6 +103,11 @@ const recordPrivileges = routine(
        column_list := concat((SELECT format(' (%I)', attname) FROM pg_attribute
                                WHERE changed.kind = 'c' AND attrelid = changed.object AND attnum = changed.part));
        FOR step IN ${steps} LOOP
+         IF changed.kind = 'r' AND NOT step.is_grant AND step.grantee = owner_id AND EXISTS (
+              SELECT FROM pg_class, unnest('{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) needed
+               WHERE oid = changed.object AND relkind = 'r' AND NOT has_table_privilege(relowner, oid, needed)) THEN
+           ${reject('The owner of % must keep its privileges, with which replicated rows are applied.', 'changed.object::regclass')}
+         END IF;
          PERFORM write_journal(concat_ws(' ',
              CASE WHEN changed.kind ~ '^d' THEN
                concat('ALTER DEFAULT PRIVILEGES FOR ROLE ', owner_id::regrole, ' IN SCHEMA ' || nullif(changed.part, 0)::oid::regnamespace) END,

@@ -13,13 +13,17 @@ const isUntrusted = (role: string): string => `NOT (SELECT rolsuper FROM pg_auth
 
 const references = (field: string): string => `regexp_matches(tree, ':(?:${field}) ([0-9]+)', 'g') m`;
 
-/** Whether evaluating a node tree can run a user's code. Without `is_evaluated`, the tree is only parsed. */
+/**
+ * Whether evaluating a node tree can run a user's code. Every function that is not immutable counts, because it
+ * could also reject a replicated row. Without `is_evaluated`, the tree is only parsed.
+ */
 const reachesUserCode = routine(
   'reaches_user_code(tree text, is_evaluated boolean DEFAULT true) RETURNS boolean STABLE',
   `BEGIN
      RETURN is_evaluated AND (
          EXISTS (SELECT FROM ${references('funcid|opfuncid')} JOIN pg_proc f ON f.oid = m[1]::oid
-                  WHERE ${isUntrusted('f.proowner')} OR ${mayRunAnything} OR f.pronamespace = pg_my_temp_schema())
+                  WHERE ${isUntrusted('f.proowner')} OR f.provolatile <> 'i' OR f.pronamespace = pg_my_temp_schema())
+         OR tree ~ 'SQLVALUEFUNCTION'
          OR EXISTS (SELECT FROM ${references('opno')} JOIN pg_operator o ON o.oid = m[1]::oid WHERE ${isUntrusted('o.oprowner')}))
        -- Any user-defined type but an enum can contain a domain, whose constraints run when a value is read.
        OR EXISTS (SELECT FROM ${references('consttype|resulttype')} JOIN pg_type t ON t.oid = m[1]::oid AND t.oid >= 16384
@@ -58,7 +62,7 @@ const requireTrustedCode = routine(
          CONTINUE expressions WHEN coalesce(pg_get_expr(other.node, other.oid), other.tree) = own.text
                                AND read_parts('pg_class'::regclass, other.oid) IN (SELECT parts FROM ddl_baseline WHERE object = other.oid);
        END LOOP;
-       ${reject('One % of % can run user-defined code. That is allowed only if the partitioned table or another partition has the same definition and the same owner.', 'own.kind', 'relation')}
+       ${reject('One % of % can run user-defined or mutable functions. That is allowed only if the partitioned table or another partition has the same definition and the same owner.', 'own.kind', 'relation')}
      END LOOP;
      IF EXISTS (SELECT FROM pg_class c LEFT JOIN pg_partitioned_table ON partrelid = c.oid
                  WHERE c.oid IN (SELECT relation UNION SELECT pg_partition_ancestors(coalesce(new_parts ->> 'parent', old_parts ->> 'parent')::oid))
@@ -70,7 +74,7 @@ const requireTrustedCode = routine(
         AND old_parts -> ('constraint:' || oid) -> 1 IS DISTINCT FROM 'true'
         AND (reaches_user_code(conbin::text) OR contype = 'f' AND EXISTS (
               SELECT FROM pg_cast JOIN pg_proc f ON f.oid = castfunc WHERE castcontext = 'i' AND ${isUntrusted('f.proowner')}));
-     IF FOUND THEN ${reject('Validating constraint % of % can run user-defined code.', 'constraint_name', 'relation')} END IF;
+     IF FOUND THEN ${reject('Validating constraint % of % can run user-defined or mutable functions.', 'constraint_name', 'relation')} END IF;
    END`,
 );
 

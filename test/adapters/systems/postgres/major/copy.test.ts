@@ -116,7 +116,7 @@ describe('R-MIG-1: copying a live source from its exported snapshot', () => {
     const published = await real.sql<{ name: string }>(
       'source',
       `SELECT quote_ident(schemaname) || '.' || quote_ident(tablename) AS name FROM pg_publication_tables
-        WHERE pubname = 'rollgate_forward' ORDER BY 1`,
+        WHERE pubname = 'rollgate_forward' AND tablename <> 'ddl_journal' ORDER BY 1`,
     );
     expect(published.map((p) => p.name)).toEqual(
       [

@@ -158,6 +158,8 @@ describe.each([
     'ALTER TABLE event ADD extra int',
     'ALTER TABLE event DISABLE TRIGGER quiet',
     'DROP TABLE log',
+    'REVOKE UPDATE ON account FROM app',
+    'CREATE TABLE hashed (LIKE event) PARTITION BY HASH (mood)',
     'CREATE POLICY p ON log_5 USING (true)',
     'CREATE INDEX ON log_5 (own(1))',
     "ALTER TABLE log_5 ADD CHECK (query_to_xml('SELECT', true, true, '') IS NOT NULL)",

@@ -72,6 +72,7 @@ describe('R-MIG-5: the residue report lists exactly the objects left by rollgate
       'event trigger rollgate_ddl_guard',
       'event trigger rollgate_ddl_guard_drop',
       'event trigger rollgate_ddl_guard_end',
+      'event trigger rollgate_ddl_guard_rewrite',
       origin,
       'origin rollgate_lost',
       'publication rollgate_back',
