@@ -27,15 +27,15 @@ const schema = `
   CREATE FUNCTION keeper.password() RETURNS text LANGUAGE sql SECURITY DEFINER AS $$ SELECT rolpassword FROM pg_authid WHERE rolname = 'rotated' $$;
   SET ROLE keeper; CREATE TABLE keeper.event (n int, password text, updates int DEFAULT 0) PARTITION BY LIST (n);
   CREATE FUNCTION keeper.maintain() RETURNS int LANGUAGE plpgsql AS $$
-  DECLARE next int := (SELECT coalesce(max(n), 0) + 1 FROM event); oldest int := (SELECT min(n) FROM event);
+  DECLARE newest int := (SELECT coalesce(max(n), 0) + 1 FROM event); oldest int := (SELECT min(n) FROM event);
   BEGIN
-    ASSERT keeper.password() IS NOT DISTINCT FROM (SELECT password FROM event WHERE n = next - 1), 'lost a password';
-    IF next % 4 = 0 THEN EXECUTE format('DROP TABLE event_%s, event_%s, event_%s', oldest, oldest + 1, oldest + 2); END IF;
+    ASSERT keeper.password() IS NOT DISTINCT FROM (SELECT password FROM event WHERE n = newest - 1), 'lost a password';
+    IF newest % 4 = 0 THEN EXECUTE format('DROP TABLE event_%s, event_%s, event_%s', oldest, oldest + 1, oldest + 2); END IF;
     EXECUTE format('CREATE TABLE event_%1$s (LIKE event INCLUDING ALL); GRANT SELECT ON event_%1$s TO rotated;
-                    ALTER TABLE event ATTACH PARTITION event_%1$s FOR VALUES IN (%1$s)', next);
-    INSERT INTO event VALUES (next, rotate(next));
+                    ALTER TABLE event ATTACH PARTITION event_%1$s FOR VALUES IN (%1$s)', newest);
+    INSERT INTO event VALUES (newest, rotate(newest));
     UPDATE event SET updates = updates + 1;
-    RETURN next;
+    RETURN newest;
   END $$`;
 
 /** The errors of a client whose cluster is fenced or not running yet. */

@@ -44,7 +44,9 @@ const adoptTable = routine(
       WHERE name = '${unforcedFact}';
      IF (SELECT relkind FROM pg_class WHERE oid = relation) = 'p' THEN RETURN; END IF;
      PERFORM run_unguarded(format('ALTER PUBLICATION %I ADD TABLE ONLY %s', pubname, relation))
-        FROM pg_publication WHERE pubname IN (${streams}, ${audits});
+        FROM pg_publication p WHERE pubname IN (${streams}, ${audits})
+          -- This is the substitute for a user's FOR ALL TABLES publication.
+          OR EXISTS (SELECT FROM pg_publication o WHERE o.puballtables AND o.pubname = 'rollgate_all_' || md5(p.pubname));
      ${subscribeTo('SELECT relation::oid')};
    END`,
 );
