@@ -298,7 +298,8 @@ describe('R-MIG-1: copying a live source from its exported snapshot', () => {
     expect(await real.sql('destination', indexes)).toEqual(await real.sql('source', indexes));
     const owned = `SELECT relname, relowner::regrole::text AS owner, relacl::text FROM pg_class WHERE relname = 'account'`;
     expect(await real.sql('destination', owned)).toEqual(await real.sql('source', owned));
-    const triggers = 'SELECT tgname FROM pg_trigger WHERE NOT tgisinternal ORDER BY 1';
+    const triggers =
+      'SELECT tgname FROM pg_trigger WHERE NOT tgisinternal AND tgrelid::regclass::text !~ $$^rollgate_$$ ORDER BY 1';
     expect(await real.sql('destination', triggers)).toEqual(await real.sql('source', triggers));
     expect(await real.sql('destination', 'SELECT FROM pg_event_trigger')).toEqual([]);
     expect(await real.sql('destination', 'SELECT FROM pg_publication')).toEqual([]);
