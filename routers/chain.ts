@@ -47,6 +47,12 @@ export function chainRouters(routers: readonly Router[]): Router {
     }),
     ...(routers.some((r) => r.release) && { release }),
     ...(routers.some((r) => r.prepareRelease) && { prepareRelease }),
+    ...(routers.some((r) => r.prepareReads) && {
+      async prepareReads(...input) {
+        const prepared = await Promise.all(routers.map(async (r) => r.prepareReads?.(...input)));
+        return () => awaitAll(prepared.map(async (restore) => restore?.()));
+      },
+    }),
     ...(pausable.length > 0 && {
       holdReads: (cluster, ctx) => awaitAll(pausable.map(async (r) => r.holdReads?.(cluster, ctx))),
       prolong: (cluster, ctx) => awaitAll(pausable.map(async (r) => r.prolong?.(cluster, ctx))),

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { RollgateError } from '../../core/errors.js';
+import { messageOf, RollgateError } from '../../core/errors.js';
 import { duration } from '../../core/format.js';
 import type { EffectContext } from '../../core/ports/context.js';
 import type { InPlaceFacet } from '../../core/ports/in-place.js';
@@ -36,8 +36,11 @@ export async function cutOver(
     heartbeat: (details) => ctx.heartbeat(Object.assign({}, details, { pausedAt })),
   };
   const clients = createClientControl(deps.router(input.cluster), input.cluster, context);
+  let restoreReads: (() => Promise<void>) | undefined;
   try {
     if (Context.current().info.attempt === 1 || (await isOldPrimaryUp(deps, input, context))) {
+      const returning = [job.layout.primary, ...job.layout.replicas];
+      restoreReads = await deps.router(input.cluster).prepareReads?.(input.cluster, returning, context);
       const tookMs = await pauseClients(deps, clients, input, context);
       pausedAt ??= now() - tookMs;
       await deps.router(input.cluster).holdReads?.(input.cluster, context);
@@ -50,7 +53,12 @@ export async function cutOver(
     ctx.signal.throwIfAborted();
     context.heartbeat({ kind: 'open' });
     await facet.open(job, context);
-    await clients.sendTo(job.layout.primary);
+    await Promise.all([
+      clients.sendTo(job.layout.primary),
+      restoreReads?.().catch((error: unknown) =>
+        ctx.warn?.(`Reads resume after the next health checks: ${messageOf(error)}`),
+      ),
+    ]);
     return { pausedMs: now() - pausedAt };
   } catch (error) {
     // Report a cancellation as such, regardless of the error that it caused.

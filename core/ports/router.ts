@@ -49,6 +49,15 @@ export interface Router {
    */
   holdReads?(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
   /**
+   * Records how reads are routed before all nodes stop. The returned function restores that routing for the nodes in
+   * `returning`, which keep their roles, without waiting for health checks.
+   */
+  prepareReads?(
+    cluster: ClusterSpec,
+    returning: readonly string[],
+    ctx: EffectContext,
+  ): Promise<() => Promise<void>>;
+  /**
    * Returns the clients that are currently paused, whether or not rollgate paused them. rollgate calls this
    * method every second throughout a run. If the method is omitted, rollgate does not query the proxy for
    * paused clients.

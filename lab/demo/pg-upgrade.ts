@@ -132,13 +132,18 @@ async function comparePauses(stage: DemoStage): Promise<boolean> {
     }
     await sleep(2000);
   });
-  const ratio = report.writeGapMs / baseline.writeGapMs;
+  const pauseOf = ({ longestWriteMs, longestReadMs }: ClientReport) =>
+    Math.max(longestWriteMs, longestReadMs);
+  const ratio = pauseOf(report) / pauseOf(baseline);
   return (
     printChecks([
       [countErrors(baseline) + baseline.lost === 0, `Plain script: ${describeClientReport(baseline)}`],
       [countErrors(report) + report.lost === 0, `rollgate: ${describeClientReport(report)}`],
-      [ratio <= 1.2, `Write pause: ${ratio.toFixed(2)} times that of the script (limit: 1.2)`],
-      [report.writeGapMs <= 15_000, `Write pause: ${(report.writeGapMs / 1000).toFixed(1)} s (limit: 15 s)`],
+      [ratio <= 1.2, `Longest client wait: ${ratio.toFixed(2)} times that of the script (limit: 1.2)`],
+      [
+        pauseOf(report) <= 15_000,
+        `Longest client wait: ${(pauseOf(report) / 1000).toFixed(1)} s (limit: 15 s)`,
+      ],
     ]) && passed
   );
 }

@@ -34,6 +34,11 @@ async function awaitPatroni(sample: PatroniCluster, condition: string): Promise<
       await client.end();
     }
     await callPatroniApi('n1', 'config', { loop_wait: 10 });
+    // Otherwise, a replica that connected before its slot existed would wait for `wal_retrieve_retry_interval`.
+    const replica = await sample.connect('n2');
+    await replica
+      .query('SELECT pg_reload_conf() WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver)')
+      .finally(() => replica.end());
     return false;
   };
   // Requests fail while Patroni and its server are starting.

@@ -166,6 +166,17 @@ export function createHaproxy(settings: HaproxySettings, scriptsForHost: Scripts
       ];
     },
 
+    // The health checks keep running, and correct the state of a node that has not returned.
+    async prepareReads(cluster, returning, ctx) {
+      const { all, writing } = drainableServers(settings, await readServers(cluster, ctx));
+      const commands = all
+        .filter((s) => s.up && s.checked && !writing.has(s.healthSource))
+        .map(
+          (s) => `set server ${s.healthSource} health ${returning.includes(s.node ?? '') ? 'up' : 'down'}`,
+        );
+      return () => change(commands, ctx);
+    },
+
     prepareRelease,
     release: async (cluster, primary, ctx) => (await prepareRelease(cluster, primary, ctx))(),
   };

@@ -17,7 +17,7 @@ are_reads_served() (
   done
 )
 
-until are_writes_resumed; do sleep 0.5; done
+until are_writes_resumed; do sleep 0.25; done
 manage_only "$read_entries"
 deadline_ms=$(($(uptime_ms) + BALANCER_TIMEOUT_MS))
 until are_reads_served || [ "$(uptime_ms)" -ge "$deadline_ms" ]; do sleep 0.3; done

@@ -18,17 +18,17 @@ const rounded = (ms: number): string => (ms <= 59_000 ? `${Math.ceil(ms / 1000)}
 
 /**
  * Returns the plan note that recommends a method.
- * @param options.copyMs The time that `pg_upgrade` needs to copy the data files, if it does not link them.
+ * @param options.additionalMs The time that an in-place upgrade needs to copy the data files and restart Patroni.
  * @param options.againstBlueGreen The reason why blue/green does not suit this cluster, if one is known.
  */
 export function recommendMethod(
   sizes: readonly SchemaSize[],
   {
-    copyMs = 0,
+    additionalMs = 0,
     againstBlueGreen,
-  }: { readonly copyMs?: number; readonly againstBlueGreen?: string | undefined },
+  }: { readonly additionalMs?: number; readonly againstBlueGreen?: string | undefined },
 ): string {
-  const inPlaceMs = estimateInPlaceMs(sizes) + copyMs;
+  const inPlaceMs = estimateInPlaceMs(sizes) + additionalMs;
   const outages = `estimated outage: about ${rounded(inPlaceMs)} with pg_upgrade (--method pg-upgrade), and about ${rounded(estimateCutoverMs(sizes))} with blue/green`;
   if (againstBlueGreen !== undefined)
     return `${outages}. Recommended: pg_upgrade, because ${againstBlueGreen}`;

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
 import { haproxyObstacles, checkProcessSockets } from '../../../routers/haproxy/obstacles.js';
 import { type NodeServer, matchServers } from '../../../routers/haproxy/match-servers.js';
+import { createHaproxy } from '../../../routers/haproxy/router.js';
 import { parseServers } from '../../../routers/haproxy/servers.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
 
@@ -154,4 +155,24 @@ test('R-ROUTE-1: requires one socket per HAProxy process', () => {
     'HAProxy: 2 processes are running, but the routing section lists a socket for only 1 of them',
   ]);
   expect(found(2, socket('/run/1'), socket('/run/2'))).toEqual([]);
+});
+
+test('after an outage, marks only the returning nodes that served reads before as up', async () => {
+  const sent: string[] = [];
+  const run = (_: string, [, commands = '']: readonly string[]) => {
+    sent.push(commands);
+    return Promise.resolve({
+      code: 0,
+      stdout: Buffer.from(commands.startsWith('show') ? answer : ''),
+      stderr: '',
+    });
+  };
+  const router = createHaproxy(HaproxySettings.parse({ kind: 'haproxy' }), () => ({
+    as: () => run,
+    asLogin: () => run,
+  }));
+  const ctx = { runId: 'r', signal: new AbortController().signal, heartbeat: () => undefined };
+  const restore = await router.prepareReads?.(clusterOf('a:1', 'b:1', 'c:1'), ['n1', 'n3'], ctx);
+  await restore?.();
+  expect(sent.at(-1)).toBe('set server read/n1 health up;set server read/n2 health down');
 });

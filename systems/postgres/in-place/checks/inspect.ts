@@ -27,6 +27,7 @@ import { checkArchive } from './archive.js';
 import { inspectDisks, totalDataBytes } from './disks.js';
 import { type LayoutNode, selectLayout } from './layout.js';
 import { serverObstacles } from './server.js';
+import { supervisorMs } from './trial.js';
 
 /** The blockers of `observe` that concern only a switchover, or that server.ts reports in terms of `pg_upgrade`. */
 const switchoverCodes = [
@@ -105,7 +106,8 @@ export async function inspectInPlace(
       ? notRestored('other checks have failed')
       : await testSchemas(deps, primary, schemas, primaryNode);
     const recommendation = recommendMethod(schemas, {
-      copyMs: layout.mode === 'copy' ? totalDataBytes(sizes) / copyBytesPerMs : 0,
+      additionalMs:
+        (layout.mode === 'copy' ? totalDataBytes(sizes) / copyBytesPerMs : 0) + supervisorMs(cluster),
       againstBlueGreen:
         schemas.filter((s) => s.relations > 0 && s.database !== 'postgres').length > 1
           ? 'blue/green migrates only one database'

@@ -1,5 +1,5 @@
 import { counted, formatBytes, formatMs } from '../../../../core/format.js';
-import { type EffectContext, RollgateError } from '../../../../core/index.js';
+import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import type { InPlaceFacet, InPlaceJob } from '../../../../core/ports/in-place.js';
 import { loadScript } from '../../../../shell/load-script.js';
 import { taggedValues } from '../../../../shell/output.js';
@@ -21,7 +21,9 @@ const script = loadScript(import.meta.url, './trial.sh');
 const sampleBytes = 64 * 2 ** 20;
 
 /** Allowances for the parts of a cutover that the trial does not perform. */
-const allowanceMs = { restart: 2000, replicas: 1000, patroni: 3000 };
+const allowanceMs = { restart: 2000, replicas: 1000, patroni: 2000 };
+
+export const supervisorMs = (cluster: ClusterSpec): number => (isManaged(cluster) ? allowanceMs.patroni : 0);
 
 /**
  * Runs `pg_upgrade` on a throwaway copy of the schema of all databases, on the primary's host and disk. Except in copy
@@ -80,7 +82,7 @@ export async function runTrial(
   // The replicas receive the new catalogs and transfer their own files after the primary.
   const replicasMs = replicas.length > 0 ? allowanceMs.replicas + 0.25 * measured('upgrade') + copyMs : 0;
   return {
-    outageMs: Math.ceil(primaryMs + replicasMs + (isManaged(job.cluster) ? allowanceMs.patroni : 0)),
+    outageMs: Math.ceil(primaryMs + replicasMs + supervisorMs(job.cluster)),
     notes,
   };
 }

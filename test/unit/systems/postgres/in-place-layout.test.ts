@@ -89,7 +89,7 @@ test('rejects a requested transfer mode that the file system lacks', () => {
 test.each([
   [100, {}, 'pg_upgrade'],
   [100_000, {}, 'blue/green'],
-  [100, { copyMs: 600_000 }, 'blue/green'],
+  [100, { additionalMs: 600_000 }, 'blue/green'],
   [100_000, { againstBlueGreen: 'it has a blocker' }, 'pg_upgrade'],
 ])('for %i relations and %o, the plan recommends %s', (relations, options, method) => {
   const sizes = [{ database: 'shop', relations, largeObjects: 0, catalogBytes: 0 }];
