@@ -1,5 +1,5 @@
 # Handles the cluster that Debian's server package creates at the paths that the new version needs.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034
 
 # `find_default_cluster CONFIG_DIRECTORY MAJOR` sets `$default_data` if that cluster has no databases, relations or
 # tablespaces of its own. Their OIDs, and therefore their file names, start at 16384.
