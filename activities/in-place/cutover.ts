@@ -1,5 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { messageOf, RollgateError } from '../../core/errors.js';
+import type { MovedSlot } from '../../core/slots.js';
 import { duration } from '../../core/format.js';
 import type { EffectContext } from '../../core/ports/context.js';
 import type { InPlaceFacet } from '../../core/ports/in-place.js';
@@ -27,7 +28,7 @@ export async function cutOver(
   deps: ActivityDependencies,
   input: InPlaceTarget,
   ctx: EffectContext,
-): Promise<{ pausedMs: number }> {
+): Promise<{ pausedMs: number; slots: readonly MovedSlot[] | undefined }> {
   const [facet, job] = [facetOf(deps, input), jobOf(input)];
   const now = (): number => Date.now() - (ctx.clockAheadMs ?? 0);
   let { pausedAt } = (ctx.resumed ?? {}) as Details;
@@ -39,6 +40,7 @@ export async function cutOver(
   let restoreReads: (() => Promise<void>) | undefined;
   try {
     if (Context.current().info.attempt === 1 || (await isOldPrimaryUp(deps, input, context))) {
+      if (pausedAt === undefined) await facet.awaitConsumers?.(job, context);
       const returning = [job.layout.primary, ...job.layout.replicas];
       restoreReads = await deps.router(input.cluster).prepareReads?.(input.cluster, returning, context);
       const tookMs = await pauseClients(deps, clients, input, context);
@@ -59,7 +61,7 @@ export async function cutOver(
         ctx.warn?.(`Reads resume after the next health checks: ${messageOf(error)}`),
       ),
     ]);
-    return { pausedMs: now() - pausedAt };
+    return { pausedMs: now() - pausedAt, slots: await facet.movedSlots?.(job, context) };
   } catch (error) {
     // Report a cancellation as such, regardless of the error that it caused.
     ctx.signal.throwIfAborted();

@@ -13,4 +13,8 @@ export const requestOf = ({ cluster, inPlace }: InPlaceRunSpec): InPlaceRequest 
   jobs: inPlace.jobs,
 });
 
-export const jobOf = (input: InPlaceTarget): InPlaceJob => ({ ...requestOf(input), layout: input.layout });
+export const jobOf = (input: InPlaceTarget): InPlaceJob => ({
+  ...requestOf(input),
+  layout: input.layout,
+  accept: input.inPlace.accept,
+});

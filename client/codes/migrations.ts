@@ -130,18 +130,30 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_FOREIGN_SLOTS: {
     means:
-      'A cluster has logical replication slots that rollgate did not create, for example for change data capture. Slots are not migrated to the target cluster.',
-    help: "Stop each slot's consumer and drop the slot. Set up the consumer on the target cluster after finalization.",
+      'A logical replication slot cannot be moved to the target cluster, or the target already has logical slots.',
+    help: 'Correct the cause that the message gives for each slot, or upgrade in place with `--method pg-upgrade`.',
+    see: 'docs/systems/postgres-major-cdc.md',
+  },
+  PG_SLOT_CONSUMERS: {
+    means:
+      'A logical replication slot has no connected consumer, or the cutover may disconnect its consumer before it confirms the last changes.',
+    help: 'Start the consumer. Acknowledge a `pgoutput` consumer that connects only periodically with `--accept idle-consumers`, and the disconnect with `--accept unconfirmed-changes`.',
+    see: 'docs/systems/postgres-major-cdc.md',
+  },
+  PG_OUTPUT_PLUGIN: {
+    means: 'The target cannot load the output plugin of a logical replication slot on the source.',
+    help: "Install the plugin for the target's version on every target host.",
+    see: 'docs/systems/postgres-major-cdc.md',
   },
   PG_SUBSCRIBER: {
     means:
       'The source or target cluster has its own logical replication subscription. Changes received through that subscription would not be forwarded to the other cluster.',
-    help: 'Remove the subscription with `DROP SUBSCRIPTION`, and recreate it on the target after finalization.',
+    help: 'Upgrade in place with `--method pg-upgrade`, which keeps subscriptions.',
   },
   PG_ORIGINS: {
     means:
       'A cluster has replication origins that rollgate did not create. Writes from a session that uses an origin are treated as already replicated, and are not sent to the other cluster.',
-    help: 'Drop the origins with `pg_replication_origin_drop()`. If no session uses them, you can acknowledge the risk instead.',
+    help: 'Stop the sessions that use the origins, note their progress, and acknowledge the risk.',
     accept: 'replication-origins',
   },
   PG_PREPARED_TRANSACTIONS: {
@@ -247,7 +259,7 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_FOREIGN_TABLES: {
     means: 'The database has foreign tables, which are not migrated.',
-    help: 'Save the definition of each foreign table, drop the table, and recreate it after finalization.',
+    help: 'Upgrade in place with `--method pg-upgrade`, which keeps foreign tables.',
   },
   PG_REPLICA_TRIGGERS: {
     means:
@@ -262,13 +274,13 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_PUBLICATIONS: {
     means:
-      'The database has publications that rollgate did not create. Publications are not copied to the target.',
-    help: 'Drop the publications. After finalization, recreate them on the target and set up their subscribers again.',
+      'A publication of all tables or of a schema cannot be recreated on the target, because its owner is no longer a superuser.',
+    help: 'Transfer the publication to a superuser with `ALTER PUBLICATION … OWNER TO`. Its consumers are not affected.',
   },
   PG_SECURITY_LABELS: {
     means:
       'The database has security labels, and rollgate cannot verify that the label provider is available on the target.',
-    help: 'Remove the security labels, and reapply them after finalization.',
+    help: 'Upgrade in place with `--method pg-upgrade`, which keeps security labels.',
   },
   PG_OTHER_DATABASES: {
     means:

@@ -110,8 +110,8 @@ export const postgresCodes: Codes = {
   },
   PG_LOGICAL_SLOTS: {
     means:
-      'The primary has logical replication slots that are not synchronized to all other nodes, so they could be missing after a switchover.',
-    help: 'Enable slot synchronization or drop the slots. Alternatively, acknowledge the risk, then recreate the slots and resynchronize their subscribers after the run.',
+      'The primary has logical replication slots that are not synchronized to all other nodes, so they could be missing after a switchover. In an in-place major upgrade, a slot has no consumer or is on a replica.',
+    help: 'Enable slot synchronization or, for a major upgrade, connect the consumer to the primary. Alternatively, acknowledge the risk, then recreate the slots and resynchronize their subscribers after the run.',
     accept: 'logical-slots-lost',
     see: 'docs/systems/postgres.md#replication-slots',
   },

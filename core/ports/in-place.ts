@@ -1,4 +1,5 @@
 import type { ClusterSpec } from '../spec.js';
+import type { MovedSlot } from '../slots.js';
 import type { NodeId, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';
@@ -34,6 +35,8 @@ export interface InPlaceLayout {
 export interface InPlaceJob extends InPlaceRequest {
   /** The decisions of the plan. */
   readonly layout: InPlaceLayout;
+  /** The risks that the operator has acknowledged. */
+  readonly accept?: readonly string[];
 }
 
 /** The findings from which an in-place upgrade is planned. */
@@ -71,6 +74,8 @@ export interface InPlaceFacet {
   ): Promise<{ readonly outageMs: number; readonly notes: readonly string[] }>;
   /** Does all remaining work that needs no outage, and suspends automatic failover. Returns notes for the operator. */
   prepare(job: InPlaceJob, ctx: EffectContext): Promise<readonly string[]>;
+  /** Waits until change data capture consumers permit a short outage. Clients are not paused yet. */
+  awaitConsumers?(job: InPlaceJob, ctx: EffectContext): Promise<void>;
   /**
    * Stops the old version, converts the data, and verifies the result. No client can write afterward.
    * @param limit Cancels the conversion, but not the verification, which is cheaper than a rollback.
@@ -78,6 +83,8 @@ export interface InPlaceFacet {
   convert(job: InPlaceJob, ctx: EffectContext, limit?: AbortSignal): Promise<void>;
   /** Lets clients write to the new version. This is the point of no return. */
   open(job: InPlaceJob, ctx: EffectContext): Promise<void>;
+  /** Returns the replication slots that the conversion has recreated. */
+  movedSlots?(job: InPlaceJob, ctx: EffectContext): Promise<readonly MovedSlot[]>;
   /**
    * Restores automatic failover, and rebuilds the replicas that were not converted, except the spare. Meanwhile, it
    * starts to collect statistics.

@@ -1,4 +1,5 @@
 import type { Plan } from '../plan/plan.js';
+import type { MovedSlot } from '../slots.js';
 import type { FollowUp } from '../ports/consumers.js';
 import type { InPlaceFacet, InPlaceLayout } from '../ports/in-place.js';
 import type { InPlaceUpgradeSpec } from '../spec.js';
@@ -22,7 +23,9 @@ export interface InPlaceChangingActivities {
   tryInPlace(input: InPlaceTarget): ReturnType<InPlaceFacet['trial']>;
   prepareInPlace(input: InPlaceTarget): Promise<readonly string[]>;
   /** Pauses the clients, converts the cluster, and resumes the clients. After a failure, they stay paused. */
-  cutOverInPlace(input: InPlaceTarget): Promise<{ readonly pausedMs: number }>;
+  cutOverInPlace(
+    input: InPlaceTarget,
+  ): Promise<{ readonly pausedMs: number; readonly slots?: readonly MovedSlot[] | undefined }>;
   /** Resumes the clients on the old version, or on the new version if it may already have accepted writes. */
   reconcileInPlace(input: InPlaceTarget): ReturnType<InPlaceFacet['rollBack']>;
   restoreRedundancy(input: InPlaceTarget): Promise<void>;

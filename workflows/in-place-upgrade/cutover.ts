@@ -1,4 +1,5 @@
 import { formatMs } from '../../core/format.js';
+import { describeMovedSlot } from '../../core/slots.js';
 import { changedCluster } from '../../core/kinds/in-place-upgrade/cluster-changes.js';
 import { actLong, actToPlan, callerWith } from '../engine/activities.js';
 import { Deferred, Interrupted } from '../engine/failure.js';
@@ -62,7 +63,7 @@ async function prepareAndConvert(run: InPlaceRun): Promise<void> {
   for (const note of notes) addEvent(run, 'migration', note);
   // The conversion assigns a new system identifier. The hosts remain pinned.
   unpinIdentities(run, spec.cluster, 'server');
-  const { pausedMs } = await startChange(run, undefined, (limit) =>
+  const { pausedMs, slots = [] } = await startChange(run, undefined, (limit) =>
     interruptible(run, () => {
       addEvent(run, 'migration', `Stopping the cluster to convert it to version ${spec.inPlace.to}`);
       inPlace.isConverting = true;
@@ -75,6 +76,8 @@ async function prepareAndConvert(run: InPlaceRun): Promise<void> {
   delete inPlace.isConverting;
   inPlace.pausedMs = pausedMs;
   recordOpened(run);
+  for (const slot of slots)
+    addEvent(run, 'migration', describeMovedSlot(slot, 'the previous version', `version ${spec.inPlace.to}`));
 }
 
 /** Leaves the stage `undecided`, with a writable primary on one of the two versions. */
@@ -89,7 +92,7 @@ export async function reconcile(run: InPlaceRun): Promise<'opened' | 'restored'>
       run.state.followUps = [
         {
           what: `The rollback promoted the spare replica ${result.primary}`,
-          command: 'reload any unlogged tables',
+          command: 'reload any unlogged tables, and resynchronize any logical replication consumers if clients bypass the pooler',
         },
       ];
   }

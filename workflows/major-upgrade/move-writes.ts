@@ -1,5 +1,6 @@
 import { patched } from '@temporalio/workflow';
 import { replicaGates } from '../../core/gates/step-gates.js';
+import { describeMovedSlot } from '../../core/slots.js';
 import {
   type Direction,
   type CutoverResult,
@@ -183,6 +184,8 @@ async function fenceAndEnable(
     const text = `${receiver} is accepting writes (paused for ${Math.round(opening.writeGapMs)} ms)`;
     addEvent(run, 'migration', text, undefined, opening.at);
     recordClientRouting(run, opening);
+    for (const slot of opening.slots ?? [])
+      addEvent(run, 'migration', describeMovedSlot(slot, pair[senderOf(direction)].name, receiver));
   } catch (error) {
     // The activity may have succeeded with its response lost. Check first, because failing the step would
     // unfence the sender.

@@ -1,4 +1,5 @@
 import type { ClusterSpec } from '../../spec.js';
+import type { MovedSlot } from '../../slots.js';
 import type { GroupId, NodeId, Obstacle, Position } from '../../view.js';
 
 /*
@@ -250,6 +251,8 @@ export interface CutoverResult {
   readonly at: string;
   /** The time from the start of the write pause until writes were enabled. */
   readonly writeGapMs: number;
+  /** The replication slots of change data capture consumers, if there are any. */
+  readonly slots?: readonly MovedSlot[];
 }
 
 declare const fenced: unique symbol;

@@ -1,8 +1,9 @@
 import { type NodeId, RollgateError } from '../../../core/index.js';
+import { withDrainedSlots } from './consumers.js';
 import { waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
-import { ifReachable, isPrimaryServer } from '../server/primary.js';
-import { queryRow } from '../server/query.js';
+import { ifReachable } from '../server/primary.js';
+import { queryRow, scalar } from '../server/query.js';
 import { readControl } from '../upgrade/switchover/control-file.js';
 import { withUngatedClient } from './login-gate.js';
 import { requirePlannedPrimary } from './prepare.js';
@@ -33,27 +34,38 @@ async function fenceNode(
 /** Stops and fences the primary, and returns the location of its shutdown checkpoint. */
 export async function fencePrimary(upgrade: Upgrade, primary: NodeState): Promise<string> {
   if (primary.fenced !== undefined) return primary.fenced;
-  if (!primary.moved) await requireCleanShutdownAhead(upgrade, primary);
-  return fenceNode(upgrade, primary, ['shut down']);
+  const shutDown = () => fenceNode(upgrade, primary, ['shut down']);
+  const mayHaveSlots = !primary.moved && (await requireCleanShutdownAhead(upgrade, primary));
+  return mayHaveSlots ? withDrainedSlots(upgrade, shutDown) : shutDown();
 }
 
-/** A shutdown sends its checkpoint only to connected replicas, and a crashed primary must recover first. */
+/**
+ * A shutdown sends its checkpoint only to connected replicas, and a crashed primary must recover first.
+ * @returns whether the primary is running and may have logical slots
+ */
 async function requireCleanShutdownAhead(
   upgrade: Upgrade,
   { id, hostCtx, record }: NodeState,
-): Promise<void> {
+): Promise<boolean> {
   const { job, supervisor, ctx } = upgrade;
   const replicas = exactReplicas(upgrade);
-  if (
-    !(await ifReachable(withUngatedClient(upgrade, { id, systemId: record.oldSystemId }, isPrimaryServer)))
-  ) {
+  const hasSlots = await ifReachable(
+    withUngatedClient(upgrade, { id, systemId: record.oldSystemId }, (client) =>
+      scalar<boolean>(
+        client,
+        "SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical') WHERE NOT pg_is_in_recovery()",
+      ),
+    ),
+  );
+  if (hasSlots === undefined) {
     requirePlannedPrimary(upgrade, (await findPrimary(upgrade, nodeIds(upgrade))) ?? id);
     // This finishes the shutdown of an interrupted attempt.
     await supervisor.stop(job, id, 'old', ctx);
-    if ((await readControl(hostCtx.host, ctx)).cleanPrimary) return;
+    if ((await readControl(hostCtx.host, ctx)).cleanPrimary) return false;
     await supervisor.start(job, { primary: id, replicas }, 'old', ctx);
   }
   await requireStreaming(upgrade, record, replicas);
+  return hasSlots ?? true;
 }
 
 /** Stops and fences all other nodes, which would otherwise serve stale reads. */

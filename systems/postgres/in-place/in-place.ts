@@ -1,4 +1,5 @@
 import type { ClusterSpec, EffectContext } from '../../../core/index.js';
+import { awaitConsumers, movedSlots } from './consumers.js';
 import type { InPlaceFacet, InPlaceJob } from '../../../core/ports/in-place.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import { inspectInPlace } from './checks/inspect.js';
@@ -38,8 +39,10 @@ export function createInPlace(
     install: (job, ctx) => installNewVersion(deps, job, ctx),
     trial: (job, ctx) => runTrial(deps, job, ctx),
     prepare: bind(prepare),
+awaitConsumers: bind(awaitConsumers),
     convert: (job, ctx, limit) => bind((upgrade) => convert(upgrade, limit))(job, ctx),
     open: bind(open),
+    movedSlots: bind(movedSlots),
     restoreRedundancy: bind(restoreRedundancy),
     refresh: bind(refresh),
     finalize: bind(finalize),

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../core/index.js';
+import { createSlotsOnSpare } from './consumers.js';
 import type { InPlaceFacet } from '../../../core/ports/in-place.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
@@ -178,6 +179,7 @@ async function startOldVersion(
   // A supervisor that logs in connects the replicas itself.
   const connectsReplicas = !supervisor.logsInAtStart;
   await start(connectsReplicas ? [] : replicas);
+  if (promoted) await createSlotsOnSpare(upgrade, survivor);
   if (promoted && connectsReplicas)
     await recreateSlots(upgrade, record, { id: primary, systemId, owner: layout.primary }, []);
 

@@ -69,10 +69,14 @@ interface Progress {
   readonly 'relaxed-old'?: 'yes';
   /** On the primary: all nodes are prepared, and failover is suspended. */
   readonly prepared?: 'yes';
+  /** On the primary and the spare: the drained logical slots, in JSON. A retry replaces it until the node is fenced. */
+  readonly slots?: string;
   /** The last checkpoint of the fenced old data. */
   readonly fenced?: string;
   /** On the primary and then on the spare: the spare has the shutdown checkpoint, and may take over. */
   readonly proven?: 'yes';
+  /** The LSN at which the logical slots continue in the new data. */
+  readonly 'first-lsn'?: string;
   /** The system identifier of the complete new data. */
   readonly converted?: string;
   /** The new data may be at the service's path. */

@@ -1,5 +1,6 @@
 import { type ClientBase, escapeIdentifier } from 'pg';
 import { type EffectContext, type MigrationFacet, RollgateError } from '../../../core/index.js';
+import { dropTargetSlots } from '../cdc/inactive.js';
 import { bypassDdlGuard } from '../server/objects.js';
 import { primaryOrError, type Server } from '../server/primary.js';
 import { queryValues } from '../server/query.js';
@@ -84,6 +85,7 @@ export const createDiscard =
     await stopStream(sessions, pair, 'back', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
+await sequentially(await remainingDatabases(sessions, destination), (database) => dropTargetSlots(database, ctx));
     await dropCreatedDatabases(sessions, destination, ctx);
     const roles = await destination.withClient(createdRoles);
     // The main database is last, because roles can be dropped only when no database refers to them.
@@ -149,7 +151,8 @@ async function dropObjects(client: ClientBase): Promise<void> {
     `SELECT ${name} FROM ${catalog} o WHERE ${isUserObject(catalog, 'o.oid')}`;
   const kinds = {
     'EVENT TRIGGER': `SELECT evtname FROM pg_event_trigger WHERE NOT starts_with(evtname, '${ddlGuard}')`,
-    PUBLICATION: "SELECT pubname FROM pg_publication WHERE NOT starts_with(pubname, 'rollgate_')",
+    PUBLICATION:
+      "SELECT pubname FROM pg_publication WHERE puballtables OR NOT starts_with(pubname, 'rollgate_')",
     EXTENSION: "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'",
     'FOREIGN DATA WRAPPER': userObjects('fdwname', 'pg_foreign_data_wrapper'),
     SCHEMA: `SELECT nspname FROM pg_namespace n WHERE ${isUserSchema('n.nspname')}`,

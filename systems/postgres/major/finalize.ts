@@ -1,5 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/index.js';
+import { endSubstitution } from '../cdc/all-tables.js';
+import { releaseConsumerObjects } from '../cdc/inactive.js';
 import { RollgateError } from '../../../core/index.js';
 import { terminateBackends } from '../server/end-sessions.js';
 import {
@@ -17,7 +19,7 @@ import {
   type Server,
 } from '../server/primary.js';
 import { queryValues, currentDatabaseOid, yieldsRows, transaction } from '../server/query.js';
-import type { Sessions } from '../server/sessions.js';
+import { type Sessions, settingsOf } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
 import { isFenced } from './cutover/database-fence.js';
 import { requireNoFencedWrites } from './cutover/fence-audit.js';
@@ -131,12 +133,16 @@ async function cleanDatabase(sessions: Sessions, server: Server, ctx: EffectCont
   await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
   await closeJournal(server);
   await restoreIdentities(server, ctx);
+  await releaseConsumerObjects(server, ctx);
   // A retired source keeps its fence.
   if (!(await server.withClient((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))
     await dropFenceTriggers(server, ctx);
   await removeDdlGuard(sessions, server.cluster, ctx);
   await releaseAllHeld(server);
   await dropBookkeeping(sessions, server.cluster);
+  await server.withClient((client) =>
+    endSubstitution(client, settingsOf(server.cluster).scratchSchema, ctx.runId),
+  );
 }
 
 /**

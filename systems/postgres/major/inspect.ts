@@ -7,6 +7,7 @@ import {
   type Side,
   type TableSize,
 } from '../../../core/index.js';
+import { idleSlotChecks, movableSlotChecks, pluginCheck, targetSlotCheck } from '../cdc/checks.js';
 import { primaryOrError } from '../server/primary.js';
 import { queryRow } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
@@ -173,6 +174,8 @@ export const sourceChecks = (
   ...applyChecks(source),
   ...oldSourceChecks(source, destination),
   ...objectChecks(source),
+  ...movableSlotChecks(sessions, source),
+  ...idleSlotChecks(source),
   otherDatabasesCheck(sessions, source),
   ...synchronousChecks(source),
   ...probeChecks(sessions, source, source),
@@ -191,6 +194,8 @@ async function findObstacles(
   const onTarget: UpgradeCheck[] = [
     identityCheck(source, destination),
     ...serverChecks(destination),
+    targetSlotCheck(destination),
+    pluginCheck(source, destination),
     lockTableCheck(destination, source),
     streamSettingsCheck(destination, source),
     ...destinationChecks(source, destination),

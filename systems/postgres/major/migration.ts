@@ -8,6 +8,9 @@ import {
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
+import { substituteAllTables } from '../cdc/all-tables.js';
+import { releaseDrainedSlots, finishSourceSlots } from '../cdc/inactive.js';
+import { handOverPublications, prepareConsumers } from '../cdc/handover.js';
 import { createHostContext } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
 import { withSchemaTest } from '../scratch/blue-green.js';
@@ -44,7 +47,7 @@ import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
 import { addEqualityOperators } from './identity/equality.js';
 import { copyIdentityRecord, overrideIdentities } from './identity/override.js';
-import { pairPrimaries } from './servers.js';
+import { otherSide, pairPrimaries } from './servers.js';
 import { moveToSourceTablespace } from './tablespace.js';
 import { synchronizeFromActive } from './unreplicated/synchronize.js';
 import { forAllDatabases } from './databases/facet.js';
@@ -150,6 +153,8 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     async startStream(pair, direction, options, ctx) {
       const servers = await pairPrimaries(sessions, pair);
       await synchronizeRoles(pair, ctx);
+      if (direction === 'forward')
+        await handOverPublications({ sender: servers.source, receiver: servers.destination }, direction);
       if (direction === 'forward') await copyIdentityRecord(servers);
       await servers[receiverOf(direction)].withClient(addEqualityOperators);
       await synchronizeFromActive(sessions, pair, 'bulk', ctx);
@@ -191,9 +196,16 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       await synchronizeRoles(pair, ctx).catch((error: unknown) => {
         if (!isUnreachable(error)) ctx.warn?.(`could not synchronize the roles: ${messageOf(error)}`);
       });
+      await pairPrimaries(sessions, pair)
+        .then((servers) => releaseDrainedSlots(servers[side], servers[otherSide(side)], side, ctx))
+        .catch((error: unknown) => { if (!isUnreachable(error)) ctx.warn?.(`could not check the logical slots of ${pair[side].name}: ${messageOf(error)}`); }
+        );
       return auditFence(sessions, pair, side, ctx);
     },
-    followUps: (pair) => durabilityFollowUps(sessions, pair),
+    followUps: async (pair, ctx) => [
+      ...(await durabilityFollowUps(sessions, pair)),
+      ...(await finishSourceSlots(sessions, await locatePrimary(sessions, pair.source), ctx)),
+    ],
     openSurvivor: (pair, ctx) => openSurvivor(sessions, pair, ctx),
     accept: createAccept(sessions),
     discard: createDiscard(sessions),
@@ -206,12 +218,14 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
  */
 export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
+  await substituteAllTables(await locatePrimary(sessions, pair.source), ctx);
   await createBookkeeping(sessions, pair.source);
   const isLegacy = await onPrimary(sessions, pair.source, isLegacyUpgrade);
   await createBookkeeping(sessions, pair.destination, isLegacy);
   await recordSuperusers(sessions, pair.destination);
   if (!isLegacy) await createJournal(await locatePrimary(sessions, pair.source));
   await setDdlGuard(sessions, pair.source, ctx);
+  await prepareConsumers(await locatePrimary(sessions, pair.source), ctx);
   await overrideIdentities(await locatePrimary(sessions, pair.source), ctx);
 }
 

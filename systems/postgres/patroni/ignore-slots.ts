@@ -14,7 +14,7 @@ interface Slots {
   readonly type: 'logical' | 'physical';
 }
 
-const nameOf = (entry: unknown): string =>
+export const nameOf = (entry: unknown): string =>
   typeof entry === 'object' && entry !== null && 'name' in entry ? String(entry.name) : '';
 
 const ignoredSlotNames = ({ names }: Slots, settings: DynamicConfig | undefined): string[] =>

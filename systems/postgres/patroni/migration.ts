@@ -1,5 +1,6 @@
 import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../../core/index.js';
-import { RollgateError, senderOf } from '../../../core/index.js';
+import { forgetDroppedSlots, permanentSlotObstacles, protectSlots, userSlotsOf } from './consumer-slots.js';
+import { receiverOf, RollgateError, senderOf } from '../../../core/index.js';
 import { listResidue } from '../major/finalize.js';
 import { isPatroniSession } from '../major/cutover/clients.js';
 import { isRollgateSlot } from '../server/objects.js';
@@ -62,6 +63,7 @@ export function migrationUnderPatroni(
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
       const names = ignoredUpgradeSlots(await readDynamicConfig(client, cluster));
       await ignoreSlots(client, cluster, { names, type: 'logical' }, false);
+await forgetDroppedSlots(client, primary);
     }
   };
 
@@ -93,6 +95,12 @@ export function migrationUnderPatroni(
       for (const [, cluster] of managed(pair)) await ignoreSlots(client, cluster, slots, true);
       await base.prepare(pair, ctx, databases);
     },
+    // Each cutover and failback starts replication from its receiver first.
+    async startStream(pair, direction, ...input) {
+      for (const [, cluster] of managed(pair))
+        await protectSlots(client, cluster, await userSlotsOf(sessions, pair[receiverOf(direction)]));
+      await base.startStream(pair, direction, ...input);
+    },
     // Returns the `synchronous_standby_names` override that makes the sender wait for the other cluster.
     async synchronousRequest(pair, direction, ctx) {
       const cluster = pair[senderOf(direction)];
@@ -123,6 +131,9 @@ export async function sideObstacles(
       (o) => !rollingUpgradeCodes.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
     ),
     ...(await lockoutObstacles(sessions, cluster)),
+    ...(typeof shared === 'string'
+      ? []
+      : permanentSlotObstacles(cluster, shared.settings, await userSlotsOf(sessions, cluster))),
     ...(side === 'destination' && typeof shared !== 'string'
       ? synchronousModeObstacles(cluster, shared.settings)
       : []),

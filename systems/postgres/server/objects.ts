@@ -52,7 +52,8 @@ export const isRollgateSlot = (name: string): string => `(${name} ~ '${rollgateS
  * slot. `name` is an SQL expression for the name without its suffix.
  */
 export const isOwnSlot = (name: string): string =>
-  `(slot_name ~ ('^' || ${name} || '${slotSuffix}$') AND coalesce(database = current_database(), true))`;
+  `((slot_name = ${name}::text OR ${isRollgateSlot('slot_name')} AND slot_name ~ ('^' || ${name} || '${slotSuffix}$'))
+    AND coalesce(database = current_database(), true))`;
 
 /**
  * The role of the write probe during a major upgrade. It is unprivileged, so a fence blocks it like any other

@@ -9,9 +9,10 @@ import {
   RollgateError,
   type ScratchFacet,
 } from '../../../core/index.js';
+import { restoreAllTablesSql } from './substitutes.js';
 import { waitUntil } from '../../../util/poll.js';
 import { bypassDdlGuard, probeRole } from './objects.js';
-import { filterNodes, onPrimary, primaryOrError, locatePrimary, serverOf } from './primary.js';
+import { filterNodes, onPrimary, primaryOrError, locatePrimary, type Server, serverOf } from './primary.js';
 import {
   hasRollgateSchema,
   hasSqlState,
@@ -67,7 +68,8 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await locatePrimary(sessions, cluster);
       await primary.withClient(async (client) => {
-        if (await schemaExists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
+        if (await schemaExists(client, schema))
+          await client.query(`DROP SCHEMA ${schema} CASCADE; ${restoreAllTablesSql}`);
         await dropProbeRole(client);
       });
       await dropScratchDatabase(primary);
@@ -220,10 +222,21 @@ export async function probeConfig(
 const hasProbeRole = (client: ClientBase): Promise<boolean> =>
   yieldsRows(client, 'SELECT FROM pg_roles WHERE rolname = $1', [probeRole]);
 
+/** Moves the unused scratch tables to `settings.database`, where a blue/green upgrade replicates them. */
+async function leaveScratchDatabase(primary: Server): Promise<void> {
+  if (!(await primary.withClient(hasScratchDatabase))) return;
+  const schema = settingsOf(primary.cluster).scratchSchema;
+  await primary.withClient(async (client) => {
+    if (!(await schemaExists(client, schema))) await client.query(createSchemaSql(schema));
+  });
+  await dropScratchDatabase(primary);
+}
+
 /** Creates or updates the probe's role, and grants access to the scratch tables, which must exist. */
 export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
   const [first] = cluster.nodes;
   if (!first) return;
+  await leaveScratchDatabase(await locatePrimary(sessions, cluster));
   const password = derivePassword(await sessions.config(cluster, first, 'rollgate'));
   const schema = settingsOf(cluster).scratchSchema;
   await onPrimary(sessions, cluster, async (client) =>

@@ -1,4 +1,6 @@
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
+import { substituteAllTables } from '../cdc/all-tables.js';
+import { prepareConsumers } from '../cdc/handover.js';
 import { measureBackups } from '../clone/backup-progress.js';
 import { setDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
@@ -58,6 +60,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       // The probe is rollgate's test client. Create its role first, because the DDL guard, which blocks
       // schema changes during the upgrade, also covers roles and grants.
       await createProbeRole(sessions, source);
+await sequentially(pairs, async (one) => substituteAllTables(await locatePrimary(sessions, one.source), ctx));
       if (databases) {
         const primary = await locatePrimary(sessions, source);
         await requireDatabases(primary, databases);
@@ -68,6 +71,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
         await createBookkeeping(sessions, database);
         await createJournal(await locatePrimary(sessions, database));
         await setDdlGuard(sessions, database, ctx);
+await prepareConsumers(await locatePrimary(sessions, database), ctx);
         await requireTrustedCode(sessions, database);
         await overrideIdentities(await locatePrimary(sessions, database), ctx);
       });

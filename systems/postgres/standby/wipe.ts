@@ -1,4 +1,5 @@
 import { type EffectContext, listed, type Pair, RollgateError } from '../../../core/index.js';
+import { dropTargetSlots } from '../cdc/inactive.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { loadScript } from '../../../shell/load-script.js';
 import type { HostContext } from '../clone/host-context.js';
@@ -126,7 +127,8 @@ async function requireNoOnlyCopy(
 ): Promise<void> {
   const primary = await locatePrimary(sessions, pair.destination);
   await requireDiscardable(sessions, primary, pair, ctx);
-  const [main] = await remainingDatabases(sessions, primary);
+  const [main, ...additional] = await remainingDatabases(sessions, primary);
+for (const database of [main, ...additional]) await dropTargetSlots(database, ctx);
   const databases = await otherDatabasesWithRows(sessions, main);
   if (databases.length === 0) return;
   throw new RollgateError(

@@ -16,8 +16,11 @@ async function execute(sample: SampleCluster, ...statements: string[]): Promise<
   }
 }
 
+const foreignTable =
+  'CREATE FOREIGN DATA WRAPPER far; CREATE SERVER far FOREIGN DATA WRAPPER far; CREATE FOREIGN TABLE away () SERVER far';
+
 describe.concurrent('R-MIG-4: blockers are checked again during a migration', () => {
-  it("blocks the cutover on new publications or tables, and reports the target's at failback", async () => {
+  it("blocks the cutover on new tables, and reports the target's at failback", async () => {
     const result = await runMigrationScenario({
       migration: {
         approvals: { before: ['validate/cutover'] },
@@ -31,13 +34,13 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
           'the comparison waits',
           (s) => awaitedApproval(s)?.step === 'validate/cutover',
         );
-        await execute(source, 'SET event_triggers = off', 'CREATE PUBLICATION feed');
+        await execute(source, 'SET event_triggers = off', foreignTable);
         await handle.approve({ ...by, planHash: plan?.hash });
         const first = await until('it is blocked', (s) => s.status.kind === 'blocked');
         expect(currentFailure(first)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cutover' });
-        expect(currentFailure(first)?.message).toMatch(/PG_PUBLICATIONS: the source \(pg-1\) has 1 /);
-        expect(currentFailure(first)?.remedy).toContain('DROP PUBLICATION');
-        await execute(source, 'SET event_triggers = off', 'DROP PUBLICATION feed');
+        expect(currentFailure(first)?.message).toMatch(/PG_FOREIGN_TABLES: the source \(pg-1\) has 1 /);
+        expect(currentFailure(first)?.remedy).toContain('pg-upgrade');
+        await execute(source, 'SET event_triggers = off', 'DROP FOREIGN DATA WRAPPER far CASCADE');
         await handle.retry(by);
 
         await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
@@ -51,14 +54,16 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
         await handle.retry(by);
 
         await until('B is observed', (s) => migrationIn(s)?.observedSince !== undefined);
-        await execute(destination, 'SET event_triggers = off', 'CREATE PUBLICATION feed', 'CREATE ROLE late');
+        await execute(destination, 'SET event_triggers = off', foreignTable, 'CREATE ROLE late');
         // The next periodic check is minutes away.
         await handle.rollback(by);
         const back = await until('A takes the writes', (s) => s.status.kind === 'blocked');
         expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
-        expect(currentFailure(back)?.message).toMatch(/: PG_PUBLICATIONS: the target \(new-1\) has 1 [^;]*$/);
+        expect(currentFailure(back)?.message).toMatch(
+          /: PG_FOREIGN_TABLES: the target \(new-1\) has 1 [^;]*$/,
+        );
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
-        await execute(destination, 'SET event_triggers = off', 'DROP PUBLICATION feed');
+        await execute(destination, 'SET event_triggers = off', 'DROP FOREIGN DATA WRAPPER far CASCADE');
         await handle.retry(by);
         const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
         expect(currentFailure(differs)?.message).toContain('role late: only on target');

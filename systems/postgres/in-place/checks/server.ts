@@ -15,24 +15,34 @@ const keepsLogicalState =
 const logicalSlots =
   "SELECT slot_name::text FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary";
 
-const lostSlots: ServerCheck = {
-  code: 'PG_LOGICAL_SLOTS',
-  query: `${logicalSlots} AND NOT ${keepsLogicalState} AND to_jsonb(s) ->> 'synced' IS DISTINCT FROM 'true'`,
+const lostSlots = { code: 'PG_LOGICAL_SLOTS', acceptAs: 'logical-slots-lost' };
+
+/** The idle copies that Patroni or PostgreSQL keeps of the primary's slots are synchronized again. */
+const replicaSlots = (primary: Member): ServerCheck => ({
+  ...lostSlots,
+  query: `${logicalSlots} AND (active_pid IN (SELECT pid FROM pg_stat_replication)
+    OR slot_name <> ALL ('{${primary.slots.map(({ name }) => `"${name}"`).join(',')}}'))`,
   message:
-    'pg_upgrade does not preserve these logical replication slots, so their consumers would miss changes',
-  remedy: 'Plan to recreate the slots and resynchronize their consumers after the upgrade.',
-  acceptAs: 'logical-slots-lost',
-};
+    'logical replication slots on a replica are not preserved, so the consumers of these would miss changes',
+  remedy: 'Move the consumers to the primary, or plan to resynchronize them after the upgrade.',
+});
 
 const primaryChecks: readonly ServerCheck[] = [
-  lostSlots,
+  {
+    ...lostSlots,
+    query: `${logicalSlots} AND NOT ${keepsLogicalState} AND NOT active`,
+    message:
+      'logical replication slots are preserved only if they are drained at the cutover, but these have no consumer',
+    remedy:
+      'Start the consumers, or plan to recreate the slots and resynchronize their consumers after the upgrade.',
+  },
   {
     code: 'PG_UPGRADE_SOURCE',
     cause: 'idle-slot',
     query: `${logicalSlots} AND ${keepsLogicalState} AND NOT active`,
     message:
       'pg_upgrade requires logical replication slots to have consumed all WAL, but these have no consumer',
-    remedy: 'Start the consumers, or drop the slots that are no longer needed.',
+    remedy: 'Start the consumers, and let them catch up.',
   },
   {
     code: 'PG_UPGRADE_SUBSCRIPTIONS',
@@ -100,7 +110,7 @@ function externalReceivers({ node, cluster, senders, slots }: Member): Obstacle[
 export async function serverObstacles({ primary, replicas }: Members): Promise<Obstacle[]> {
   const results = await Promise.all([
     runChecks(primary, primaryChecks),
-    ...replicas.map((r) => runChecks(r, [lostSlots])),
+    ...replicas.map((r) => runChecks(r, [replicaSlots(primary)])),
   ]);
   return [...results.flat(), ...[primary, ...replicas].flatMap(externalReceivers)];
 }

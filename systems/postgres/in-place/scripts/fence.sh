@@ -4,6 +4,7 @@
 # prints the location of the last checkpoint. If the verification fails, it moves the data back.
 # shellcheck disable=SC2154
 . ./build.sh
+. ./slots.sh
 lock_state; require_decision none
 if has fenced; then read_state "$state/fenced"; exit; fi
 [ -d "$fenced_dir" ] || move_directory "$old_data" "$fenced_dir"
@@ -16,6 +17,7 @@ cluster_state=$(control_value "$old_bin" "$fenced_dir" 'Database cluster state')
 checkpoint=$(control_value "$old_bin" "$fenced_dir" 'Latest checkpoint location')
 [ "$cluster_state" = "${1:-$cluster_state}" ] || reject "the cluster state is \"$cluster_state\", expected \"$1\""
 [ "$checkpoint" = "${2:-$checkpoint}" ] || reject "the last checkpoint is at $checkpoint, but the primary shut down at $2"
+if [ "$role" = primary ]; then reason=$(why_undrained "$checkpoint"); [ -z "$reason" ] || reject "$reason"; fi
 if [ "$role" = primary ] && [ "$archives_wal" = true ]; then
   for file in "$fenced_dir"/pg_wal/archive_status/*.ready; do
     [ ! -e "$file" ] || reject "WAL file $(basename "$file" .ready) was not archived before the shutdown"

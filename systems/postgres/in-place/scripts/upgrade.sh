@@ -5,6 +5,7 @@
 # shellcheck disable=SC2154
 . ./build.sh
 . ./pack.sh
+. ./slots.sh
 has_replicas=$1 jobs=${2:-$(nproc)}
 require_decision none
 if has converted; then read_state "$state/converted"; exit; fi
@@ -33,6 +34,7 @@ if ! "$new_bin/pg_upgrade" -b "$old_bin" -B "$new_bin" -d "$fenced_dir" -D "$bui
   find . "$build_dir" -name config -prune -o -name '*.txt' -exec head -n 10 {} + -o -name 'pg_upgrade_*.log' -exec grep -hE -m 1 'ERROR:|FATAL:' {} + >&2
   exit 1
 fi
+create_slots "$options -c config_file=new.conf"
 rm -f "$build_dir/postgresql.conf" "$build_dir/pg_hba.conf" "$build_dir/pg_ident.conf" "$build_dir/postmaster.opts" || exit
 
 sync_build & sync_pid=$!

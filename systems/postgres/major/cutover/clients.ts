@@ -4,7 +4,6 @@ import { waitUntil } from '../../../../util/poll.js';
 import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
-import { isRollgateSlot, auditSlot } from '../../server/objects.js';
 import { shareLockSql } from '../ddl/journal.js';
 
 /*
@@ -24,7 +23,7 @@ export const isPatroniSession = "a.application_name IN ('Patroni', 'Patroni hear
 
 /**
  * An SQL condition that matches client sessions in `pg_stat_activity a`. The write probe and logical WAL
- * senders, which can run SQL, count as clients. Physical WAL senders, the upgrade's replication, and the
+ * senders, which can run SQL, count as clients. Physical WAL senders, those that stream a slot, and the
  * sessions that rollgate or Patroni opens with rollgate's role do not.
  * https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ACTIVITY-VIEW
  */
@@ -34,7 +33,7 @@ export const isClientSession = `
   AND NOT (a.usename IS NOT DISTINCT FROM current_user
            AND (a.application_name LIKE 'rollgate%' AND a.application_name NOT LIKE 'rollgate probe%' OR ${isPatroniSession}))
   AND NOT EXISTS (SELECT FROM pg_replication_slots s
-                   WHERE s.active_pid = a.pid AND s.slot_name !~ '^${auditSlot}' AND ${isRollgateSlot('s.slot_name')})`;
+                   WHERE s.active_pid = a.pid AND a.backend_type = 'walsender' AND NOT s.temporary)`;
 
 /**
  * Selects the logins in progress. A backend locks its database from before it reads the database's settings

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClientBase } from 'pg';
 import { counted } from '../../../../core/format.js';
+import { handOverSlots } from '../../cdc/handover.js';
 import {
   type Direction,
   type EffectContext,
@@ -93,7 +94,7 @@ interface CutOverOptions {
  * 1. Verify that the sender is still fenced and has no stray writes, and read its roles and any sequences
  *    that the fence has not copied.
  * 2. Mute the sender's publication, so that it does not send replicated rows back. Wait until Patroni's
- *    standbys have that change, and check for stray writes again.
+ *    standbys have that change, and check for stray writes again. Then move any logical slots of users.
  * 3. Activate any additional databases provisionally, and then the receiver in one transaction; see {@link enableWrites}.
  * 4. Confirm the activation, and terminate the sessions that the receiver's own fence had made read-only.
  *
@@ -159,6 +160,8 @@ export async function cutOver(
       );
     });
   }
+  const slots = main.fence.hasSlots && (await concurrently(databases, (database) =>
+ handOverSlots(database, database.expected.position.text, Math.max(1000, main.fence.checkMs ?? 0), ctx))).flat();
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
     direction,
@@ -168,6 +171,7 @@ export async function cutOver(
     ),
     fence: identity,
     validation: validation.id,
+...(slots && { slots }),
   };
   await concurrently(additional, (database) =>
     database.receiver.withClient(async (client) => {
@@ -365,12 +369,13 @@ function recordedResult({ opened }: SideState, identity: FenceIdentity, node: st
   );
 }
 
-const toResult = ({ direction, sequences, at, fence }: OpenedFact, node: string): CutoverResult => ({
+const toResult = ({ direction, sequences, at, fence, slots }: OpenedFact, node: string): CutoverResult => ({
   direction,
   node,
   sequences,
   at,
   writeGapMs: Math.max(0, Date.parse(at) - Date.parse(fence.from)),
+...(slots && { slots }),
 });
 
 async function requireOpen({ node, withClient }: Server, direction: Direction): Promise<void> {

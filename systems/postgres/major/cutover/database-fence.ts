@@ -1,5 +1,6 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import type { ClusterSpec } from '../../../../core/index.js';
+import { isUserSlot } from '../../cdc/slots.js';
 import { fencedSetting } from '../../server/objects.js';
 import { currentDatabaseOid, yieldsRows, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
@@ -85,10 +86,11 @@ export async function chooseFenceMethod(
     subscriber !== undefined &&
     subscriber % 10_000 < (sendsOptionsFrom[Math.floor(subscriber / 10_000)] ?? 0);
   // Triggers are needed if the user sets the same parameter, if the subscriber could not log in ($1), or if
-  // Patroni manages the cluster ($2) and connects to this database.
+  // Patroni manages the cluster ($2) and connects to this database. A `pgoutput` consumer must log in too.
   const needsTriggers = await yieldsRows(
     client,
     `SELECT WHERE ${hasUserLibraries} OR $1 AND current_setting('server_version_num')::int < 150000
+        OR EXISTS (SELECT FROM pg_replication_slots s WHERE ${isUserSlot} AND s.plugin = 'pgoutput' AND s.database = current_database())
         OR $2 AND (current_database() = 'postgres'
                    OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datname = current_database() AND ${isPatroniSession}))`,
     [dropsOptions, isManaged(cluster)],

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
+import { consumerRoles, revertHandover } from '../../cdc/handover.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { terminateBackends } from '../../server/end-sessions.js';
@@ -71,7 +72,7 @@ export interface FenceSessions {
   readonly tables: readonly string[];
   /** The table of marker rows, whose arrival proves that the receiver has caught up. */
   readonly markers: string;
-  /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
+  /** The roles of standbys and consumers that keep `LOGIN`, in addition to rollgate's role. */
   readonly exemptRoles: readonly string[];
   readonly method: FenceMethod;
   /** The name under which both clusters hold their snapshots for the final validation. */
@@ -113,7 +114,7 @@ export async function openFenceSessions(
   const snapshotName = `fence-${direction}`;
   const [tables, exemptRoles, markers] = await sender.withClient(async (client) => [
     await publishedTables(client, streamName(direction)),
-    await standbyRoles(client, sender.cluster),
+    [...(await standbyRoles(client, sender.cluster)), ...(await consumerRoles(client))],
     await findMarkerTable(client, direction),
   ]);
   const receiverIdentity = await receiver.withClient(readClusterIdentity);
@@ -134,6 +135,7 @@ export async function openFenceSessions(
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
     await requireFenceable(sender, receiver, direction);
     if (priorFence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
+if (priorFence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
     // The interrupted cutover may already have disabled (muted) the sender's publication.
     await sender.withClient((client) => unmuteSender(client, direction));
   }

@@ -7,6 +7,8 @@ import {
   type SideFence,
   type Cut,
 } from '../../../../core/index.js';
+import { hasUserSlots } from '../../cdc/slots.js';
+import { prepareHandover } from '../../cdc/handover.js';
 import { messageOf, receiverOf, RollgateError, senderOf, sideFenceFrom } from '../../../../core/index.js';
 import { streamName } from '../../server/objects.js';
 import { isUnreachable, type Server } from '../../server/primary.js';
@@ -95,6 +97,7 @@ export async function fence(
   ctx: EffectContext,
 ): Promise<SideFence> {
   const pairs = await migratedPairs(sessions, pair, senderOf(direction));
+await prepareHandover(sessions, pairs[0], direction, requested.timeoutMs, ctx);
   const limits = await concurrently(pairs, (one) =>
     catchUpUnreplicated(sessions, one, direction, requested, ctx),
   );
@@ -481,7 +484,7 @@ async function recordPosition(
     const recorded = await scalar<FenceFact>(
       onSender,
       `UPDATE ${factTable}
-          SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast})
+          SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast}, 'hasSlots', ${hasUserSlots})
         WHERE name = $1 AND value ->> 'attempt' = $2 RETURNING value`,
       [fenceFact(senderOf(direction)), fact.attempt, JSON.stringify(reached)],
     );

@@ -1,5 +1,6 @@
 import type { ClientBase, QueryResult } from 'pg';
 import { type Direction, type Position, RollgateError, type Side } from '../../../../core/index.js';
+import type { MovedSlot } from '../../../../core/slots.js';
 import { bookkeeping } from '../../server/objects.js';
 import { queryRow } from '../../server/query.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
@@ -62,6 +63,8 @@ export interface FenceFact {
   readonly sequences?: number | undefined;
   /** The timeout of the check for writes behind the fence, derived from a trial before the fence, ms. */
   readonly checkMs?: number;
+  /** Whether users have logical slots on the server, recorded with `position`. */
+  readonly hasSlots?: boolean;
   /** The LSN from which the cluster's changes are no longer published. See mute-sender.ts. */
   readonly muted?: string;
   /**
@@ -82,6 +85,7 @@ export interface OpenedFact {
   readonly fence: FenceIdentity;
   /** The ID of the validation that passed before the activation. */
   readonly validation: string;
+  readonly slots?: readonly MovedSlot[];
 }
 
 /**

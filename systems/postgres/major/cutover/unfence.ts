@@ -8,6 +8,7 @@ import {
   senderOf,
   type Side,
 } from '../../../../core/index.js';
+import { revertHandover } from '../../cdc/handover.js';
 import { auditSlot } from '../../server/objects.js';
 import { primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
 import { scalar, transaction } from '../../server/query.js';
@@ -107,6 +108,7 @@ export async function unfence(
     );
   }
   if (fence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
+if (fence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
   await sender.withClient((client) =>
     // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),

@@ -1,5 +1,6 @@
 import { escapeLiteral } from 'pg';
 import { bookkeeping, rollgatePublications } from '../../server/objects.js';
+import { originalOperations } from '../../cdc/publications.js';
 import { currentDatabaseOid } from '../../server/query.js';
 import { ddlGuard, isExtensionMember, isUserSchema } from '../bookkeeping.js';
 import { withoutFenceSettings } from '../cutover/database-fence.js';
@@ -189,8 +190,7 @@ const publications: DefinitionQuery = ({ local }) =>
                'where ' || pg_get_expr(r.prqual, r.prrelid)), ', ' ORDER BY r.prrelid::regclass::text)
            FROM pg_publication_rel r WHERE r.prpubid = o.oid), (SELECT string_agg('schema ' || s.pnnspid::regnamespace, ', ' ORDER BY s.pnnspid::regnamespace::text)
            FROM pg_publication_namespace s WHERE s.pnpubid = o.oid)) END`,
-      publishes: `concat_ws(', ', CASE WHEN o.pubinsert THEN 'insert' END, CASE WHEN o.pubupdate THEN 'update' END,
-        CASE WHEN o.pubdelete THEN 'delete' END, CASE WHEN o.pubtruncate THEN 'truncate' END)`,
+      publishes: originalOperations,
       publish_via_partition_root: yesNo('o.pubviaroot'),
       // The value 'n' (none) matches the behavior of older versions.
       ...(local >= 18 && { 'generated columns': "nullif(o.pubgencols, 'n')" }),

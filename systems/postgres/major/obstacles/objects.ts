@@ -1,13 +1,12 @@
 import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
-import { rollgatePublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
 import { type Inspected, nameCheck, serverLabel, type UpgradeCheck, rowCheck } from './check.js';
 
 /*
  * Preflight checks for a major upgrade by logical replication. Each reports one blocker if its query returns
- * rows. They ignore rollgate's own objects: its publications, the event triggers that block DDL (`ddlGuard`),
+ * rows. They ignore rollgate's own objects: the event triggers that block DDL (`ddlGuard`),
  * and the triggers that reject writes on the inactive (fenced) cluster.
  */
 
@@ -47,10 +46,10 @@ export function objectChecks(server: Inspected): UpgradeCheck[] {
   const foreignTables = `SELECT ${relationName} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       WHERE c.relkind = 'f' AND ${isUserSchema('n.nspname')} ORDER BY 1`;
   return [
-    nameCheck(server, 'for foreign tables', foreignTables, (first, names) => ({
+    nameCheck(server, 'for foreign tables', foreignTables, (_, names) => ({
       code: 'PG_FOREIGN_TABLES',
       message: `${label} has ${counted(names.length, 'foreign table')}, which cannot be migrated: ${listed(names)}`,
-      remedy: `Save the table definition, run DROP FOREIGN TABLE ${first}; and recreate the table after finalization.`,
+      remedy: 'Upgrade in place with --method pg-upgrade, which keeps foreign tables.',
     })),
     triggerCheck(server),
     // Event triggers also fire for rollgate's DDL and logins on the target, where their writes would make the
@@ -68,18 +67,6 @@ export function objectChecks(server: Inspected): UpgradeCheck[] {
       }),
       [ddlGuard],
     ),
-    // Publications are not copied, because the slots of their consumers cannot be migrated.
-    nameCheck(
-      server,
-      'for publications',
-      'SELECT quote_ident(pubname) FROM pg_publication WHERE pubname <> ALL ($1) ORDER BY 1',
-      (first, names) => ({
-        code: 'PG_PUBLICATIONS',
-        message: `${label} has ${counted(names.length, 'publication')}, which cannot be migrated: ${listed(names)}`,
-        remedy: `Run DROP PUBLICATION ${first}; and recreate the publication and its subscriptions after finalization.`,
-      }),
-      [rollgatePublications],
-    ),
     // The target accepts a label only if its provider is loaded, and there is no way to query that.
     rowCheck<{ name: string; provider: string }>(
       server,
@@ -87,10 +74,10 @@ export function objectChecks(server: Inspected): UpgradeCheck[] {
       `SELECT objtype || ' ' || objname AS name, provider FROM pg_seclabels WHERE objname IS NOT NULL
        UNION ALL
        SELECT 'object ' || objoid, provider FROM pg_seclabels WHERE objname IS NULL ORDER BY 1, 2`,
-      (first, rows) => ({
+      (_, rows) => ({
         code: 'PG_SECURITY_LABELS',
         message: `${label} has ${counted(rows.length, 'security label')}, whose provider may not be available on the other cluster: ${listed(rows.map((l) => `${l.name} (${l.provider})`))}`,
-        remedy: `Run SECURITY LABEL FOR ${first.provider} ON ${first.name} IS NULL; and reapply the label after finalization.`,
+        remedy: 'Upgrade in place with --method pg-upgrade, which keeps security labels.',
       }),
     ),
   ];

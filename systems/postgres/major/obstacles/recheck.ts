@@ -1,4 +1,5 @@
 import { counted } from '../../../../core/format.js';
+import { movableSlotChecks, pluginCheck } from '../../cdc/checks.js';
 import type { Direction, MigrationFacet, Obstacle, Side } from '../../../../core/index.js';
 import { listed, receiverOf, senderOf } from '../../../../core/index.js';
 import { guardBypassSetting, streamName } from '../../server/objects.js';
@@ -76,6 +77,7 @@ function checksFor(
     ...(side === 'source'
       ? [
           otherDatabasesCheck(sessions, source),
+          ...movableSlotChecks(sessions, source),
           ...localeChecks(source, destination),
           ...applyChecks(source).map(withGuardHint),
         ]
@@ -83,6 +85,7 @@ function checksFor(
           identityCheck(source, destination),
           loginCheck(destination),
           superusersCheck(source, destination),
+          pluginCheck(source, destination),
           ...configurationChecks(source, destination),
         ]),
     ...synchronousChecks(servers[side]),

@@ -67,29 +67,19 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
         usesAlterSystem: true,
       }),
     ),
-    // After the cutover, the slot's consumer would be reading from the inactive cluster.
-    nameCheck(
-      server,
-      'for logical replication slots',
-      `SELECT slot_name FROM pg_replication_slots
-        WHERE slot_type = 'logical' AND slot_name <> ALL ($1) ORDER BY 1`,
-      (first, names) => ({
-        code: 'PG_FOREIGN_SLOTS',
-        message: `${label} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
-        remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot(${escapeLiteral(first)}); to drop the slot. Set up the consumer on the target after finalization.`,
-      }),
-      [slotNames(server.cluster)],
-    ),
     // Changes from another subscription have an origin, and the upgrade replicates only changes without one.
     rowCheck<{ name: string; database: string }>(
       server,
       'for subscriptions',
       `SELECT format('%I', s.subname) AS name, d.datname AS database
          FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE s.subname <> ALL ($1) ORDER BY 1`,
-      (first, rows) => ({
+      (_, rows) => ({
         code: 'PG_SUBSCRIBER',
         message: `${label} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(rows.map((s) => `${s.name} in database ${s.database}`))}`,
-        remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
+        remedy:
+          server.side === 'source'
+            ? 'Upgrade in place with --method pg-upgrade, which keeps subscriptions.'
+            : 'Use a target without subscriptions.',
       }),
       [slotNames(server.cluster)],
     ),
@@ -99,10 +89,11 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
       `SELECT quote_literal(o.roname) FROM pg_replication_origin o
         WHERE NOT starts_with(o.roname, 'rollgate')
           AND NOT EXISTS (SELECT FROM pg_subscription s WHERE o.roname ~ ('^pg_' || s.oid || '(_|$)')) ORDER BY 1`,
-      (first, names) => ({
+      (_, names) => ({
         code: 'PG_ORIGINS',
         message: `${label} has replication origins, and writes from sessions that use them would not be replicated: ${listed(names)}`,
-        remedy: `Run SELECT pg_replication_origin_drop(${first}); to drop the origin. If no session uses it, you can instead acknowledge the risk with --accept replication-origins.`,
+        remedy:
+          'Stop the sessions that use the origins, and acknowledge the risk with --accept replication-origins. The origins are not copied, so note their progress in pg_replication_origin_status.',
         acceptAs: 'replication-origins',
       }),
     ),

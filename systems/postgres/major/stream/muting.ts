@@ -1,5 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type Direction, RollgateError, senderOf } from '../../../../core/index.js';
+import { muteUserPublications, unmuteUserPublications } from '../../cdc/publications.js';
 import { poll } from '../../../../util/poll.js';
 import { terminateBackends, clearStatsSnapshot } from '../../server/end-sessions.js';
 import { bypassDdlGuard, streamName } from '../../server/objects.js';
@@ -20,9 +21,11 @@ import { readSideState } from '../cutover/side-state.js';
 
 export const allOperations = 'insert, update, delete, truncate';
 
-/** Mutes the publication of a fenced cluster, in the caller's transaction. */
+/** Mutes rollgate's and the user's publications on a fenced cluster, in the caller's transaction. */
 export async function mute(client: ClientBase, direction: Direction): Promise<void> {
-  await client.query(`${bypassDdlGuard}; ALTER PUBLICATION ${streamName(direction)} SET (publish = '')`);
+  await client.query(
+    `${bypassDdlGuard}; ALTER PUBLICATION ${streamName(direction)} SET (publish = ''); ${muteUserPublications}`,
+  );
 }
 
 const lacksOperations =
@@ -43,7 +46,9 @@ export async function unmute(client: ClientBase, direction: Direction): Promise<
   );
   // The query returns no row if the publication is missing or already unmuted.
   if (version === undefined) return;
-  await client.query(`${bypassDdlGuard}; ALTER PUBLICATION ${name} SET (publish = '${allOperations}')`);
+  await client.query(
+    `${bypassDdlGuard}; ALTER PUBLICATION ${name} SET (publish = '${allOperations}'); ${unmuteUserPublications}`,
+  );
   if (version < 14) await endTransactions(client);
 }
 

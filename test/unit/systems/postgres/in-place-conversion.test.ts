@@ -112,6 +112,33 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(stub.calls('cp').some((call) => call.startsWith('--reflink=always'))).toBe(mode === 'clone');
   });
 
+  it('recreates logical slots only if all were drained and no write followed', () => {
+    prepare('primary');
+    run('primary', 'try-plugins', ["LOAD 'pgoutput'"]);
+    stub.write('primary/14/pg_replslot/feed/state', `${'\0'.repeat(80)}\x05\0\0\0`);
+    expect(fails('primary', 'fence')).toBe(true);
+    run('primary', 'record-slots', [
+      '{}',
+      "drained_lsn=0/1 known_slots=feed slot_databases=5 slot_statements='app create'",
+    ]);
+    stub.stand('pg_waldump', 'cat "$desk/wal"');
+    const record = (manager: string, xid: number, text: string) =>
+      `rmgr: ${manager} len (rec/tot): 1/ 1, tx: ${xid}, lsn: 0/2, desc: ${text}\n`;
+    const insert = (database: number) =>
+      record('Heap', 8, `INSERT off 1, blkref #0: rel 1663/${database}/16400 blk 0`);
+    const end =
+      record('Transaction', 7, 'COMMIT now; subxacts: 8') + record('XLOG', 0, 'CHECKPOINT_SHUTDOWN');
+    for (const wal of ['', insert(5) + end, record('Heap', 7, 'TRUNCATE') + end]) {
+      stub.write('wal', wal);
+      expect(fails('primary', 'fence')).toBe(true);
+    }
+    stub.write('wal', insert(6) + end);
+    run('primary', 'fence');
+    for (const name of ['pg_ctl', 'psql']) stub.stand(name);
+    run('primary', 'upgrade', ['false']);
+    expect(stub.calls('psql')).toEqual([expect.stringContaining('-c create')]);
+  });
+
   it('rejects a path that is already in use, and leaves it unchanged', () => {
     stub.write('primary/18.rollgate-build/file', 'foreign');
     expect(fails('primary', 'reserve')).toBe(true);

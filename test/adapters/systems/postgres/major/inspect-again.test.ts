@@ -51,13 +51,16 @@ interface BlockerCase {
   readonly acceptAs?: string;
 }
 
+const foreignTable =
+  'CREATE FOREIGN DATA WRAPPER far; CREATE SERVER far FOREIGN DATA WRAPPER far; CREATE FOREIGN TABLE away () SERVER far';
+
 /** These blockers can appear on whichever cluster is the publisher. */
 const blockerCases: readonly BlockerCase[] = [
   {
-    code: 'PG_PUBLICATIONS',
-    make: 'CREATE PUBLICATION feed',
-    undo: 'DROP PUBLICATION feed',
-    told: 'feed',
+    code: 'PG_FOREIGN_TABLES',
+    make: foreignTable,
+    undo: 'DROP FOREIGN DATA WRAPPER far CASCADE',
+    told: 'public.away',
     remedy: "SET rollgate.migration = 'on'",
   },
   {
@@ -82,25 +85,11 @@ const blockerCases: readonly BlockerCase[] = [
     remedy: 'ENABLE TRIGGER twice;',
   },
   {
-    code: 'PG_FOREIGN_SLOTS',
-    make: "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')",
-    undo: "SELECT pg_drop_replication_slot('warehouse')",
-    told: 'warehouse',
-    remedy: "pg_drop_replication_slot('warehouse')",
-  },
-  {
     code: 'PG_SUBSCRIBER',
     make: "CREATE SUBSCRIPTION intake CONNECTION 'host=nowhere' PUBLICATION p WITH (connect = false)",
     undo: 'ALTER SUBSCRIPTION intake SET (slot_name = NONE)\nDROP SUBSCRIPTION intake',
     told: 'intake in database postgres',
-    remedy: 'DROP SUBSCRIPTION intake;',
-  },
-  {
-    code: 'PG_PUBLICATIONS',
-    make: 'CREATE PUBLICATION everything FOR ALL TABLES',
-    undo: 'DROP PUBLICATION everything',
-    told: 'everything',
-    remedy: 'DROP PUBLICATION everything;',
+    remedy: 'subscriptions',
   },
   {
     code: 'PG_CHANGING_CHECKS',
@@ -236,7 +225,7 @@ describe('R-MIG-4: blockers that appear during a migration are detected before t
   it('still detects blockers on the target after reverse replication has stopped', async () => {
     await two.stream.stopStream(two.pair, 'back', two.ctx);
     expect(await findBlockers('back')).toEqual([]);
-    await two.sql('destination', 'SET rollgate.migration = on; CREATE PUBLICATION feed');
-    expect((await findBlockers('back')).map((o) => o.code)).toEqual(['PG_PUBLICATIONS']);
+    await two.sql('destination', `SET rollgate.migration = on; ${foreignTable}`);
+    expect((await findBlockers('back')).map((o) => o.code)).toEqual(['PG_FOREIGN_TABLES']);
   });
 });

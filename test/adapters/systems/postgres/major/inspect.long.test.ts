@@ -160,7 +160,7 @@ const blockerCases: readonly BlockerCase[] = [
     make: "SELECT pg_replication_origin_create('importer')",
     undo: "SELECT pg_replication_origin_drop('importer')",
     told: ["'importer';"],
-    remedy: "SELECT pg_replication_origin_drop('importer');",
+    remedy: '--accept replication-origins',
     acceptAs: 'replication-origins',
   },
   {
@@ -276,7 +276,7 @@ const blockerCases: readonly BlockerCase[] = [
     make: 'CREATE FOREIGN DATA WRAPPER none; CREATE SERVER far FOREIGN DATA WRAPPER none; CREATE FOREIGN TABLE away (id int) SERVER far',
     undo: 'DROP FOREIGN DATA WRAPPER none CASCADE',
     told: ['1 foreign table', 'public.away'],
-    remedy: 'DROP FOREIGN TABLE public.away;',
+    remedy: '--method pg-upgrade',
   },
   ...(['ALWAYS', 'REPLICA'] as const).map((mode) => ({
     code: 'PG_REPLICA_TRIGGERS',
@@ -295,17 +295,17 @@ const blockerCases: readonly BlockerCase[] = [
   },
   {
     code: 'PG_PUBLICATIONS',
-    make: 'CREATE PUBLICATION "Everything" FOR ALL TABLES; CREATE PUBLICATION rollgate_forward',
-    undo: 'DROP PUBLICATION "Everything", rollgate_forward',
-    told: ['1 publication', '"Everything"'],
-    remedy: 'DROP PUBLICATION "Everything";',
+    make: 'CREATE ROLE demoted SUPERUSER; CREATE PUBLICATION "Everything" FOR ALL TABLES; ALTER PUBLICATION "Everything" OWNER TO demoted; ALTER ROLE demoted NOSUPERUSER',
+    undo: 'DROP PUBLICATION "Everything"; DROP ROLE demoted',
+    told: ['"Everything"'],
+    remedy: 'ALTER PUBLICATION "Everything" OWNER TO',
   },
   {
     code: 'PG_SECURITY_LABELS',
     make: `INSERT INTO pg_seclabel VALUES ('spans'::regclass, 'pg_class'::regclass, 0, 'selinux', 'secret')`,
     undo: 'DELETE FROM pg_seclabel',
     told: ['table public.spans (selinux)'],
-    remedy: 'SECURITY LABEL FOR selinux ON table public.spans IS NULL;',
+    remedy: '--method pg-upgrade',
   },
   {
     code: 'PG_PREPARED_TRANSACTIONS',
@@ -317,12 +317,14 @@ const blockerCases: readonly BlockerCase[] = [
   },
   ...(['source', 'destination'] as const).flatMap((on): BlockerCase[] => [
     {
-      code: 'PG_FOREIGN_SLOTS',
+      ...(on === 'source'
+        ? { code: 'PG_SLOT_CONSUMERS', acceptAs: 'idle-consumers' }
+        : { code: 'PG_FOREIGN_SLOTS' }),
       on,
       make: "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')",
       undo: "SELECT pg_drop_replication_slot('warehouse')",
-      told: ['1 logical replication slot', 'warehouse'],
-      remedy: "SELECT pg_drop_replication_slot('warehouse');",
+      told: ['warehouse'],
+      remedy: 'slot',
     },
     {
       code: 'PG_SUBSCRIBER',
@@ -330,7 +332,7 @@ const blockerCases: readonly BlockerCase[] = [
       make: "CREATE SUBSCRIPTION intake CONNECTION 'host=nowhere' PUBLICATION p WITH (connect = false)",
       undo: 'ALTER SUBSCRIPTION intake SET (slot_name = NONE)\nDROP SUBSCRIPTION intake',
       told: [nodes[on], 'intake in database postgres'],
-      remedy: 'DROP SUBSCRIPTION intake; in database postgres',
+      remedy: 'subscriptions',
     },
     {
       code: 'PG_NO_ROOM',

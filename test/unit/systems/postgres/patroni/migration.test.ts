@@ -30,7 +30,12 @@ const ours = ['rollgate_forward', 'rollgate_back', 'rollgate_look'].map((name) =
 /**
  * `patroniIs` is the role that Patroni connects as, and `left` lists major upgrade leftovers on the servers.
  */
-function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as string[] } = {}) {
+function underPatroni({
+  settings = {},
+  patroniIs = 'postgres',
+  left = [] as string[],
+  slots = [] as object[],
+} = {}) {
   const shared: Record<string, unknown> = { ...settings };
   const client: PatroniClient = {
     get: (_cluster, node, path, schema) => {
@@ -55,8 +60,8 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
     if (text.includes('pg_is_in_recovery')) return [true];
     return text.includes('heartbeat') ? [patroniIs] : left;
   };
-  const query = ({ text }: { text: string }) =>
-    Promise.resolve({ rows: answer(text).map((value) => [value]) });
+  const query = (sql: string | { text: string }) =>
+    Promise.resolve({ rows: typeof sql === 'string' ? slots : answer(sql.text).map((value) => [value]) });
   const sessions = {
     withClient: (_cluster: ClusterSpec, node: string, body: (session: ClientBase) => Promise<unknown>) =>
       node === 'p1' ? body({ query } as unknown as ClientBase) : Promise.resolve(false),
@@ -72,6 +77,7 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
   const own = {
     inspect: () => Promise.resolve(view),
     prepare: () => Promise.resolve(),
+    startStream: () => Promise.resolve(),
     discard: () => (left.length > 0 ? Promise.reject(new Error('a side is silent')) : Promise.resolve()),
     synchronousRequest: () => Promise.resolve({ node: 'p1', setting: 's', value: 'v' }),
   } as unknown as MigrationFacet;
@@ -84,6 +90,17 @@ test("R-MIG-5: adds rollgate's slots to ignore_slots and restores the list after
   await facet.prepare(pair, ctx);
   expect(shared['ignore_slots']).toEqual([theirs, ...ours]);
   expect((await facet.inspect(pair, ctx)).residue.destination).toHaveLength(3);
+  await facet.discard(pair, ctx);
+  expect(shared['ignore_slots']).toEqual([theirs]);
+});
+
+const feed = { name: 'feed', plugin: 'wal2json' };
+
+test('ignores the slots of consumers until they are dropped', async () => {
+  const slots = [feed, { name: 'theirs', plugin: 'pgoutput' }];
+  const { shared, facet } = underPatroni({ settings: { ignore_slots: [theirs] }, slots });
+  await facet.startStream(pair, 'back', { synchronous: false }, ctx);
+  expect(shared['ignore_slots']).toMatchObject([theirs, { name: 'feed' }, { name: 'rollgate_kept_feed' }]);
   await facet.discard(pair, ctx);
   expect(shared['ignore_slots']).toEqual([theirs]);
 });
@@ -104,6 +121,7 @@ test('R-MIG-5: keeps ignore_slots if a slot could not be dropped', async () => {
 
 test.each([
   ['nothing', {}, []],
+  ['a permanent wal2json slot', { settings: { slots: { feed } }, slots: [feed] }, ['PG_FOREIGN_SLOTS']],
   ['a Patroni superuser that the fence would lock out', { patroniIs: 'admin' }, ['PATRONI_SHUT_OUT']],
   ['synchronous_mode', { settings: { synchronous_mode: true } }, ['PATRONI_SYNCHRONOUS']],
   ['maintenance mode', { settings: { pause: true } }, ['PATRONI_PAUSED']],

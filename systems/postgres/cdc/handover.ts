@@ -1,0 +1,273 @@
+import { type ClientBase, DatabaseError } from 'pg';
+import {
+  type Direction,
+  type EffectContext,
+  listed,
+  type Pair,
+  receiverOf,
+  RollgateError,
+  senderOf,
+} from '../../../core/index.js';
+import type { Sessions } from '../server/sessions.js';
+import { streamPrimaries } from '../major/servers.js';
+import { databaseOf, serverIn } from '../major/databases/scope.js';
+import { remainingDatabases } from '../major/databases/record.js';
+import { concurrently } from '../major/databases/each.js';
+import { substituteAllTables } from './all-tables.js';
+import type { MovedSlot } from '../../../core/slots.js';
+import { dropFacts, readFact, writeFact } from '../major/bookkeeping.js';
+import { lockInactive, permitFact, readSideState } from '../major/cutover/side-state.js';
+import { dropSlot } from '../major/stream/publication.js';
+import { locatePrimary, type Server } from '../server/primary.js';
+import { majorVersion, pollUntilEmpty, queryValues, transaction } from '../server/query.js';
+import { wasSent } from './drain.js';
+import { archiveKeptSlots, releaseDrainedSlots, slotsFact, slowStatements } from './inactive.js';
+import { keptName, readKeptSlots, renameSlot } from './kept-slots.js';
+import { copyPublications } from './publications.js';
+import {
+  createSlotSql,
+  flushedLsn,
+  isUserSlot,
+  namesOf,
+  readUserSlots,
+  type UserSlot,
+  usesPublications,
+} from './slots.js';
+
+/* Moves the slots of users in a blue/green cutover or failback. See README.md. */
+
+interface Primaries {
+  readonly sender: Server;
+  readonly receiver: Server;
+}
+
+const onBoth = <T>(
+  { sender, receiver }: Primaries,
+  body: (onSender: ClientBase, onReceiver: ClientBase) => Promise<T>,
+): Promise<T> =>
+  sender.withClient(
+    (first) => receiver.withClient((second) => body(first, second), slowStatements),
+    slowStatements,
+  );
+
+async function inEachDatabase(
+  sessions: Sessions,
+  main: Primaries,
+  body: (database: Primaries) => Promise<void>,
+): Promise<void> {
+  await concurrently(await remainingDatabases(sessions, main.sender), (sender, index) =>
+    body(
+      index === 0
+        ? main
+        : { sender, receiver: serverIn(sessions, main.receiver, databaseOf(sender.cluster)) },
+    ),
+  );
+}
+
+/** Lists the `pgoutput` slots that had no consumer when the run started, which the operator has acknowledged. */
+const idleFact = 'cdc/idle';
+
+/**
+ * Prepares a source database once DDL is blocked. `substituteAllTables` must also run before rollgate writes its first
+ * row, but the tables are final only now.
+ */
+export async function prepareConsumers(source: Server, ctx: EffectContext): Promise<void> {
+  await substituteAllTables(source, ctx);
+  await source.withClient(async (client) => {
+    const idle = (await readUserSlots(client)).filter(
+      (slot) => slot.consumer === null && usesPublications(slot),
+    );
+    if (idle.length > 0) await writeFact(client, idleFact, namesOf(idle));
+  });
+}
+
+/**
+ * Returns the roles that keep `LOGIN` behind the fence, so that `pgoutput` consumers can reconnect and finish. The
+ * role of a disconnected consumer is unknown.
+ */
+export const consumerRoles = (client: ClientBase): Promise<string[]> =>
+  queryValues(
+    client,
+    `SELECT DISTINCT r.rolname::text FROM pg_replication_slots s LEFT JOIN pg_stat_activity a ON a.pid = s.active_pid
+       JOIN pg_roles r ON coalesce(r.oid = a.usesysid, r.rolreplication AND NOT r.rolsuper)
+      WHERE ${isUserSlot} AND s.plugin = 'pgoutput' AND r.rolname <> current_user`,
+  );
+
+/** Copies the publications if the sender accepts writes. */
+export const handOverPublications = (primaries: Primaries, direction: Direction): Promise<void> =>
+  onBoth(primaries, async (onSender, onReceiver) => {
+    if ((await readSideState(onSender, senderOf(direction))).open)
+      await copyPublications(onSender, onReceiver, () => lockInactive(onReceiver, receiverOf(direction)));
+  });
+
+/**
+ * Waits for the consumers, and does all work that needs no write pause. A resumed fence skips this step.
+ * @throws GATE_HELD if a consumer is down or lagging
+ */
+export async function prepareHandover(
+  sessions: Sessions,
+  pair: Pair,
+  direction: Direction,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<void> {
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
+  const isNeeded = await sender.withClient(
+    async (client) =>
+      (await readUserSlots(client, 'server')).length > 0 &&
+      (await readSideState(client, senderOf(direction))).open,
+  );
+  if (isNeeded)
+    await inEachDatabase(sessions, { sender, receiver }, (database) =>
+      prepareDatabase(database, direction, timeoutMs, ctx),
+    );
+}
+
+async function prepareDatabase(
+  primaries: Primaries,
+  direction: Direction,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<void> {
+  const { sender, receiver } = primaries;
+  const slots = await sender.withClient(readUserSlots);
+  if (slots.length === 0) return;
+  // The permit of an abandoned attempt would make `lockInactive` fail.
+  await receiver.withClient((client) => dropFacts(client, [permitFact(receiverOf(direction))]));
+  await handOverPublications(primaries, direction);
+  await onBoth(primaries, async (onSender, onReceiver) => {
+    await writeFact(onSender, slotsFact, slots);
+    const late = await awaitConsumers(primaries, onSender, direction, timeoutMs, ctx);
+    if (late.length > 0)
+      throw new RollgateError(
+        'GATE_HELD',
+        `the consumers of these replication slots on ${sender.node} are disconnected or lagging: ${listed(late)}`,
+        `Writes were not paused. Connect each consumer to ${sender.node}, let it catch up, then retry. A consumer that still reads from ${receiver.node} must be moved first. For a failback, it is enough to stop a pgoutput consumer.`,
+      );
+    await archiveKeptSlots(onReceiver, receiverOf(direction), ctx);
+    // Creating every slot tests its plugin and the slot limit. Only those with muted publications may remain.
+    await createSlots(onReceiver, slots);
+    await dropUnmutedSlots(onReceiver, slots, direction, ctx);
+  });
+}
+
+/** Returns the slots whose consumers have not caught up at the timeout. */
+async function awaitConsumers(
+  { sender, receiver }: Primaries,
+  onSender: ClientBase,
+  direction: Direction,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<string[]> {
+  const idle = (await readFact<string[]>(onSender, idleFact)) ?? [];
+  const unmoved = namesOf(
+    (await receiver.withClient(readUserSlots)).filter(({ consumer }) => consumer !== null),
+  );
+  let lsn = await flushedLsn(onSender);
+  const findLate = async (): Promise<UserSlot[]> => {
+    // The periodic audit, which disconnects drained consumers, does not run during a cutover.
+    if (unmoved.length > 0) await releaseDrainedSlots(receiver, sender, receiverOf(direction), ctx);
+    // A stopped `pgoutput` consumer can catch up later, so it must not prevent a failback. One that still reads from
+    // the receiver would get newer changes before those of the sender.
+    const mayWait = (slot: UserSlot): boolean =>
+      usesPublications(slot) &&
+      !unmoved.includes(slot.name) &&
+      (direction === 'back' || idle.includes(slot.name));
+    const late = (await readUserSlots(onSender)).filter(
+      (slot) => !mayWait(slot) && (slot.consumer === null || !wasSent(slot, lsn)),
+    );
+    lsn = await flushedLsn(onSender);
+    return late;
+  };
+  return namesOf(await pollUntilEmpty(findLate, { timeoutMs, pollMs: 250 }, ctx));
+}
+
+async function createSlots(client: ClientBase, slots: readonly UserSlot[]): Promise<void> {
+  const major = await majorVersion(client);
+  for (const slot of slots) await client.query(createSlotSql(slot, major));
+  const created = await readUserSlots(client);
+  const taken = slots.filter(
+    ({ name, plugin }) => !created.some((s) => s.name === name && s.plugin === plugin),
+  );
+  if (taken.length > 0)
+    throw new RollgateError(
+      'GATE_HELD',
+      `the inactive cluster has replication slots with the same names that are invalidated or have another plugin or database: ${listed(namesOf(taken))}`,
+      'Free these slot names on the inactive cluster, then retry. pg_copy_logical_replication_slot() preserves a slot under another name.',
+    );
+}
+
+/** Drops the receiver's counterparts of the slots that ignore publications. They contain no write of a client. */
+const dropUnmutedSlots = (
+  onReceiver: ClientBase,
+  slots: readonly UserSlot[],
+  direction: Direction,
+  ctx: EffectContext,
+): Promise<void> =>
+  transaction(onReceiver, async () => {
+    await lockInactive(onReceiver, receiverOf(direction));
+    for (const slot of await readUserSlots(onReceiver))
+      if (!usesPublications(slot) && namesOf(slots).includes(slot.name))
+        await dropSlot(onReceiver, slot.name, ctx);
+  });
+
+/**
+ * Creates one database's slots on the receiver, and renames the sender's slots that ignore publications. Both clusters must be fenced,
+ * with the last change applied. Idempotent.
+ * @param oldLsn the sender's final LSN
+ * @throws FENCE_VOID if a consumer does not receive the last change in time
+ */
+export const handOverSlots = (
+  { sender, receiver }: Primaries,
+  oldLsn: string,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<MovedSlot[]> =>
+  sender.withClient(async (onSender) => {
+    const slots = await readUserSlots(onSender);
+    const names = new Set([...namesOf(slots), ...(await readKeptSlots(onSender))]);
+    if (names.size === 0) return [];
+    const newLsn = await receiver.withClient(async (client) => {
+      await client.query(`SET statement_timeout = ${timeoutMs}`);
+      await createSlots(client, slots).catch((error: unknown) => {
+        // A retryable error would keep writes paused.
+        throw error instanceof DatabaseError
+          ? handoverError(`could not create a replication slot on ${receiver.node}: ${error.message}`)
+          : error;
+      });
+      await client.query('RESET statement_timeout');
+      return flushedLsn(client);
+    });
+    const findLate = async () =>
+      (await readUserSlots(onSender)).filter((slot) => !usesPublications(slot) && !wasSent(slot, oldLsn));
+    const late = await pollUntilEmpty(findLate, { timeoutMs, pollMs: 2 }, ctx);
+    if (late.length > 0)
+      throw handoverError(
+        `the consumers of ${listed(namesOf(late))} on ${sender.node} did not receive LSN ${oldLsn} within ${timeoutMs} ms`,
+      );
+    for (const slot of slots)
+      if (!usesPublications(slot)) await renameSlot(onSender, slot.name, keptName(slot.name), ctx);
+    return [...names].map((name) => ({ name, oldLsn, newLsn }));
+  });
+
+const handoverError = (reason: string): RollgateError =>
+  new RollgateError(
+    'FENCE_VOID',
+    `could not switch writes to the other cluster: ${reason}`,
+    'Check the consumers and pg_replication_slots on both clusters, then retry.',
+  );
+
+/** Undoes {@link handOverSlots}. The sender must still be fenced, and the receiver's permit must be revoked. */
+export const revertHandover = (
+  sessions: Sessions,
+  main: Primaries,
+  direction: Direction,
+  ctx: EffectContext,
+): Promise<void> => inEachDatabase(sessions, main, (database) => revertDatabase(database, direction, ctx));
+
+const revertDatabase = (primaries: Primaries, direction: Direction, ctx: EffectContext): Promise<void> =>
+  onBoth(primaries, async (onSender, onReceiver) => {
+    for (const name of await readKeptSlots(onSender)) await renameSlot(onSender, keptName(name), name, ctx);
+    const slots = await readUserSlots(onSender);
+    if (slots.length > 0) await dropUnmutedSlots(onReceiver, slots, direction, ctx);
+  });

@@ -1,0 +1,49 @@
+# Defines the functions that move logical replication slots. consumers.ts supplies their variables, and the including
+# script provides build.sh.
+# shellcheck disable=SC2154
+eval "$(read_state "$work_dir/slot-variables")"
+
+# Prints the reason if a consumer would miss a change in the stopped old data. `$1` is the shutdown checkpoint.
+why_undrained() {
+  for file in "$fenced_dir"/pg_replslot/*/state; do
+    # The database OID follows a 16-byte header and the name. It is 0 in a physical slot.
+    if [ ! -e "$file" ] || [ "$(od -An -tu4 -j80 -N4 "$file")" -eq 0 ]; then continue; fi
+    slot=$(basename "${file%/state}")
+    case " $known_slots " in *" $slot "*) ;; *) echo "logical replication slot $slot was not drained" ;; esac
+  done
+  if [ -z "$slot_databases" ] || [ "$drained_lsn" = "$1" ]; then return; fi
+  timeline=$(control_value "$old_bin" "$fenced_dir" "Latest checkpoint's TimeLineID")
+  # Without an end, pg_waldump always fails at the end of the WAL. The checkpoint record proves that it got there.
+  "$old_bin/pg_waldump" -p "$fenced_dir/pg_wal" -t "$timeline" -s "$drained_lsn" 2>&1 | awk -v databases=" $slot_databases " '
+    /^rmgr: / { complete = /desc: CHECKPOINT_SHUTDOWN/; xid = $0; sub(/^[^,]*, tx: */, "", xid); sub(/,.*/, "", xid) }
+    /^rmgr: Heap.*desc: (INSERT|MULTI_INSERT|UPDATE|HOT_UPDATE|DELETE)/ && match($0, /rel [0-9\/]+/) {
+      split(substr($0, RSTART + 4, RLENGTH - 4), relation, "/")
+      if (index(databases, " " relation[2] " ") && relation[3] >= 16384) wrote[xid] = 1
+    }
+    /^rmgr: Heap .*desc: TRUNCATE/ || /^rmgr: LogicalMessage/ { wrote[xid] = 1 }
+    /^rmgr: Transaction.*desc: COMMIT/ {
+      if (match($0, /subxacts:[0-9 ]+/)) xid = xid substr($0, RSTART + 9, RLENGTH - 9)
+      for (n = split(xid, xids, " "); n > 0; n--) if (xids[n] in wrote) missed = xids[1]
+    }
+    END {
+      if (missed) print "transaction " missed " committed after the logical replication slots were drained"
+      else if (!complete) print "could not check the WAL for changes that consumers have not received: " $0
+    }
+  '
+}
+
+# Creates the slots in the new data, unless pg_upgrade has migrated them. `$1` has the server options. Like pg_upgrade,
+# this uses binary upgrade mode, in which the server does not touch the files of user tables.
+create_slots() {
+  if [ -z "$slot_statements" ]; then return; fi
+  if [ "$from" -lt 17 ]; then
+    "$new_bin/pg_ctl" start -s -D "$build_dir" -l "$work_dir/log" -o "-b $1 -c fsync=off -c listen_addresses= -p 5432 -k $socket" 7<"$work_dir" 8>&- || fail_with_log 1 'could not create the logical replication slots'
+    eval "set -- $slot_statements"
+    while [ $# -gt 0 ]; do
+      (export PGDATABASE="$1"; private_psql "$new_bin" '-c role=none -c statement_timeout=0' -U "$superuser" -c "$2" >/dev/null) || exit
+      shift 2
+    done
+    stop_server "$build_dir"
+  fi
+  record first-lsn "$(control_value "$new_bin" "$build_dir" 'Latest checkpoint location')"
+}

@@ -1,0 +1,104 @@
+import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Direction, Side } from '../../../../../../core/index.js';
+import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
+import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
+import { createCutoverPair, mutedPublications, validated } from './cutover-pair.js';
+
+async function replicatingPair(...setup: string[]) {
+  const two = await createCutoverPair();
+  onTestFinished(() => two.destroy());
+  const { pair, change, ctx } = two;
+  await two.sql('source', "CREATE ROLE cdc LOGIN REPLICATION PASSWORD 'cdc'");
+  for (const statement of setup) await two.sql('source', statement);
+  await two.exported();
+  for (const direction of ['forward', 'back'] as const)
+    await change.startStream(pair, direction, { synchronous: false }, ctx);
+  const fence = (direction: Direction, timeoutMs = 20_000) =>
+    change.fence(pair, direction, { maxWritePauseMs: 10_000, timeoutMs }, ctx);
+  return {
+    ...two,
+    fence,
+    move: async (direction: Direction) =>
+      change.cutOver(pair, direction, await fence(direction), validated(direction), ctx),
+    write: (side: Side, n: number) => two.sql(side, `INSERT INTO notes VALUES (${n}, '<token ${n}>')`),
+    values: async (side: Side, query: string) =>
+      (await two.sql<Record<string, string>>(side, query)).flatMap((row) => Object.values(row)),
+  };
+}
+
+const slots = "SELECT slot_name FROM pg_replication_slots WHERE slot_name ~ 'feed'";
+
+test('a test_decoding slot that is created during the run survives a reverted cutover and a lost target', async () => {
+  const { pair, change, ctx, sample, sessions, sql, values, write, fence, move } = await replicatingPair();
+  const [data = ''] = await values('source', 'SHOW data_directory');
+  const [library = ''] = await values('source', "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'");
+  copyFileSync(`${library}/test_decoding.so`, `${data}/private.so`);
+  await sql('source', "SELECT pg_create_logical_replication_slot('other', './private')");
+  expect(await change.obstacles(pair, 'forward', ctx)).toMatchObject([{ code: 'PG_OUTPUT_PLUGIN' }]);
+  await sql('source', "SELECT pg_drop_replication_slot('other')");
+
+  await sql(
+    'source',
+    "SELECT pg_create_logical_replication_slot('feed', 'test_decoding', false, false, true)",
+  );
+  await expect(fence('forward', 500)).rejects.toMatchObject({ code: 'GATE_HELD' });
+  const servers = [sample.source.connection('pg-1')];
+  const consumer = await startRecvlogical({
+    servers,
+    database: 'postgres',
+    user: 'cdc',
+    password: 'cdc',
+    slot: 'feed',
+  });
+  onTestFinished(() => consumer.stop());
+
+  const crash = new Error('the worker has crashed');
+  const onStep = (step: string) => (step === 'verified' ? Promise.reject(crash) : Promise.resolve());
+  await expect(
+    cutOver(sessions, pair, 'forward', await fence('forward'), validated('forward'), ctx, { onStep }),
+  ).rejects.toBe(crash);
+  expect(await values('destination', `${slots} AND failover`)).toEqual(['feed']);
+  await change.unfence(pair, 'forward', ctx);
+  expect([await values('source', slots), await values('destination', slots)]).toEqual([['feed'], []]);
+
+  await write('source', 1);
+  expect(await move('forward')).toMatchObject({ slots: [{ name: 'feed' }] });
+  expect(await values('source', slots)).toEqual(['rollgate_kept_feed']);
+  await write('destination', 2);
+  await expect.poll(() => values('source', 'SELECT id FROM notes')).toHaveLength(2);
+  await sample.destination.stop();
+  await change.openSurvivor(pair, ctx);
+  await write('source', 3);
+  await expect.poll(consumer.tokens).toEqual([1, 3]);
+  expect(await values('source', slots)).toEqual(['feed']);
+  const saved = readdirSync(data).find((name) => name.startsWith('rollgate_kept_feed')) ?? '';
+  expect(readFileSync(`${data}/${saved}`, 'utf8')).not.toContain('<token 2>');
+});
+
+test("a stopped pgoutput consumer finds each cluster's own writes, and the target is kept until it has", async () => {
+  const two = await replicatingPair(
+    'CREATE PUBLICATION feed FOR TABLE notes (id, text) WHERE (id > 0)',
+    "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')",
+  );
+  const { pair, change, ctx, values, write, move } = two;
+  const consume = (side: Side) =>
+    values(
+      side,
+      `SELECT (regexp_matches(encode(data, 'escape'), '<token (.*)>'))[1]
+         FROM pg_logical_slot_get_binary_changes('feed', NULL, NULL, 'proto_version', '1', 'publication_names', 'feed')`,
+    );
+  await two.fence('forward');
+  await change.unfence(pair, 'forward', ctx);
+  await write('source', 1);
+  await move('forward');
+  for (const n of [-1, 2]) await write('destination', n);
+  await change.auditFence?.(pair, 'source', ctx);
+  await move('back');
+  await write('source', 3);
+  await expect(change.discard(pair, ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  expect([await consume('source'), await consume('destination')]).toEqual([['1', '3'], ['2']]);
+  expect(await mutedPublications(two, 'source')).toEqual([]);
+  await change.discard(pair, ctx);
+  expect([await values('source', slots), await values('destination', slots)]).toEqual([['feed'], []]);
+});

@@ -1,0 +1,64 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { dirname, join } from 'node:path';
+import { samplePgDump } from '../../../lab/postgres/binaries.js';
+import { sleepUnlessAborted } from '../../../util/poll.js';
+
+export interface ConsumerOptions {
+  /** The candidate servers. The consumer connects to the one that accepts writes. */
+  readonly servers: readonly { readonly host: string; readonly port: number }[];
+  readonly database: string;
+  readonly user: string;
+  readonly password?: string;
+  /** An existing slot. */
+  readonly slot: string;
+  /** Required for a `pgoutput` slot. */
+  readonly publication?: string;
+}
+
+export const tokensIn = (text: string): number[] =>
+  [...text.matchAll(/<token (\d+)>/g)].map(([, n]) => Number(n));
+
+/** Runs `pg_recvlogical` with its default intervals, and restarts it whenever it is disconnected. */
+export async function startRecvlogical({
+  servers,
+  database,
+  user,
+  password,
+  slot,
+  publication,
+}: ConsumerOptions) {
+  const binary = join(dirname(await samplePgDump()), 'pg_recvlogical');
+  const options =
+    publication === undefined ? [] : ['-o', 'proto_version=1', '-o', `publication_names=${publication}`];
+  const stopped = new AbortController();
+  const received = { output: '', errors: '' };
+  const run = async (): Promise<void> => {
+    do {
+      // libpq does not try the next host after a rejected login.
+      for (const { host, port } of servers) {
+        if (stopped.signal.aborted) return;
+        const args = ['-h', host, '-p', String(port), '-d', database, '-U', user, '-S', slot, ...options];
+        const child = spawn(binary, [...args, '--start', '--no-loop', '-w', '-f', '-'], {
+          env: { PGPASSWORD: password, PGTARGETSESSIONATTRS: 'read-write' },
+        });
+        const kill = () => child.kill('SIGKILL');
+        stopped.signal.addEventListener('abort', kill);
+        child.stdout.on('data', (data: Buffer) => (received.output += data.toString('latin1')));
+        child.stderr.on('data', (data: Buffer) => (received.errors += data.toString()));
+        await once(child, 'close');
+        stopped.signal.removeEventListener('abort', kill);
+      }
+    } while (await sleepUnlessAborted(300, stopped.signal));
+  };
+  const running = run();
+  return {
+    received,
+    /** Returns each `n` for which a text value `<token n>` was received, in order and with any duplicates. */
+    tokens: (): number[] => tokensIn(received.output),
+    async stop(): Promise<void> {
+      stopped.abort();
+      await running;
+    },
+  };
+}
