@@ -135,9 +135,16 @@ export const majorUpgradeCodes: Codes = {
     see: 'docs/systems/postgres-major-cdc.md',
   },
   PG_SLOT_CONSUMERS: {
+    means: 'A logical replication slot on the source has no connected consumer.',
+    help: 'Start the consumer. If it uses `pgoutput` and connects only periodically, you can acknowledge the risk instead.',
+    accept: 'idle-consumers',
+    see: 'docs/systems/postgres-major-cdc.md',
+  },
+  PG_SLOT_UNCONFIRMED: {
     means:
-      'A logical replication slot has no connected consumer, or the cutover may disconnect its consumer before it confirms the last changes.',
-    help: 'Start the consumer. Acknowledge a `pgoutput` consumer that connects only periodically with `--accept idle-consumers`, and the disconnect with `--accept unconfirmed-changes`.',
+      'A slot does not use `pgoutput`, so the cutover may disconnect its consumer before it confirms the last changes.',
+    help: 'If the consumer processes the changes that it received before a disconnect, acknowledge the risk. Otherwise, use `pgoutput` or `--method pg-upgrade`.',
+    accept: 'unconfirmed-changes',
     see: 'docs/systems/postgres-major-cdc.md',
   },
   PG_OUTPUT_PLUGIN: {

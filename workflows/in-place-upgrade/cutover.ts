@@ -92,7 +92,8 @@ export async function reconcile(run: InPlaceRun): Promise<'opened' | 'restored'>
       run.state.followUps = [
         {
           what: `The rollback promoted the spare replica ${result.primary}`,
-          command: 'reload any unlogged tables, and resynchronize any logical replication consumers if clients bypass the pooler',
+          command:
+            'reload any unlogged tables, and resynchronize any logical replication consumers if clients bypass the pooler',
         },
       ];
   }

@@ -2,7 +2,13 @@ import { DatabaseError, escapeLiteral } from 'pg';
 import { listed } from '../../../core/index.js';
 import { isLegacyUpgrade } from '../major/bookkeeping.js';
 import { isAdditional, migratedDatabases } from '../major/databases/scope.js';
-import { checkFrom, type Inspected, nameCheck, serverLabel, type UpgradeCheck } from '../major/obstacles/check.js';
+import {
+  checkFrom,
+  type Inspected,
+  nameCheck,
+  serverLabel,
+  type UpgradeCheck,
+} from '../major/obstacles/check.js';
 import { ifReachable } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { maxNameLength } from './kept-slots.js';
@@ -15,17 +21,22 @@ const slotsWhere = (server: Inspected, test: (slot: UserSlot) => boolean) => asy
 
 /** These checks run in the plan and before each cutover. */
 export const movableSlotChecks = (sessions: Sessions, source: Inspected): UpgradeCheck[] => [
-  checkFrom(source, 'the logical replication slots', () => findUnmovable(sessions, source), (_, slots) => ({
-    code: 'PG_FOREIGN_SLOTS',
-    message: `logical replication slots on ${serverLabel(source)} cannot be moved to the target: ${listed(slots)}`,
-    remedy: `Let initial table synchronizations finish. Each other slot must be on the primary, in a migrated database, and have a name of at most ${maxNameLength} characters. pg_copy_logical_replication_slot() copies a slot under another name. Alternatively, use --method pg-upgrade.`,
-  })),
+  checkFrom(
+    source,
+    'the logical replication slots',
+    () => findUnmovable(sessions, source),
+    (_, slots) => ({
+      code: 'PG_FOREIGN_SLOTS',
+      message: `logical replication slots on ${serverLabel(source)} cannot be moved to the target: ${listed(slots)}`,
+      remedy: `Let initial table synchronizations finish. Each other slot must be on the primary, in a migrated database, and have a name of at most ${maxNameLength} characters. pg_copy_logical_replication_slot() copies a slot under another name. Alternatively, use --method pg-upgrade.`,
+    }),
+  ),
   checkFrom(
     source,
     'the consumers of logical replication slots',
     slotsWhere(source, (slot) => !usesPublications(slot) && slot.consumer !== null && !writesOnReceipt(slot)),
     (_, names) => ({
-      code: 'PG_SLOT_CONSUMERS',
+      code: 'PG_SLOT_UNCONFIRMED',
       message: `these slots on ${serverLabel(source)} do not use pgoutput, so the cutover disconnects their consumers once the last change is sent, possibly before it is confirmed: ${listed(names)}`,
       remedy:
         'If each consumer processes the changes that it received before a disconnect, acknowledge the risk with --accept unconfirmed-changes. Otherwise, switch it to pgoutput, or use --method pg-upgrade.',
@@ -51,7 +62,8 @@ async function findUnmovable(sessions: Sessions, { client, cluster, node }: Insp
   const isLegacy = await isLegacyUpgrade(client);
   const whyUnmovable = (slot: UserSlot): string | undefined => {
     if (isLegacy) return 'an earlier release started this upgrade';
-    if (!migratedDatabases(cluster).includes(slot.database)) return `database ${slot.database} is not migrated`;
+    if (!migratedDatabases(cluster).includes(slot.database))
+      return `database ${slot.database} is not migrated`;
     if (/^pg_\d+_sync_/.test(slot.name)) return 'a table is being synchronized';
     return !usesPublications(slot) && slot.name.length > maxNameLength ? 'the name is too long' : undefined;
   };
@@ -61,8 +73,11 @@ async function findUnmovable(sessions: Sessions, { client, cluster, node }: Insp
     return reason === undefined ? [] : `${slot.name} (${reason})`;
   });
   for (const { id } of cluster.nodes.filter((other) => other.id !== node)) {
-    const onReplica = await ifReachable(sessions.withClient(cluster, id, (other) => readUserSlots(other, 'server')));
-    for (const { name, consumer } of onReplica ?? []) if (consumer !== null) found.push(`${name} (on replica ${id})`);
+    const onReplica = await ifReachable(
+      sessions.withClient(cluster, id, (other) => readUserSlots(other, 'server')),
+    );
+    for (const { name, consumer } of onReplica ?? [])
+      if (consumer !== null) found.push(`${name} (on replica ${id})`);
   }
   return found;
 }

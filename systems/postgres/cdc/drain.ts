@@ -59,7 +59,8 @@ export async function isDrained(client: ClientBase, slot: UserSlot, lsn: string)
     return hasBacklog !== true;
   } catch (error) {
     // A publication is newer than the backlog, no slot is free, or decoding is slow. The server has dropped the copy.
-    if (hasSqlState(error, 'undefined_object', 'configuration_limit_exceeded', 'query_canceled')) return false;
+    if (hasSqlState(error, 'undefined_object', 'configuration_limit_exceeded', 'query_canceled'))
+      return false;
     throw error;
   }
 }

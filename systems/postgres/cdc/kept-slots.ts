@@ -22,7 +22,12 @@ export const readKeptSlots = (client: ClientBase): Promise<string[]> =>
   );
 
 /** Renames a slot, and disconnects its consumer. PostgreSQL copies neither `two_phase` nor `failover`. */
-export async function renameSlot(client: ClientBase, from: string, to: string, ctx: EffectContext): Promise<void> {
+export async function renameSlot(
+  client: ClientBase,
+  from: string,
+  to: string,
+  ctx: EffectContext,
+): Promise<void> {
   await client.query(
     `SELECT pg_copy_logical_replication_slot($1, $2)
       WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $2)`,
@@ -32,7 +37,12 @@ export async function renameSlot(client: ClientBase, from: string, to: string, c
 }
 
 /** Saves the unconfirmed changes up to `lsn` in the data directory, and drops the kept slot, which retains WAL. */
-export async function archiveKeptSlot(client: ClientBase, name: string, lsn: string, ctx: EffectContext): Promise<void> {
+export async function archiveKeptSlot(
+  client: ClientBase,
+  name: string,
+  lsn: string,
+  ctx: EffectContext,
+): Promise<void> {
   const slot = keptName(name);
   // Each file has its own name, so that a concurrent attempt cannot truncate a complete one.
   const path = await scalar<string>(

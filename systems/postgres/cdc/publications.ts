@@ -85,7 +85,8 @@ export async function copyPublications(
     await lockInactive();
     await inactive.query(`${bypassDdlGuard}; SET LOCAL session_replication_role = replica`);
     const existing = await queryValues<string>(inactive, 'SELECT pubname FROM pg_publication');
-    for (const { name, statements } of publications) if (!existing.includes(name)) await inactive.query(statements);
+    for (const { name, statements } of publications)
+      if (!existing.includes(name)) await inactive.query(statements);
     await inactive.query(muteUserPublications);
   });
 }

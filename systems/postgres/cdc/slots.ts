@@ -30,7 +30,10 @@ export const isUserSlot = `(s.slot_type = 'logical' AND NOT s.temporary AND s.wa
 /** An SQL condition that is true if any database of the server has such a slot. */
 export const hasUserSlots = `EXISTS (SELECT FROM pg_replication_slots s WHERE ${isUserSlot})`;
 
-export const readUserSlots = (client: ClientBase, scope: 'database' | 'server' = 'database'): Promise<UserSlot[]> =>
+export const readUserSlots = (
+  client: ClientBase,
+  scope: 'database' | 'server' = 'database',
+): Promise<UserSlot[]> =>
   queryRows(
     client,
     `SELECT s.slot_name AS name, s.database, s.plugin, to_jsonb(s) @> '{"two_phase": true}' AS "twoPhase",
@@ -41,7 +44,8 @@ export const readUserSlots = (client: ClientBase, scope: 'database' | 'server' =
     [scope === 'server'],
   );
 
-export const namesOf = (slots: readonly { readonly name: string }[]): string[] => slots.map(({ name }) => name);
+export const namesOf = (slots: readonly { readonly name: string }[]): string[] =>
+  slots.map(({ name }) => name);
 
 /** Whether publications decide what the slot delivers. */
 export const usesPublications = ({ plugin }: SlotDefinition): boolean => plugin === 'pgoutput';

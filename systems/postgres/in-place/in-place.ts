@@ -39,7 +39,7 @@ export function createInPlace(
     install: (job, ctx) => installNewVersion(deps, job, ctx),
     trial: (job, ctx) => runTrial(deps, job, ctx),
     prepare: bind(prepare),
-awaitConsumers: bind(awaitConsumers),
+    awaitConsumers: bind(awaitConsumers),
     convert: (job, ctx, limit) => bind((upgrade) => convert(upgrade, limit))(job, ctx),
     open: bind(open),
     movedSlots: bind(movedSlots),

@@ -85,7 +85,9 @@ export const createDiscard =
     await stopStream(sessions, pair, 'back', ctx);
     await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
-await sequentially(await remainingDatabases(sessions, destination), (database) => dropTargetSlots(database, ctx));
+    await sequentially(await remainingDatabases(sessions, destination), (database) =>
+      dropTargetSlots(database, ctx),
+    );
     await dropCreatedDatabases(sessions, destination, ctx);
     const roles = await destination.withClient(createdRoles);
     // The main database is last, because roles can be dropped only when no database refers to them.

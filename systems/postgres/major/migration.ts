@@ -198,8 +198,10 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       });
       await pairPrimaries(sessions, pair)
         .then((servers) => releaseDrainedSlots(servers[side], servers[otherSide(side)], side, ctx))
-        .catch((error: unknown) => { if (!isUnreachable(error)) ctx.warn?.(`could not check the logical slots of ${pair[side].name}: ${messageOf(error)}`); }
-        );
+        .catch((error: unknown) => {
+          if (!isUnreachable(error))
+            ctx.warn?.(`could not check the logical slots of ${pair[side].name}: ${messageOf(error)}`);
+        });
       return auditFence(sessions, pair, side, ctx);
     },
     followUps: async (pair, ctx) => [

@@ -63,7 +63,7 @@ export function migrationUnderPatroni(
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
       const names = ignoredUpgradeSlots(await readDynamicConfig(client, cluster));
       await ignoreSlots(client, cluster, { names, type: 'logical' }, false);
-await forgetDroppedSlots(client, primary);
+      await forgetDroppedSlots(client, primary);
     }
   };
 

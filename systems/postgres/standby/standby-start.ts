@@ -60,7 +60,9 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       // The probe is rollgate's test client. Create its role first, because the DDL guard, which blocks
       // schema changes during the upgrade, also covers roles and grants.
       await createProbeRole(sessions, source);
-await sequentially(pairs, async (one) => substituteAllTables(await locatePrimary(sessions, one.source), ctx));
+      await sequentially(pairs, async (one) =>
+        substituteAllTables(await locatePrimary(sessions, one.source), ctx),
+      );
       if (databases) {
         const primary = await locatePrimary(sessions, source);
         await requireDatabases(primary, databases);
@@ -71,7 +73,7 @@ await sequentially(pairs, async (one) => substituteAllTables(await locatePrimary
         await createBookkeeping(sessions, database);
         await createJournal(await locatePrimary(sessions, database));
         await setDdlGuard(sessions, database, ctx);
-await prepareConsumers(await locatePrimary(sessions, database), ctx);
+        await prepareConsumers(await locatePrimary(sessions, database), ctx);
         await requireTrustedCode(sessions, database);
         await overrideIdentities(await locatePrimary(sessions, database), ctx);
       });

@@ -128,7 +128,7 @@ async function requireNoOnlyCopy(
   const primary = await locatePrimary(sessions, pair.destination);
   await requireDiscardable(sessions, primary, pair, ctx);
   const [main, ...additional] = await remainingDatabases(sessions, primary);
-for (const database of [main, ...additional]) await dropTargetSlots(database, ctx);
+  for (const database of [main, ...additional]) await dropTargetSlots(database, ctx);
   const databases = await otherDatabasesWithRows(sessions, main);
   if (databases.length === 0) return;
   throw new RollgateError(

@@ -84,8 +84,11 @@ async function startCapture(first: Address, ...others: Address[]) {
   const write = async () => {
     for (let n = 1, failures = 0; await sleepUnlessAborted(50, stopped.signal); n++) {
       const config = { ...servers[failures % servers.length], user: 'feeder', password: 'cdc', options: '' };
-const partition = `CREATE TABLE feeder.part_${n} PARTITION OF feeder.parts FOR VALUES IN (${n})`;
-await sql(config, n % 40 === 0 ? partition : `INSERT INTO public.feed VALUES (${n}, '<token ${n}>')`).catch(() => failures++);
+      const partition = `CREATE TABLE feeder.part_${n} PARTITION OF feeder.parts FOR VALUES IN (${n})`;
+      await sql(
+        config,
+        n % 40 === 0 ? partition : `INSERT INTO public.feed VALUES (${n}, '<token ${n}>')`,
+      ).catch(() => failures++);
     }
   };
   const writing = write();

@@ -160,8 +160,18 @@ export async function cutOver(
       );
     });
   }
-  const slots = main.fence.hasSlots && (await concurrently(databases, (database) =>
- handOverSlots(database, database.expected.position.text, Math.max(1000, main.fence.checkMs ?? 0), ctx))).flat();
+  const slots =
+    main.fence.hasSlots &&
+    (
+      await concurrently(databases, (database) =>
+        handOverSlots(
+          database,
+          database.expected.position.text,
+          Math.max(1000, main.fence.checkMs ?? 0),
+          ctx,
+        ),
+      )
+    ).flat();
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
     direction,
@@ -171,7 +181,7 @@ export async function cutOver(
     ),
     fence: identity,
     validation: validation.id,
-...(slots && { slots }),
+    ...(slots && { slots }),
   };
   await concurrently(additional, (database) =>
     database.receiver.withClient(async (client) => {
@@ -375,7 +385,7 @@ const toResult = ({ direction, sequences, at, fence, slots }: OpenedFact, node: 
   sequences,
   at,
   writeGapMs: Math.max(0, Date.parse(at) - Date.parse(fence.from)),
-...(slots && { slots }),
+  ...(slots && { slots }),
 });
 
 async function requireOpen({ node, withClient }: Server, direction: Direction): Promise<void> {

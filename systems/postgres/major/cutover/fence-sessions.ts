@@ -135,7 +135,7 @@ export async function openFenceSessions(
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
     await requireFenceable(sender, receiver, direction);
     if (priorFence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
-if (priorFence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
+    if (priorFence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
     // The interrupted cutover may already have disabled (muted) the sender's publication.
     await sender.withClient((client) => unmuteSender(client, direction));
   }

@@ -77,7 +77,7 @@ export async function openSurvivor(
   // rollgate's bookkeeping schema is dropped last, so its absence means that an earlier attempt has finished.
   if (await source.withClient(hasBookkeeping)) {
     await stopStream(sessions, pair, 'back', ctx);
-await sequentially(databases, (database) => restoreSourceSlots(database, ctx));
+    await sequentially(databases, (database) => restoreSourceSlots(database, ctx));
     // The main database is last, because it restores `LOGIN`.
     await sequentially([...databases].reverse(), ({ withClient, owned, sequences }) =>
       withClient((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 }),

@@ -108,7 +108,7 @@ export async function unfence(
     );
   }
   if (fence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
-if (fence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
+  if (fence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
   await sender.withClient((client) =>
     // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),

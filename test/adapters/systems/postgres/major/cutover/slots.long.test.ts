@@ -1,4 +1,5 @@
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
+import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Direction, Side } from '../../../../../../core/index.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
@@ -43,6 +44,16 @@ test('a test_decoding slot that is created during the run survives a reverted cu
     "SELECT pg_create_logical_replication_slot('feed', 'test_decoding', false, false, true)",
   );
   await expect(fence('forward', 500)).rejects.toMatchObject({ code: 'GATE_HELD' });
+  const config = { ...sample.source.connection('pg-1'), replication: 'database' };
+  const custom = new Client(config);
+  await custom.connect();
+  const streaming = expect(custom.query('START_REPLICATION SLOT feed LOGICAL 0/0')).rejects.toThrow();
+  await expect
+    .poll(() => change.obstacles(pair, 'forward', ctx))
+    .toMatchObject([{ code: 'PG_SLOT_UNCONFIRMED' }]);
+  await custom.end();
+  await streaming;
+
   const servers = [sample.source.connection('pg-1')];
   const consumer = await startRecvlogical({
     servers,
