@@ -192,17 +192,20 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
           ctx.warn?.(`could not restore the WAL retention limit on ${sender.node}: ${messageOf(error)}`),
         );
       }
-      // The audit must also run while the active cluster is unreachable.
-      await synchronizeRoles(pair, ctx).catch((error: unknown) => {
-        if (!isUnreachable(error)) ctx.warn?.(`could not synchronize the roles: ${messageOf(error)}`);
-      });
+      const audit = await auditFence(sessions, pair, side, ctx);
+      // Synchronizing would hide a role setting that has lifted the fence.
+      // The audit must also succeed while the active cluster is unreachable.
+      if (audit?.kind !== 'bypassed')
+        await synchronizeRoles(pair, ctx).catch((error: unknown) => {
+          if (!isUnreachable(error)) ctx.warn?.(`could not synchronize the roles: ${messageOf(error)}`);
+        });
       await pairPrimaries(sessions, pair)
         .then((servers) => releaseDrainedSlots(servers[side], servers[otherSide(side)], side, ctx))
         .catch((error: unknown) => {
           if (!isUnreachable(error))
             ctx.warn?.(`could not check the logical slots of ${pair[side].name}: ${messageOf(error)}`);
         });
-      return auditFence(sessions, pair, side, ctx);
+      return audit;
     },
     followUps: async (pair, ctx) => [
       ...(await durabilityFollowUps(sessions, pair)),

@@ -189,7 +189,7 @@ export const readSettings = (client: ClientBase, database?: string): Promise<Sco
   );
 
 /** Returns the statements that replace the settings of `roles`, in which `null` stands for all roles. */
-function settingStatements(
+export function settingStatements(
   settings: readonly ScopedSettings[],
   database: string,
   roles: readonly (string | null)[],

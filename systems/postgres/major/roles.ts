@@ -15,6 +15,7 @@ import {
   settingsUndo,
 } from './role-settings.js';
 import { isAdditional, migratedDatabases } from './databases/scope.js';
+import { applyRole } from '../server/objects.js';
 
 /*
  * Copies roles to the target cluster (`destination`) of a major upgrade, before its schema is restored. Facts
@@ -128,7 +129,7 @@ export function readRoles(client: ClientBase): Promise<Role[]> {
             rolcreatedb AS createdb, rolcanlogin AS login, rolreplication AS replication, ${isRewindRole} AS rewind,
             rolbypassrls AS bypassrls, rolconnlimit AS connections, rolpassword AS verifier, rolvaliduntil::text AS until,
             shobj_description(oid, 'pg_authid') AS comment
-       FROM pg_authid r WHERE rolname !~ '^pg_' ORDER BY rolname COLLATE "C"`,
+       FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> '${applyRole}' ORDER BY rolname COLLATE "C"`,
   );
 }
 

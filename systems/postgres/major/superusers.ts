@@ -4,6 +4,7 @@ import { onPrimary } from '../server/primary.js';
 import { queryValues, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { readFact, writeFact } from './bookkeeping.js';
+import { applyRole } from '../server/objects.js';
 
 /*
  * Tracks the superusers on the target of a major upgrade, to detect a privilege escalation before the
@@ -15,7 +16,11 @@ const superusersFact = 'superusers';
 
 /** Returns the names of all superusers, quoted if necessary. */
 const readSuperusers = (client: ClientBase): Promise<string[]> =>
-  queryValues(client, 'SELECT quote_ident(rolname) FROM pg_roles WHERE rolsuper ORDER BY 1');
+  queryValues(
+    client,
+    `SELECT quote_ident(rolname) FROM pg_roles r WHERE rolsuper
+ AND NOT (rolname = '${applyRole}' AND EXISTS (SELECT FROM pg_subscription WHERE subowner = r.oid)) ORDER BY 1`,
+  );
 
 /** Records the target's superusers, unless they are already recorded. */
 export const recordSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>

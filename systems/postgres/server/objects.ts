@@ -61,6 +61,9 @@ export const isOwnSlot = (name: string): string =>
  */
 export const probeRole = 'rollgate_probe';
 
+/** The owner of the subscriptions in databases that are read-only by default. See major/ddl/apply-role.ts. */
+export const applyRole = 'rollgate_apply';
+
 /** A superuser session with this setting `on` bypasses the guard that blocks DDL during a major upgrade. */
 export const guardBypassSetting = 'rollgate.migration';
 

@@ -65,10 +65,6 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         await execute(destination, 'SET event_triggers = off', 'DROP FOREIGN DATA WRAPPER far CASCADE');
         await handle.retry(by);
-        const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
-        expect(currentFailure(differs)?.message).toContain('role late: only on target');
-        await execute(source, 'CREATE ROLE late');
-        await handle.retry(by);
         const asked = await until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
         expect(migrationIn(asked)?.validations.map((v) => [v.cut, v.mismatches])).toEqual([
           ['at-export', 0],

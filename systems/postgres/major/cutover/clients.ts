@@ -5,6 +5,7 @@ import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '..
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 import { shareLockSql } from '../ddl/journal.js';
+import { applyRole } from '../../server/objects.js';
 
 /*
  * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
@@ -141,7 +142,7 @@ export const loginRoles = (client: ClientBase, except: readonly string[]): Promi
   queryValues(
     client,
     `SELECT rolname::text AS role FROM pg_roles
-      WHERE rolcanlogin AND rolname <> current_user AND rolname <> ALL ($1) ORDER BY rolname`,
+      WHERE rolcanlogin AND rolname NOT IN (current_user, '${applyRole}') AND rolname <> ALL ($1) ORDER BY rolname`,
     [except],
   );
 

@@ -13,6 +13,7 @@ import { databaseQueries } from './database-objects.js';
 import { type Definition, type DefinitionQuery, secretPrefix } from './definition.js';
 import { forcedRowSecurity, relationQueries } from './relations.js';
 import { readKeywords, respell, unquoteKeywords } from './spelling.js';
+import { applyRole } from '../../server/objects.js';
 
 /*
  * Logical replication does not replicate DDL, so a major upgrade compares the schemas of its source and
@@ -45,6 +46,7 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
       return definitions;
     };
     const ignoredRoles = [
+      applyRole,
       settingsOf(pair.source).user,
       settingsOf(pair.destination).user,
       ...(await destination.withClient(rewindRoles)),

@@ -4,7 +4,7 @@ import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { auditPublication, markerPublication, streamName, isOwnSlot } from '../../server/objects.js';
 import { locatePrimary } from '../../server/primary.js';
-import { hasSqlState, scalar } from '../../server/query.js';
+import { hasSqlState, queryValues, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   legacyMarkerTable,
@@ -34,15 +34,16 @@ import { journalTable } from '../ddl/routines.js';
 
 const quoted = (table: string): string => table.split('.').map(escapeIdentifier).join('.');
 
+const replicated = `${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
+  ORDER BY n.nspname COLLATE "C", c.relname COLLATE "C"`;
+
 /**
  * Returns the tables that are copied, replicated and validated, with their current sizes. Partitions are
  * included. Extension tables are excluded because CREATE EXTENSION populates them, as are unlogged and
  * temporary tables, which cannot be replicated. See unreplicated/synchronize.ts for their rows.
  */
 export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
-  const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
-      ORDER BY n.nspname COLLATE "C", c.relname COLLATE "C"`;
-  return queryTableSizes(client, { name: quotedName(), oid: 'c.oid', from });
+  return queryTableSizes(client, { name: quotedName(), oid: 'c.oid', from: replicated });
 }
 
 /**
@@ -64,11 +65,21 @@ export async function ensurePublications(
   ctx.signal.throwIfAborted();
   const { withClient } = await locatePrimary(sessions, sender);
   await withClient(async (client) => {
+    const listOutdated = async (): Promise<Publication[]> => {
+      const outdated: Publication[] = [];
+      for (const wanted of await wantedPublications(client, direction)) {
+        if (only !== undefined && wanted.name !== only) continue;
+        const existing = await readPublication(client, wanted.name);
+        if (!existing || !sameTables(existing, wanted.tables)) outdated.push(wanted);
+      }
+      return outdated;
+    };
+    // Restarting synchronous replication must neither commit nor wait for a lock, because commits hang until then.
+    if ((await listOutdated()).length === 0) return;
     if ((await readPublication(client, auditPublication(direction))) === undefined)
       await refreshBaseline(client, ctx);
     await whileDdlPaused(client, 'create the publication', async () => {
-      for (const wanted of await wantedPublications(client, direction))
-        if (only === undefined || wanted.name === only) await publish(client, wanted);
+      for (const wanted of await listOutdated()) await publish(client, wanted);
     });
   }, catalogScan);
 }
@@ -81,7 +92,7 @@ interface Publication {
 
 async function wantedPublications(client: ClientBase, direction: Direction): Promise<Publication[]> {
   const name = streamName(direction);
-  const tables = (await replicatedTables(client)).map((t) => t.table);
+  const tables = await queryValues<string>(client, `SELECT ${quotedName()} FROM ${replicated}`);
   // An upgrade that an earlier release started keeps its single publication, which is never muted.
   if (await isLegacyUpgrade(client)) return [{ name, tables: [...tables, quoted(legacyMarkerTable)] }];
   if (await hasJournal(client)) tables.push(quoted(journalTable));
@@ -104,7 +115,7 @@ async function publish(client: ClientBase, { name, tables, isMute = false }: Pub
          WITH (publish = '${isMute ? '' : allOperations}', publish_via_partition_root = false);
        COMMENT ON PUBLICATION ${name} IS '${ownerComment}'`,
     );
-  } else if (!sameTables(existing, tables)) {
+  } else {
     await client.query(
       `ALTER PUBLICATION ${name} ${tables.length > 0 ? `SET ${list(tables)}` : `DROP ${list(existing)}`}`,
     );

@@ -44,6 +44,8 @@ import { remainingDatabases } from '../databases/record.js';
 import { sequentially } from '../databases/each.js';
 import { createJournal } from '../ddl/install.js';
 import { hasJournal, whileDdlPaused } from '../ddl/journal.js';
+import { needsApplyRole } from '../ddl/apply-role.js';
+import { versionNumber } from '../cutover/database-fence.js';
 
 /*
  * At most one cluster of a major upgrade accepts writes. The other is fenced against clients, and its
@@ -125,6 +127,7 @@ async function startStream(
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const publisher = await sender.withClient(async (client) => ({
     version: await majorVersion(client),
+    versionNumber: await versionNumber(client),
     publications: (await isLegacyUpgrade(client)) ? [name] : [name, markerPublication(direction)],
   }));
   const slot = slotName(sender.cluster, name);
@@ -147,7 +150,8 @@ async function startStream(
   if (!groupsFlushes) await restoreWalWriter(sessions, receiver, ctx);
   await receiver.withClient(async (client) => {
     const current = await readSubscription(client, name);
-    const wanted = { name, slot, conninfo, flushesEach };
+    const usesApplyRole = await needsApplyRole(client, receiver.cluster, publisher.versionNumber);
+    const wanted = { name, slot, usesApplyRole, conninfo, flushesEach };
     if (current) await alterSubscription(client, current, wanted);
     else await createSubscription(client, receiver.node, wanted, publisher);
   }, longTimeout);

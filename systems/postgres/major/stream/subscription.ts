@@ -16,6 +16,7 @@ import {
 } from '../bookkeeping.js';
 import { replicatedOids, replicatesPartitions, subscribeTo, whileDdlPaused } from '../ddl/journal.js';
 import { journalTable } from '../ddl/routines.js';
+import { dropApplyRole, transferToApplyRole } from '../ddl/apply-role.js';
 
 /*
  * Manages the subscriber's part of a major upgrade's logical replication.
@@ -105,6 +106,8 @@ interface SubscriptionSpec {
   readonly name: string;
   /** Defaults to the name of the subscription. */
   readonly slot?: string;
+  /** Whether a new subscription gets its own owner. */
+  readonly usesApplyRole?: boolean;
   readonly conninfo: string;
   /**
    * Whether the apply worker flushes each commit before the next. Either way, only flushed commits are
@@ -155,6 +158,7 @@ export async function createSubscription(
         WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid} AND f.name = '${startLsnFact}'`,
       [spec.name],
     );
+    if (spec.usesApplyRole) await transferToApplyRole(client, name);
     await writeFact(client, subscribedFact(spec.name), { node, timeline: await queryTimeline(client) });
   };
   await translatingErrors(whileDdlPaused(client, 'create the subscription', create));
@@ -192,6 +196,7 @@ export async function dropSubscription(client: ClientBase, name: string): Promis
     await client.query(`ALTER SUBSCRIPTION ${subscription} DISABLE`);
     await client.query(`ALTER SUBSCRIPTION ${subscription} SET (slot_name = NONE)`);
     await client.query(`DROP SUBSCRIPTION IF EXISTS ${subscription}`);
+    await dropApplyRole(client);
   });
 }
 

@@ -77,7 +77,7 @@ describe.each([
   async function sql(side: Side, text: string): Promise<unknown[]> {
     const client = new Client(clusters[side].connection(nodeOf[side]));
     await client.connect();
-    await client.query('SET search_path = public');
+    await client.query('SET search_path = public; SET default_transaction_read_only = off');
     const results = await client.query<unknown[]>({ text, rowMode: 'array' }).finally(() => client.end());
     return [results].flat().at(-1)?.rows.flat() ?? [];
   }
@@ -130,6 +130,8 @@ describe.each([
       const real = await createStandbyFixture({ version }, 1);
       [clusters, pair, dispose] = [real, real.pair, () => real.dispose()];
       await sql('source', schema);
+      // With this setting, both clusters are fenced with triggers.
+      await sql('source', "ALTER ROLE team SET local_preload_libraries = 'unused'");
       await real.standby.prepare(pair, ctx);
       await real.standby.follow(pair, {}, ctx);
       await asApp('source', 'SELECT add_day(5); DROP TABLE event_1');
@@ -218,6 +220,14 @@ describe.each([
     });
   });
 
+  it('restarts replication while a transaction with DDL is open', async () => {
+    const client = new Client(clusters.source.connection(nodeOf.source));
+    await client.connect();
+    await client.query('BEGIN; DROP TABLE public.log_6');
+    const restart = migration.startStream(pair, 'forward', { synchronous: false }, ctx);
+    await expect(restart.finally(() => client.end())).resolves.toBeUndefined();
+  });
+
   it('reports an entry that fails, and continues to replicate', async () => {
     await sql('destination', 'SET rollgate.migration = on; CREATE SEQUENCE taken');
     await asApp('source', 'CREATE INDEX taken ON log_5 (line); SELECT add_day(8)');
@@ -230,6 +240,8 @@ describe.each([
     const identities =
       "SELECT relname FROM pg_class WHERE relkind = 'r' AND oid >= 16384 AND relreplident <> 'd' ORDER BY 1";
     expect(await sql('source', identities)).toEqual(['full_1', 'full_2']);
+    for (const side of ['source', 'destination'] as const)
+      expect(await sql(side, "SELECT to_regrole('rollgate_apply')")).toEqual([null]);
     const roles = await sql(
       'destination',
       "SELECT rolname FROM pg_roles WHERE rolname ~ '^(admin|guest|renamed)'",

@@ -255,7 +255,7 @@ it('R-SAFE-2: a migration gives no extra privileges to a role that can create ob
   await step('plan', () => facet.inspect(pair, ctx));
   const impostors = await openImpostors('source');
   await step('prepare', () => steps.prepare(pair, ctx));
-  const cut = await step('export', () => facet.exportAt(pair, ctx));
+  const cut = await step('export', () => steps.exportAt(pair, ctx));
   await step('schema', async () => {
     const locker = await logIn('mallory', 'source');
     await locker.query('BEGIN; LOCK TABLE public.bait IN ACCESS EXCLUSIVE MODE');

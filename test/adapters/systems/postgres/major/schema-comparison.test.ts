@@ -226,13 +226,7 @@ const changes: readonly [change: string, undo: string, lines: readonly string[]]
     'DROP TABLE public.things',
     ['table public.things: only on target'],
   ],
-  [
-    'CREATE ROLE late',
-    'DROP ROLE late',
-    [
-      'role late: only on target (drop the role, or run CREATE ROLE … NOLOGIN on the source; rollgate enables the login when that cluster becomes active)',
-    ],
-  ],
+  ['CREATE ROLE late', 'DROP ROLE late', ['role late: only on target']],
   ['CREATE ROLE standby REPLICATION', 'DROP ROLE standby', []],
   ['ALTER ROLE app NOLOGIN', 'ALTER ROLE app LOGIN', []],
   [
@@ -243,9 +237,7 @@ const changes: readonly [change: string, undo: string, lines: readonly string[]]
   [
     "ALTER ROLE app PASSWORD 'other'",
     'ALTER ROLE app PASSWORD NULL',
-    [
-      'role app, password: differs between source and target (on the cluster with the old password, run ALTER ROLE … PASSWORD with the value of pg_authid.rolpassword from the other cluster)',
-    ],
+    ['role app, password: differs between source and target'],
   ],
   [
     'GRANT SET ON PARAMETER work_mem TO reader',

@@ -152,7 +152,7 @@ export const readLogins = async (clusters: CutoverPair, side: Side): Promise<Rec
     (
       await clusters.sql<{ name: string; login: boolean }>(
         side,
-        "SELECT rolname AS name, rolcanlogin AS login FROM pg_roles WHERE rolname !~ '^pg_' AND rolname NOT IN ('rollgate', 'replicator')",
+        "SELECT rolname AS name, rolcanlogin AS login FROM pg_roles WHERE rolname !~ '^pg_' AND rolname NOT IN ('rollgate', 'rollgate_apply', 'replicator')",
       )
     ).map((row) => [row.name, row.login]),
   );
