@@ -59,7 +59,9 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
     comparison: ['all clients', 'every replicated row matched on both clusters at finalization'],
     none: ['not verified', `whether ${source} accepted any writes between cutover and finalization`],
   } as const;
+  const unreplicated = `any changes on ${migration.destination} to large objects, unlogged tables, materialized views and extension tables, which are not replicated`;
   return [
+    ...(migration.targetLost ? [['lost', unreplicated] as const] : []),
     ...foreignWrites.map(
       ({ side, tables }) =>
         ['fence bypassed', `${migration[side]} accepted writes to ${tables.join(', ')}`] as const,

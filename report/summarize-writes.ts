@@ -11,7 +11,7 @@ import {
   type Validation,
   type WriteLedger,
 } from '../core/index.js';
-import { checkedIndexes } from '../core/kinds/major-upgrade/state.js';
+import { checkedIndexes, lostSide } from '../core/kinds/major-upgrade/state.js';
 import { betweenSteps, msBetween, type Span } from './format.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
@@ -176,6 +176,7 @@ export function summarizeMigration(state: RunState, asOf: string): MigrationSumm
     standby: migration.standby && { node: migration.standby.node, indexes: checkedIndexes(migration) },
     cuts: migration.validations.map(summarizeValidation),
     switches: migration.switches.map((s) => summarizeCutover(s, state, asOf)),
+    targetLost: lostSide(migration) === 'destination' || undefined,
     lossWindow: lossWindowOf(state),
     foreignWrites:
       migration.foreignWrites &&

@@ -180,7 +180,7 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_LOOSE_IDENTITY: {
     means:
-      'A table that replicates with `REPLICA IDENTITY FULL` has a column in which distinct values can compare as equal, such as 1.0 and 1.00. A replicated update or delete could affect the wrong row. This applies to `numeric` without a scale, `float`, `interval`, `jsonb` and `citext`.',
+      'A table that replicates with `REPLICA IDENTITY FULL` has a column in which distinct values can compare as equal, such as 1.0 and 1.00. A replicated update or delete could affect the wrong row. This applies to `numeric` without a scale, `interval`, `jsonb` and `citext`.',
     help: 'Use a primary key as the replica identity. If the table has no ambiguous rows, or they are never updated or deleted, you can acknowledge the risk instead.',
     accept: 'loose-identity',
   },

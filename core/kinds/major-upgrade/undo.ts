@@ -38,7 +38,7 @@ export function explainApproval(state: MigrationRunState): string | undefined {
   // This matches `cutover` and numbered steps such as `cutover/2`.
   if (!/^cutover(\/\d+)?$/.test(waiting.step)) return undefined;
   const lossless = observe.synchronousReverse
-    ? 'loses no acknowledged writes'
+    ? `loses no acknowledged writes. If ${destination} is lost, that guarantee covers only replicated tables`
     : `loses no acknowledged writes as long as ${destination} is available`;
   return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(maxValidationAgeMs)} old, it is repeated before the cutover.`;
 }

@@ -4,7 +4,7 @@ import { bypassDdlGuard } from '../server/objects.js';
 import { locatePrimary } from '../server/primary.js';
 import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { ddlGuard, exclusiveTransaction, readFact, writeFact } from './bookkeeping.js';
+import { ddlGuard, exclusiveTransaction, factTable, readFact, writeFact } from './bookkeeping.js';
 import { dropCopyRoles } from './copy-role.js';
 import { analyzedFact } from './copy-lane.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
@@ -37,11 +37,16 @@ import { readSnapshot } from './validation/row-hash.js';
 export const preData = 'pre-data';
 export const postData = 'post-data';
 
-/**
- * Keeps the user's event triggers from firing for the restore. The setting exists in PostgreSQL 17 and later.
- * A bitmap scan that validates a foreign key could run a user's index predicate as a superuser.
- */
-const settings = { event_triggers: 'off', enable_bitmapscan: 'off' };
+/** Keeps the event triggers of extensions from firing. The setting exists in PostgreSQL 17 and later. */
+const preDataSettings = { event_triggers: 'off' };
+
+const postDataSettings = {
+  // Unlike `event_triggers`, this leaves the DDL guard enabled. Index builds and ANALYZE run the owners'
+  // functions, which could otherwise replace code that has passed the preflight checks.
+  session_replication_role: 'replica',
+  // A bitmap scan that validates a foreign key could run a user's index predicate as a superuser.
+  enable_bitmapscan: 'off',
+};
 
 /**
  * Copies the roles, then restores the pre-data section in one transaction. The post-data section is dumped at
@@ -79,7 +84,7 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const extensions = await source.withClient(readExtensionOwners);
 
   const progress = { statement: 0, of: beforeCopy.length };
-  const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
+  const session = { name: 'schema', settings: preDataSettings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, (client) =>
     exclusiveTransaction(client, async () => {
       if (await isSchemaCopied(client)) return;
@@ -135,7 +140,7 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const destination = await locatePrimary(sessions, pair.destination);
   const { node } = destination;
   const progress = { statement: 0, of: 0, entry: '' };
-  const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
+  const session = { name: 'schema', settings: postDataSettings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, async (client) => {
     // An interrupted copy can leave its temporary login roles behind.
     await dropCopyRoles(client);
@@ -166,11 +171,10 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
 /** Runs `effect` unless `fact` records it as complete. It first waits for any concurrent attempt. */
 const runOnce = (client: Client, fact: string, effect: () => Promise<void>): Promise<void> =>
   exclusiveTransaction(client, async () => {
-    if ((await readFact(client, fact)) !== undefined) return;
-    // Before PostgreSQL 17, the session cannot disable event triggers, so it must bypass the DDL guard.
-    await client.query(bypassDdlGuard);
-    await effect();
-    await writeFact(client, fact, { at: new Date().toISOString() });
+    // The commit that records the final ANALYZE makes this one durable.
+    await client.query(`${bypassDdlGuard}; SET LOCAL synchronous_commit = off`);
+    const record = `INSERT INTO ${factTable} VALUES ($1, $2) ON CONFLICT (name) DO NOTHING RETURNING name`;
+    if (await yieldsRows(client, record, [fact, { at: new Date().toISOString() }])) await effect();
   });
 
 async function apply(client: Client, { sql, entry }: SchemaStatement, node: string): Promise<void> {

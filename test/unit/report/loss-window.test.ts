@@ -74,6 +74,14 @@ describe('R-PROOF-2: writes lost with the target cluster under an acknowledged r
     expect(summarize(run).migration?.lossWindow).toBeUndefined();
   });
 
+  test('reports data that is not replicated as lost, even with synchronous reverse replication', () => {
+    const run = lostRun({}, true);
+    const summary = summarize(run);
+    expect(Summary.parse(summary).migration?.targetLost).toBe(true);
+    for (const report of [renderText(summary), renderHtml(summary, run)]) expect(report).toContain('large objects');
+    expect(renderText(summarize(migratedRun()))).not.toContain('large objects');
+  });
+
   test('records the period and the loss in summary.json', () => {
     const summary = summarize(lostRun(lost));
     expect(Summary.parse(JSON.parse(JSON.stringify(summary)))).toMatchObject({

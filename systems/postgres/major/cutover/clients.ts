@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
+import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty, yieldsRows } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 import { shareLockSql } from '../ddl/journal.js';
@@ -60,13 +60,15 @@ export async function endEarlierClients(
     `SELECT now()::text AS at, ARRAY(${loggingIn}) AS pids`,
   );
   // The first branch terminates and lists the sessions that started before $1, in all databases if $3. The
-  // second lists the logins $2 that are still incomplete, so that a later poll can terminate them.
+  // second lists the logins $2 that are still incomplete, so that a later poll can terminate them. There
+  // are usually none, which avoids reading `pg_locks`, where the fence has a row for every table.
   const terminate = `
     SELECT ${describeSession}, pg_terminate_backend(a.pid) FROM pg_stat_activity a
      WHERE ${isClientSession} AND a.backend_start <= $1 AND ($3 OR a.datname = current_database())
     UNION ALL
     SELECT format('a login in progress (pid %s)', l.pid), false FROM (${loggingIn}) l
-     WHERE l.pid = ANY ($2) AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = l.pid AND a.usesysid IS NOT NULL)`;
+     WHERE cardinality($2::int[]) > 0 AND l.pid = ANY ($2)
+       AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = l.pid AND a.usesysid IS NOT NULL)`;
   const remaining = (): Promise<string[]> =>
     queryValues(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
   // Query twice: a login that completes between the reads of the two views appears in neither.
@@ -306,17 +308,17 @@ export async function waitForOldWriters(
  * https://www.postgresql.org/docs/17/routine-vacuuming.html#AUTOVACUUM
  */
 async function oldWriters(client: ClientBase, tables: readonly string[]): Promise<string[]> {
-  const { rows } = await client.query<{ who: string; yields: boolean; pid: number }>(
-    `SELECT DISTINCT a.pid, format('%s (pid %s)', coalesce(a.usename, a.backend_type), a.pid) AS who,
+  const query = `SELECT DISTINCT a.pid, format('%s (pid %s)', coalesce(a.usename, a.backend_type), a.pid) AS who,
             a.backend_type = 'autovacuum worker' AND a.query NOT LIKE '%to prevent wraparound%' AS yields
        FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
       WHERE l.locktype = 'relation' AND l.granted AND a.pid <> pg_backend_pid()
         AND l.database = ${currentDatabaseOid}
-        AND l.relation IN (SELECT to_regclass(name)::oid FROM unnest($1::text[]) AS name)
+        AND ($1::text[] IS NULL OR l.relation IN (SELECT to_regclass(name)::oid FROM unnest($1) AS name))
         AND ${blocksShareLock}
-        AND a.xact_start < clock_timestamp() - make_interval(secs => $2)`,
-    [tables, oldWriterMs / 1000],
-  );
+        AND a.xact_start < clock_timestamp() - make_interval(secs => ${oldWriterMs / 1000})`;
+  // Clients may be paused, so thousands of names are sent and looked up only if there is a candidate.
+  if (tables.length > 1000 && !(await yieldsRows(client, query, [null]))) return [];
+  const { rows } = await client.query<{ who: string; yields: boolean; pid: number }>(query, [tables]);
   const yielding = rows.filter((row) => row.yields).map((row) => row.pid);
   if (yielding.length > 0)
     await client.query('SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) AS pid', [yielding]);

@@ -24,8 +24,9 @@ import { privilegedCodeCheck } from './privileged-code.js';
  * waives it. The DDL guard is the set of event triggers that freezes the schema during the upgrade.
  */
 
-/** A FROM clause that joins the user's tables (`c`) with {@link called}. */
-const callers = `${userTables} JOIN called ON called.relation = c.oid`;
+/** A FROM clause that joins the user's tables and materialized views (`c`) with {@link called}. */
+const callers = `called JOIN pg_class c ON c.oid = called.relation AND c.relkind IN ('r', 'm') AND c.relpersistence <> 't'
+  JOIN pg_namespace n ON n.oid = c.relnamespace AND ${isUserSchema('n.nspname')}`;
 
 /**
  * Repeats the privilege escalation checks on the source, to catch objects created after planning. Call it

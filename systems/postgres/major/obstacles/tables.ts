@@ -77,7 +77,8 @@ export function tableChecks(
       }),
       [Math.max(majorOf(server), majorOf(destination)) >= 18],
     ),
-    // The subscriber changes the first row that compares as equal.
+    // The subscriber changes the first row that compares as equal. Floating-point columns are allowed, because
+    // only the sign of a zero could end up in the wrong row, which validation detects.
     // https://www.postgresql.org/docs/18/logical-replication-publication.html
     rowCheck<Column>(
       server,
@@ -86,7 +87,7 @@ export function tableChecks(
         WHERE EXISTS (SELECT FROM pg_collation l WHERE l.oid = a.attcollation AND NOT l.collisdeterministic)
            OR (NOT (a.atttypid = 'numeric'::regtype AND a.atttypmod >= 0) AND a.atttypid IN (
                  SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid
-                  WHERE t.typname IN ('numeric', 'float4', 'float8', 'interval', 'jsonb', 'citext'))) ORDER BY 1`,
+                  WHERE t.typname IN ('numeric', 'interval', 'jsonb', 'citext'))) ORDER BY 1`,
       (first, rows) => ({
         code: 'PG_LOOSE_IDENTITY',
         message: `tables that replicate with REPLICA IDENTITY FULL on ${label} have columns in which distinct values compare as equal (such as 1.0 and 1.00), so a replicated UPDATE or DELETE could affect the wrong row: ${listed(rows.map(withType))}`,

@@ -104,7 +104,7 @@ interface BlockerCase {
 const blockerCases: readonly BlockerCase[] = [
   {
     code: 'PG_LOOSE_IDENTITY',
-    make: 'CREATE TABLE prices (n numeric, m numeric(9, 2), t text); ALTER TABLE prices REPLICA IDENTITY FULL',
+    make: 'CREATE TABLE prices (n numeric, m numeric(9, 2), t text, x float8); ALTER TABLE prices REPLICA IDENTITY FULL',
     undo: 'DROP TABLE prices',
     told: ['public.prices.n (numeric);'],
     remedy: 'ALTER TABLE public.prices ADD PRIMARY KEY',
@@ -175,6 +175,14 @@ const blockerCases: readonly BlockerCase[] = [
     code: 'PG_SEARCH_PATH',
     make: "CREATE FUNCTION step(n int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT n + 1'; CREATE FUNCTION steps(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN public.step(n) + step(n); END'; CREATE TABLE walked (id int PRIMARY KEY, n int GENERATED ALWAYS AS (steps(id)) STORED, CHECK (step(id) > 0))",
     undo: 'DROP TABLE walked; DROP FUNCTION steps(int); DROP FUNCTION step(int)',
+    told: ['public.walked: public.steps(integer) (step);'],
+    remedy: 'ALTER FUNCTION public.steps(integer) SET search_path = …;',
+    acceptAs: 'search-path',
+  },
+  {
+    code: 'PG_SEARCH_PATH',
+    make: "CREATE FUNCTION step(n int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT n + 1'; CREATE FUNCTION steps(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN step(n); END'; CREATE MATERIALIZED VIEW walked AS SELECT 1 AS id WITH NO DATA; CREATE INDEX ON walked (steps(id))",
+    undo: 'DROP MATERIALIZED VIEW walked; DROP FUNCTION steps(int); DROP FUNCTION step(int)',
     told: ['public.walked: public.steps(integer) (step);'],
     remedy: 'ALTER FUNCTION public.steps(integer) SET search_path = …;',
     acceptAs: 'search-path',
