@@ -7,6 +7,7 @@ import {
   type PairTarget,
   RollgateError,
   type TableHash,
+  type TableRange,
   type Verdict,
 } from '../core/index.js';
 import { withoutAccepted } from '../core/kinds/major-upgrade/loss.js';
@@ -53,8 +54,12 @@ const verdict = (
   result: { verdict: Verdict; observed: string; required: string },
 ): GateVerdict => ({ name, ...result, at: new Date().toISOString() });
 
-/** Table names can be long, and a Temporal payload is limited to 2 MB. */
-const tablesPerPage = 1000;
+/** Temporal warns about a payload of 512 KB. Pages are large, because each one lists all tables again. */
+const pageBytes = 480_000;
+
+/** Returns the tables that consist of a single range. */
+const wholeTables = (ranges: readonly TableRange[]): string[] =>
+  ranges.filter(({ from, below }) => from === 0 && below === undefined).map(({ table }) => table);
 
 /** Creates the read-only activities that plan, monitor and validate a major upgrade. */
 export const createMigrationReading = (deps: ActivityDependencies) =>
@@ -68,7 +73,9 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 
     listTables: async ({ pair, side, direction, cut, from }, ctx) => {
       const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx, cut);
-      const next = from + tablesPerPage;
+      let next = from;
+      for (let bytes = 0; next < tables.length && bytes < pageBytes; next++)
+        bytes += Buffer.byteLength(JSON.stringify(tables[next]));
       return { tables: tables.slice(from, next), ...(next < tables.length && { next }) };
     },
 
@@ -79,12 +86,11 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       const sums = new Map<string, TableHash>(resumed.sums.map((s) => [s.table, s]));
       let { done } = resumed;
       const facet = facetOf(deps, pair);
+      // Heartbeats sent while hashing must preserve the progress from which a retry resumes.
+      const hashing = { ...ctx, heartbeat: () => ctx.heartbeat({ done, sums: [...sums.values()] }) };
+      const small = await facet.hashSmallTables?.(pair, cut, side, wholeTables(ranges.slice(done)), hashing);
       for (const range of ranges.slice(done)) {
-        const hash = await facet.hashRange(pair, cut, side, range, {
-          ...ctx,
-          // Heartbeats sent while hashing a range must preserve the progress from which a retry resumes.
-          heartbeat: () => ctx.heartbeat({ done, sums: [...sums.values()] }),
-        });
+        const hash = small?.get(range.table) ?? (await facet.hashRange(pair, cut, side, range, hashing));
         const before = sums.get(range.table);
         sums.set(range.table, {
           table: range.table,
@@ -218,8 +224,10 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
     ...reading(deps, {
       copyRanges: async ({ pair, cut, ranges }, ctx) => {
         const total = { rows: 0, bytes: 0 };
+        const small = await facet(pair).copySmallTables?.(pair, cut, wholeTables(ranges), ctx);
         for (const range of ranges) {
-          const { rows, bytes } = await facet(pair).copyRange(pair, cut, range, ctx);
+          const { rows, bytes } =
+            small?.get(range.table) ?? (await facet(pair).copyRange(pair, cut, range, ctx));
           total.rows += rows;
           total.bytes += bytes;
           ctx.heartbeat(total);

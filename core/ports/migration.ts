@@ -99,6 +99,16 @@ export interface MigrationFacet {
     ctx: EffectContext,
   ): Promise<{ readonly rows: number; readonly bytes: number }>;
   /**
+   * Copies several whole tables faster than `copyRange` would.
+   * @returns The sizes by table. The caller passes any table that is omitted to `copyRange`.
+   */
+  copySmallTables?(
+    pair: Pair,
+    cut: ExportCut,
+    tables: readonly string[],
+    ctx: EffectContext,
+  ): Promise<ReadonlyMap<string, { readonly rows: number; readonly bytes: number }>>;
+  /**
    * Creates keys, indexes, constraints, triggers and statistics, resuming at the statement that was
    * interrupted.
    */
@@ -146,6 +156,17 @@ export interface MigrationFacet {
    * @throws `CUT_LOST` if the cluster no longer has the snapshot.
    */
   hashRange(pair: Pair, cut: Cut, side: Side, range: TableRange, ctx: EffectContext): Promise<RangeHash>;
+  /**
+   * Hashes several whole tables faster than `hashRange` would.
+   * @returns The hashes by table. The caller passes any table that is omitted to `hashRange`.
+   */
+  hashSmallTables?(
+    pair: Pair,
+    cut: Cut,
+    side: Side,
+    tables: readonly string[],
+    ctx: EffectContext,
+  ): Promise<ReadonlyMap<string, RangeHash>>;
   /**
    * Returns up to `limit` rows of a table that differ between the clusters.
    * @throws `CUT_LOST`.

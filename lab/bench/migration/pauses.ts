@@ -35,7 +35,10 @@ export async function measurePauses(
   { cuts, switches }: { readonly cuts: number; readonly switches: number },
 ): Promise<Pauses> {
   const { client, artifacts, signal, say } = stage;
-  const run = await startRun(stage, pair, { probe: { writers, interval: `${intervalMs}ms` } });
+  const run = await startRun(stage, pair, {
+probe: { writers, interval: `${intervalMs}ms` },
+// A slow cutover must be measured instead of canceled.
+cutover: { maxWritePause: '10s' } });
   await run.untilWaiting();
   const validations: { from: number; to: number; pauseMs: number }[] = [];
   for (let i = 0; i < cuts; i++) {

@@ -1,3 +1,4 @@
+import { loadavg } from 'node:os';
 import { formatDurations, median } from '../figures.js';
 import { measurePauses, type Pauses } from './pauses.js';
 import { benchSettings, type Fill, onBenchStage } from './stage.js';
@@ -18,8 +19,12 @@ const createTables = (count: number): Fill => [
 /** Compares the write gaps of major upgrades with few and with many tables, each of which has a sequence. */
 export const benchManyTables = (signal: AbortSignal): Promise<void> =>
   onBenchStage(signal, async (stage) => {
-    const { tables, switches } = benchSettings(process.env);
-    const settings = { max_locks_per_transaction: String(64 + Math.ceil(tables / 10)) };
+    const { tables, switches } = benchSettings({ ROLLGATE_BENCH_SWITCHES: '3', ...process.env });
+    // Sample clusters have a quarter of PostgreSQL's default `shared_buffers`, and each sequence takes a page.
+    const settings = {
+      shared_buffers: '128MB',
+      max_locks_per_transaction: String(64 + Math.ceil(tables / 10)),
+    };
     const measure = async (name: string, count: number): Promise<Pauses> => {
       stage.say(`Creating ${count} tables`);
       const pauses = await stage.withPair(
@@ -28,7 +33,9 @@ export const benchManyTables = (signal: AbortSignal): Promise<void> =>
         (pair) => measurePauses(stage, pair, { cuts: 0, switches }),
         settings,
       );
-      console.log(`${count} tables, ${pauses.acknowledged} writes acknowledged, 0 lost`);
+      console.log(
+        `${count} tables, ${pauses.acknowledged} writes acknowledged, 0 lost, load average ${loadavg()[0]?.toFixed(1)}`,
+      );
       console.log(`  cutover write gap    ${formatDurations(pauses.cutovers)}`);
       console.log(`  rollback write gap   ${formatDurations(pauses.cutBacks)}`);
       return pauses;

@@ -37,7 +37,7 @@ export type CopySessions = Readonly<Record<Side, Client>>;
 type SideSettings = Readonly<Record<Side, Readonly<Record<string, string>>>>;
 
 /** Runs `body` with the sessions of a lane. `body` must not leave a transaction open. */
-type CopyLanes = <T>(
+export type CopyLanes = <T>(
   servers: Servers,
   /** The role whose privileges are used to write rows, or `undefined` for rollgate's superuser. */
   owner: string | undefined,

@@ -9,7 +9,7 @@ import { yieldsRows, queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { copiedTable, quotedName } from './bookkeeping.js';
 import { unprivilegedOwner } from './copy-role.js';
-import { type CopySessions, createCopyLanes, lockCopySnapshot } from './copy-lane.js';
+import { type CopyLanes, type CopySessions, createCopyLanes, lockCopySnapshot } from './copy-lane.js';
 import { requireExport, exportLostError } from './export.js';
 import { importSnapshot } from './held-snapshot.js';
 import { rangeScanSql, wasRewritten } from './pages.js';
@@ -51,6 +51,8 @@ const settings = {
   destination: { ...textSettings, row_security: 'on' },
 };
 
+export const createLanes = (): CopyLanes => createCopyLanes(settings);
+
 /**
  * Implements one step of the initial copy. It streams a range of table pages from the exported snapshot
  * (`cut`) to the target with COPY, and records the range in the same transaction, so that a retry is safe.
@@ -59,8 +61,7 @@ const settings = {
  * rows. Such a table is copied again in one piece. A truncated table is copied empty, and replication then
  * delivers the changes since the snapshot. https://www.postgresql.org/docs/17/mvcc-caveats.html
  */
-export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange'] {
-  const inLane = createCopyLanes(settings);
+export function createCopyRange(sessions: Sessions, inLane = createLanes()): MigrationFacet['copyRange'] {
   return async (pair, cut, range, ctx) => {
     if (![range.from, range.below ?? 0].every((page) => Number.isSafeInteger(page) && page >= 0)) {
       throw new RollgateError(
@@ -110,7 +111,7 @@ interface TableCopy extends CopySessions {
 }
 
 /** Starts the transaction that loads rows from the snapshot `cut`, with the user's triggers disabled. */
-async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
+export async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await destination.query('BEGIN READ WRITE');
   await destination.query("SET LOCAL session_replication_role = 'replica'");
   // Fails if the copy has restarted from a newer snapshot, and blocks such a restart until this commit.
@@ -154,6 +155,23 @@ async function transfer(
 ): Promise<CopySize> {
   // Replication drops the partition on the target too.
   if (!sourceTable) return { rows: 0, bytes: 0 };
+  const size = await streamRows(copy, sourceTable, range);
+  await recordCopied(copy.destination, [{ ...range, ...size }]);
+  return size;
+}
+
+export async function recordCopied(
+  destination: Client,
+  ranges: readonly (TableRange & CopySize)[],
+): Promise<void> {
+  await destination.query(
+    `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes)
+     SELECT * FROM json_to_recordset($1) r ("table" text, "from" bigint, below bigint, rows bigint, bytes bigint)`,
+    [JSON.stringify(ranges)],
+  );
+}
+
+export async function streamRows(copy: TableCopy, sourceTable: CopiedTable, range: TableRange): Promise<CopySize> {
   const { source, destination, targetTable, moved, ctx } = copy;
   const rows = await rangeScanSql(source, { ...range, table: sourceTable.name });
   // Both databases have the same encoding, so no conversion is needed.
@@ -178,17 +196,13 @@ async function transfer(
       'Check the target table for a trigger or rule that discards rows.',
     );
   }
-  await destination.query(
-    `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes) VALUES ($1, $2, $3, $4, $5)`,
-    [targetTable.name, range.from, range.below ?? null, moved.rows, moved.bytes],
-  );
   return { ...moved };
 }
 
-const beginRead = (source: Client, node: string, cut: ExportCut): Promise<void> =>
+export const beginRead = (source: Client, node: string, cut: ExportCut): Promise<void> =>
   importSnapshot(source, cut.snapshot.id, (cause) => exportLostError(node, cut, cause));
 
-interface CopySize {
+export interface CopySize {
   readonly rows: number;
   readonly bytes: number;
 }
@@ -234,28 +248,28 @@ interface CopiedTable {
   readonly encoding: string;
 }
 
-/**
- * Looks up a table. The name must equal the catalog's quoted name, which makes it safe to use in a statement.
- * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
- * @throws SYSTEM_REFUSED if the table does not exist
- */
-async function requireTable(
-  client: ClientBase,
-  name: string,
-  node: string,
-  currentName = name,
-): Promise<CopiedTable> {
-  const [row] = await queryRows<CopiedTable>(
+export async function describeTables(client: ClientBase, names: readonly string[]): Promise<CopiedTable[]> {
+  const rows = await queryRows<CopiedTable>(
     client,
     `SELECT ${quotedName()} AS name, current_setting('server_encoding') AS encoding,
             ARRAY(SELECT a.attname::text FROM pg_attribute a
                    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
                    ORDER BY a.attnum) AS columns
        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-      WHERE c.oid = to_regclass($1) AND c.relkind = 'r'`,
-    [currentName],
+      WHERE c.oid = ANY (ARRAY(SELECT to_regclass(unnest($1::text[]))::oid)) AND c.relkind = 'r' ORDER BY c.oid`,
+    [names],
   );
-  if (row?.name === name) return { ...row, columns: row.columns.map(escapeIdentifier) };
+  return rows.map((row) => ({ ...row, columns: row.columns.map(escapeIdentifier) }));
+}
+
+/**
+ * Looks up a table. The name must equal the catalog's quoted name, which makes it safe to use in a statement.
+ * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
+ * @throws SYSTEM_REFUSED if the table does not exist
+ */
+async function requireTable(client: ClientBase, name: string, node: string, currentName = name): Promise<CopiedTable> {
+  const [row] = await describeTables(client, [currentName]);
+  if (row?.name === name) return row;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `table ${name} does not exist on ${node}`,

@@ -20,7 +20,8 @@ import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
 import { isLegacyUpgrade, createBookkeeping } from './bookkeeping.js';
 import { createAccept } from './finalize.js';
-import { createCopyRange } from './copy.js';
+import { createCopyRange, createLanes } from './copy.js';
+import { createCopySmallTables, createHashSmallTables } from './small-tables.js';
 import { cutOver, observeOpenSides } from './cutover/cut-over.js';
 import { auditFence } from './cutover/fence-audit.js';
 import { fence } from './cutover/fence.js';
@@ -85,7 +86,9 @@ import { synchronizeActiveRoles } from './ddl/role-sync.js';
  */
 export function createMigration(sessions: Sessions, host?: HostLookup): MigrationFacet {
   const inspect = createInspect(sessions);
-  const copyRange = createCopyRange(sessions);
+  const lanes = createLanes();
+  const copyRange = createCopyRange(sessions, lanes);
+  const copySmallTables = createCopySmallTables(sessions, lanes);
   const walLimit = host && createWalLimit(host);
   const stream = createStream(sessions, walLimit);
   const recheck = createRecheck(sessions);
@@ -149,6 +152,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       }),
     finishSchema: (pair, ctx) => failOnFullDisk(pair, () => finishSchema(sessions, pair, ctx)),
     copyRange: (pair, cut, range, ctx) => failOnFullDisk(pair, () => copyRange(pair, cut, range, ctx)),
+    copySmallTables: (pair, ...rest) => failOnFullDisk(pair, () => copySmallTables(pair, ...rest)),
     ...stream,
     async startStream(pair, direction, options, ctx) {
       const servers = await pairPrimaries(sessions, pair);
@@ -175,6 +179,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     },
     ...createCut({ sessions }),
     hashRange: createHashRange({ sessions }),
+    hashSmallTables: createHashSmallTables(sessions),
     locate: createLocate({ sessions }),
     compareDefinitions: (pair, ctx) => lastingDifferences(sessions, pair, ctx, () => compare(pair, ctx)),
     fence: (...args) => fence(sessions, ...args),

@@ -206,7 +206,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
   it('keeps the run state small with thousands of tables', async () => {
     const model = new MigrationModel();
     for (let i = 0; i < 2500; i++)
-      model.copies.source.tables.set(`${'long'.repeat(15)}${i}`, { rows: new Map(), file: 1 });
+      model.copies.source.tables.set(`${'long'.repeat(48)}${i}`, { rows: new Map(), file: 1 });
     const state = await (await harness.migrate(model)).result();
     expectAccepted(model, state);
     expect(migrationIn(state)?.validations.map((v) => v.tables)).toEqual([2503, 2503, 2503]);

@@ -52,6 +52,25 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
     throw new RollgateError('SYSTEM_REFUSED', `database ${database} is not part of this upgrade`, remedy);
   }
 
+  /** Runs `body` once for each database with its tables, and merges the results under the given names. */
+  async function forTables<C extends { readonly additional?: readonly C[] }, T>(
+    pair: Pair,
+    cut: C,
+    names: readonly string[],
+    body: (database: Pair, part: C, tables: string[]) => Promise<ReadonlyMap<string, T>> | undefined,
+  ): Promise<Map<string, T>> {
+    const results = new Map<string, T>();
+    await inEach(pair, async (p, index) => {
+      const tables = names
+        .map((name) => splitTable(name).table)
+        .filter((table, i) => qualifiedTable(p, table) === names[i]);
+      if (tables.length === 0) return;
+      for (const [table, result] of (await body(p, partOf(cut, index), tables)) ?? [])
+        results.set(qualifiedTable(p, table), result);
+    });
+    return results;
+  }
+
   return {
     ...one,
     async prepare(pair, ctx, databases) {
@@ -95,6 +114,8 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
     },
     copyRange: (pair, cut, range, ctx) =>
       forTable(pair, cut, range.table, (p, part, table) => one.copyRange(p, part, { ...range, table }, ctx)),
+    copySmallTables: (pair, cut, names, ctx) =>
+      forTables(pair, cut, names, (p, part, tables) => one.copySmallTables?.(p, part, tables, ctx)),
     async finishSchema(pair, ctx) {
       await inEach(pair, (p) => one.finishSchema(p, ctx));
     },
@@ -132,6 +153,8 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
       forTable(pair, cut, range.table, (p, part, table) =>
         one.hashRange(p, part, side, { ...range, table }, ctx),
       ),
+    hashSmallTables: (pair, cut, side, names, ctx) =>
+      forTables(pair, cut, names, (p, part, tables) => one.hashSmallTables?.(p, part, side, tables, ctx)),
     locate: (pair, cut, name, options, ctx) =>
       forTable(pair, cut, name, async (p, part, table) =>
         (await one.locate(p, part, table, options, ctx)).map((mismatch) => ({ ...mismatch, table: name })),

@@ -53,20 +53,20 @@ const firstUnstableOid = 10_000;
  * because text search dictionaries change between versions.
  */
 export const readColumns = (client: ClientBase, table: string): Promise<TableColumn[]> =>
-  queryRows(
-    client,
-    `SELECT a.attname AS name, format_type(a.atttypid, -1) AS type,
-            bool_or(t.oid >= $2 OR t.typtype NOT IN ('b', 'r', 'm') OR t.typsend = 0 OR t.typname LIKE 'reg%')
+  queryRows(client, columnsQuery('$1'), [table]);
+
+/** @param table an SQL expression for the table's name */
+export const columnsQuery = (table: string): string =>
+  `SELECT a.attname AS name, format_type(a.atttypid, -1) AS type,
+            bool_or(t.oid >= ${firstUnstableOid} OR t.typtype NOT IN ('b', 'r', 'm') OR t.typsend = 0 OR t.typname LIKE 'reg%')
               AS "byText"
        FROM pg_attribute a
        JOIN pg_type own ON own.oid = a.atttypid
-       JOIN pg_type t ON t.oid = own.oid OR (own.typcategory = 'A' AND t.oid = own.typelem)
-      WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped
+       JOIN pg_type t ON t.oid = ANY (ARRAY[own.oid, CASE own.typcategory WHEN 'A' THEN own.typelem END])
+      WHERE a.attrelid = to_regclass(${table}) AND a.attnum > 0 AND NOT a.attisdropped
         AND NOT (a.attgenerated <> '' AND a.atttypid = 'tsvector'::regtype)
       GROUP BY a.attname, a.atttypid
-      ORDER BY a.attname`,
-    [table, firstUnstableOid],
-  );
+      ORDER BY a.attname`;
 
 /**
  * Returns SQL that prints a column with its type's output function. A cast to text could be user-defined, and
