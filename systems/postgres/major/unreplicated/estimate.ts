@@ -7,11 +7,12 @@ import { type UnreplicatedRelation, unreplicatedRelations } from './catalog.js';
 /*
  * Predicts how long the last pass of synchronize.ts pauses writes. A plan changes nothing and so cannot time a
  * pass. It applies fixed rates to the sizes, and the cutover times a real pass before it pauses any client.
+ * The rates come from the measurements in docs/performance.md.
  */
 
 /** The fixed time and round trips of a pass, of checking an unchanged relation, and of a copy. */
-const steps = { pass: [60, 20], check: [2, 1], copy: [50, 40] } as const;
-const scanBytesPerMs = 200_000;
+const steps = { pass: [70, 20], check: [3, 1], copy: [50, 40] } as const;
+const scanBytesPerMs = 100_000;
 const copyBytesPerMs = 10_000;
 const largeObjectsPerMs = 50;
 

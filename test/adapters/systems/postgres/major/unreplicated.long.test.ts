@@ -33,7 +33,7 @@ const schema = String.raw`
     PERFORM public.escalate(), pg_sleep(0.6) WHERE n = 600; PERFORM public.escalate();
     RETURN CASE n WHEN 666 THEN inet_server_port() ELSE n END;
   END $$;
-  CREATE TABLE note (id serial PRIMARY KEY, file oid); CREATE INDEX ON note (checked(id));
+  CREATE TABLE note (id serial PRIMARY KEY, file oid); CREATE INDEX ON note (checked(id)) WHERE id <= 2;
   INSERT INTO note (file) VALUES (lo_from_bytea(1, 'one')), (lo_from_bytea(2, repeat('two', 5000)::bytea));
   SELECT lo_create(3), lo_put(lo_create(4), 100000, 'sparse'), lo_truncate(lo_open(lo_create(4000000000), 131072), 8192);
   GRANT SELECT ON LARGE OBJECT 1 TO "Re ader" WITH GRANT OPTION; GRANT UPDATE ON LARGE OBJECT 2 TO PUBLIC;
