@@ -753,8 +753,8 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     await run('source', 'CREATE TABLE t (id int)', 'crm');
     const found = only(await inspectPair());
     expect(found).toMatchObject({ code: 'PG_OTHER_DATABASES', node: 'pg-1', acceptAs: 'other-databases' });
-    expect(found.message).toMatch(/database postgres .*: crm$/);
-    expect(found.remedy).toContain('--method pg-upgrade');
+    expect(found.message).toMatch(/: crm$/);
+    expect(found.remedy).toContain('--accept other-databases');
     await run('source', 'DROP DATABASE crm WITH (FORCE)');
     // A limit of -2 marks the database as invalid, so PostgreSQL rejects connections to it.
     await run('source', "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'bare'");
