@@ -167,11 +167,19 @@ it.each([
         }
         await cutPower(1);
         expect(await callPatroniApi(converted, 'config')).toHaveProperty('pause');
+        const memberWith = async (role: string) =>
+          (await sample.members()).find((m) => m.role === role)?.name;
         await expect
-          .poll(async () => (await sample.members()).find(({ role }) => role === 'leader')?.name, {
-            timeout: 240_000,
-          })
-          .toMatch(/n[23]/);
+          .poll(() => callPatroniApi(converted, 'config'), { interval: 500, timeout: 240_000 })
+          .not.toHaveProperty('pause');
+        await expect.poll(() => memberWith('leader'), { interval: 500 }).not.toBe('n1');
+        // Patroni records a synchronous standby only 2 seconds after selecting it.
+        if ((await sample.members()).every(({ role }) => role === 'replica'))
+          await onMachine(
+            machineOf(converted),
+            `patronictl -c ${file} failover --candidate ${converted} --force`,
+          );
+        await expect.poll(() => memberWith('leader'), { interval: 500 }).toMatch(/n[23]/);
         await boot(1);
         if (moment === 'after') await approve(context, 'accept');
       },

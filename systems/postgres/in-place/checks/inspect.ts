@@ -108,10 +108,6 @@ export async function inspectInPlace(
     const recommendation = recommendMethod(schemas, {
       additionalMs:
         (layout.mode === 'copy' ? totalDataBytes(sizes) / copyBytesPerMs : 0) + supervisorMs(cluster),
-      againstBlueGreen:
-        schemas.filter((s) => s.relations > 0 && s.database !== 'postgres').length > 1
-          ? 'blue/green migrates only one database'
-          : undefined,
     });
     return {
       from,
