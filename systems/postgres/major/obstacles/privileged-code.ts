@@ -82,7 +82,7 @@ const expressions = `${called}
      FROM runs r JOIN pg_class c ON c.oid = r.relation AND c.relpersistence <> 't'
     WHERE r.tree ~ 'funcid [0-9]{5}' AND r.classid <> 'pg_attrdef'::regclass
    UNION
-   SELECT pg_describe_object(tableoid, oid, 0), conbin::text FROM pg_constraint WHERE contypid <> 0 AND conbin IS NOT NULL
+   SELECT pg_describe_object(tableoid, oid, 0), conbin::text FROM pg_constraint WHERE contypid <> 0 AND conbin::text ~ 'funcid [0-9]{5}'
     ORDER BY 1`;
 
 const hasImplicitCalls = `(EXISTS (SELECT FROM ${untrustedOperators})
@@ -108,6 +108,7 @@ const routinesQuery = `
 
 async function findFoldedCalls({ client }: Inspected): Promise<Finding[]> {
   const trees = await queryRows<{ name: string; tree: string }>(client, expressions);
+  if (trees.length === 0) return [];
   const routines = new Map((await queryRows<Routine>(client, routinesQuery)).map((r) => [r.oid, r]));
   return trees.flatMap(({ name, tree }) =>
     [...new Set(foldedRoutines(tree, routines))].map(({ signature }) => ({

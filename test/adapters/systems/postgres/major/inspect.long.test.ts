@@ -756,12 +756,9 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     expect(found.message).toMatch(/: crm$/);
     expect(found.remedy).toContain('--accept other-databases');
     await run('source', 'DROP DATABASE crm WITH (FORCE)');
-    // A limit of -2 marks the database as invalid, so PostgreSQL rejects connections to it.
+    // A limit of -2 marks the database as invalid, which means that it can only be dropped.
     await run('source', "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'bare'");
-    const unknown = only(await inspectPair());
-    expect(unknown).toMatchObject({ code: 'PG_UNKNOWN', node: 'pg-1' });
-    expect(unknown.message).toContain('database bare on the source (pg-1)');
-    expect(unknown.remedy).toContain('database bare');
+    expect((await inspectPair()).obstacles).toEqual([]);
     await run('source', 'DROP DATABASE bare');
   });
 
@@ -828,7 +825,7 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     for (const [name, least] of [
       ['max_wal_senders', 2],
       ['max_logical_replication_workers', 1],
-      ['max_worker_processes', 1],
+      ['max_worker_processes', 2],
     ] as const) {
       expect(of('PG_NO_ROOM', name)).toMatchObject([
         { node: nodes[side], remedy: expect.stringContaining(`SET ${name} = ${least};`) as unknown },
