@@ -41,12 +41,13 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
   };
 
   return {
-    inspect: () => {
+    inspect: (_pair, _ctx, options) => {
       model.onCall('inspect');
       return Promise.resolve({
         versions: { source: '17.10', destination: '18.4' },
         obstacles: model.obstacles,
         tables: sizesOf(source),
+        ...(options?.allDatabases && { databases: model.databases }),
         sequences: 1,
         residue: { source: copies.residue('source'), destination: copies.residue('destination') },
         observedAt: at(),
@@ -68,7 +69,8 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       },
     }),
 
-    prepare: async () => {
+    prepare: async (_pair, _ctx, databases) => {
+      model.preparedDatabases = databases;
       if (source.bookkeeping && source.guard && destination.bookkeeping) return;
       await model.effect('prepare', () => {
         source.bookkeeping = source.guard = destination.bookkeeping = true;

@@ -17,6 +17,9 @@ export class MigrationModel {
     source: new Model('17.10', ['a1', 'a2']),
     destination: new Model('18.4', ['b1', 'b2']),
   };
+  /** The additional databases of the source, and those that the run has selected. */
+  readonly databases: string[] = [];
+  preparedDatabases: readonly string[] | undefined;
   /** The operations that changed either cluster, in order, such as `fence source`. */
   readonly effects: string[] = [];
   obstacles: Obstacle[] = [];

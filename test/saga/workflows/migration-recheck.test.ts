@@ -329,3 +329,14 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
 
 const clock = (inMinutes: number): string =>
   new Date(Date.now() + inMinutes * 60_000).toISOString().slice(11, 16);
+
+it.concurrent.each([
+  [[], ['wiki']],
+  [['other-databases'], undefined],
+])('with the acknowledged risks %j, migrates the additional databases %j', async (accept, expected) => {
+  const model = new MigrationModel();
+  model.databases.push('wiki');
+  const run = await harness.migrate(model, { accept });
+  expectAccepted(model, await run.result());
+  expect(model.preparedDatabases).toEqual(expected);
+});

@@ -136,3 +136,11 @@ test('R-MIG-2: allows synchronous reverse replication only if synchronous_mode i
   await expect(ask(false)).resolves.toMatchObject({ node: 'p1' });
   await expect(ask(true)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
 });
+
+test('R-MIG-5: adds the slots of every database to ignore_slots, and removes them all', async () => {
+  const { shared, facet } = underPatroni({ settings: { ignore_slots: [theirs] } });
+  await facet.prepare(pair, ctx, ['wiki', 'billing']);
+  expect(new Set((await facet.inspect(pair, ctx)).residue.destination).size).toBe(9);
+  await facet.discard(pair, ctx);
+  expect(shared['ignore_slots']).toEqual([theirs]);
+});
