@@ -78,9 +78,10 @@ const layers = {
 const postgresLayers = {
   server: [],
   upgrade: ['server'],
-  major: ['server', 'clone', 'scratch/blue-green.ts'],
+  cdc: ['server', 'major'],
+  major: ['server', 'cdc', 'clone', 'scratch/blue-green.ts'],
   clone: ['server', 'upgrade'],
-  standby: ['server', 'upgrade', 'clone', 'growth', 'major', 'scratch/blue-green.ts'],
+  standby: ['server', 'upgrade', 'clone', 'growth', 'major', 'cdc', 'scratch/blue-green.ts'],
 };
 
 /** Converts a table of allowed imports below `root` into zones for `import-x/no-restricted-paths`. */
