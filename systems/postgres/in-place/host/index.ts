@@ -2,7 +2,7 @@
 
 export { checkHosts } from './check.js';
 export { checkConfiguration, copyConfiguration } from './configuration.js';
-export { type HostDeps, upgradedCluster } from './definition.js';
+export { upgradedCluster } from './definition.js';
 export { installNewVersion } from './install.js';
 export { locateNode, type UpgradeNode } from './locate.js';
 export { discardHost, startAtBoot, switchToNew, switchToOld } from './switch.js';

@@ -16,7 +16,6 @@ import {
   checkHosts,
   copyConfiguration,
   discardHost,
-  type HostDeps,
   installNewVersion,
   locateNode,
   startAtBoot,
@@ -25,6 +24,7 @@ import {
 } from '../../../../../systems/postgres/in-place/host/index.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 import { createStubHost, type StubHost } from '../../../../support/machines/stub-host.js';
+import type { HostDeps } from '../../../../../systems/postgres/in-place/host/definition.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
