@@ -395,7 +395,7 @@ test('R-ROUTE-2: read entries stay paused until writes resume and their load bal
   const files = readdirSync(join(stub.directory, 'home'), { recursive: true, encoding: 'utf8' });
   const watchdog = `home/${files.find((file) => file.endsWith('-reads')) ?? ''}`;
   stub.write(watchdog, '0\n');
-  await until('the watchdog waits for the writes', () => Promise.resolve(exists('slept.0.5')));
+  await until('the watchdog waits for the writes', () => Promise.resolve(exists('slept.0.25')));
   for (const name of ['p1', 'p2']) rmSync(join(stub.directory, name, 'paused.app'));
   await until('the watchdog waits for the load balancer', () => Promise.resolve(exists('slept.0.3')));
   expect(arePaused()).toEqual([true, true]);
