@@ -251,9 +251,12 @@ const Migration = z.strictObject({
     .describe(
       'How rollgate verified at finalization that the source had no client writes that were missing on the target. Omitted if this was not verified.',
     ),
-  targetLost: z.literal(true).optional().describe(
-    'Set if the target cluster was declared lost. Its changes to data that is not replicated, such as large objects, are lost even with synchronous reverse replication.',
-  ),
+  targetLost: z
+    .literal(true)
+    .optional()
+    .describe(
+      'Set if the target cluster was declared lost. Its changes to data that is not replicated, such as large objects, are lost even with synchronous reverse replication.',
+    ),
   lossWindow: LossWindow.optional().describe(
     'The period in which writes to replicated tables may have been lost. Omitted if the target cluster was not lost, or if reverse replication was synchronous.',
   ),

@@ -36,9 +36,10 @@ export async function measurePauses(
 ): Promise<Pauses> {
   const { client, artifacts, signal, say } = stage;
   const run = await startRun(stage, pair, {
-probe: { writers, interval: `${intervalMs}ms` },
-// A slow cutover must be measured instead of canceled.
-cutover: { maxWritePause: '10s' } });
+    probe: { writers, interval: `${intervalMs}ms` },
+    // A slow cutover must be measured instead of canceled.
+    cutover: { maxWritePause: '10s' },
+  });
   await run.untilWaiting();
   const validations: { from: number; to: number; pauseMs: number }[] = [];
   for (let i = 0; i < cuts; i++) {

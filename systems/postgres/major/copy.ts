@@ -171,7 +171,11 @@ export async function recordCopied(
   );
 }
 
-export async function streamRows(copy: TableCopy, sourceTable: CopiedTable, range: TableRange): Promise<CopySize> {
+export async function streamRows(
+  copy: TableCopy,
+  sourceTable: CopiedTable,
+  range: TableRange,
+): Promise<CopySize> {
   const { source, destination, targetTable, moved, ctx } = copy;
   const rows = await rangeScanSql(source, { ...range, table: sourceTable.name });
   // Both databases have the same encoding, so no conversion is needed.
@@ -267,7 +271,12 @@ export async function describeTables(client: ClientBase, names: readonly string[
  * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
  * @throws SYSTEM_REFUSED if the table does not exist
  */
-async function requireTable(client: ClientBase, name: string, node: string, currentName = name): Promise<CopiedTable> {
+async function requireTable(
+  client: ClientBase,
+  name: string,
+  node: string,
+  currentName = name,
+): Promise<CopiedTable> {
   const [row] = await describeTables(client, [currentName]);
   if (row?.name === name) return row;
   throw new RollgateError(

@@ -1,4 +1,4 @@
-import type { ClientBase, QueryResult } from 'pg';
+import type { ClientBase } from 'pg';
 import type { MigrationFacet } from '../../../core/index.js';
 import { locatePrimary } from '../server/primary.js';
 import { hasSqlState, queryRows, queryValues } from '../server/query.js';
@@ -63,8 +63,9 @@ export const createHashSmallTables =
           `SELECT ${client.escapeLiteral(table)} AS table, count(*)::int AS rows,
                   coalesce(sum(${rowHash(columns)}), 0)::text AS sum FROM ONLY ${table} t`,
       );
-      const results: QueryResult<{ table: string; rows: number; sum: string }>[] = [
-        await client.query(queries.join('; ')),
+      // For several statements, the driver returns an array of results.
+      const results = [
+        await client.query<{ table: string; rows: number; sum: string }>(queries.join('; ')),
       ].flat();
       return new Map(results.flatMap(({ rows }) => rows).map(({ table, ...hash }) => [table, hash]));
     });
@@ -100,7 +101,7 @@ export const createCopySmallTables =
           const copy = {
             source,
             destination,
-            
+
             targetTable: table,
             moved: { rows: 0, bytes: 0 },
             ctx,

@@ -78,7 +78,8 @@ describe('R-PROOF-2: writes lost with the target cluster under an acknowledged r
     const run = lostRun({}, true);
     const summary = summarize(run);
     expect(Summary.parse(summary).migration?.targetLost).toBe(true);
-    for (const report of [renderText(summary), renderHtml(summary, run)]) expect(report).toContain('large objects');
+    for (const report of [renderText(summary), renderHtml(summary, run)])
+      expect(report).toContain('large objects');
     expect(renderText(summarize(migratedRun()))).not.toContain('large objects');
   });
 

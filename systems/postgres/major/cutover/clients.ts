@@ -1,7 +1,13 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty, yieldsRows } from '../../server/query.js';
+import {
+  queryValues,
+  currentDatabaseOid,
+  hasSqlState,
+  pollUntilEmpty,
+  yieldsRows,
+} from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 import { shareLockSql } from '../ddl/journal.js';

@@ -68,7 +68,7 @@ export async function whileDdlPaused(
   const deadline = Date.now() + lockRetryMs;
   for (;;) {
     try {
-      return await transaction(client, async () => {
+      await transaction(client, async () => {
         await client.query(
           `SET LOCAL lock_timeout = '500ms'; SET LOCAL deadlock_timeout = '50ms'; ${bypassDdlGuard}`,
         );
@@ -78,6 +78,7 @@ export async function whileDdlPaused(
           );
         await body();
       });
+      return;
     } catch (error) {
       if (!hasSqlState(error, 'lock_not_available', 'deadlock_detected')) throw error;
       if (Date.now() >= deadline) {
