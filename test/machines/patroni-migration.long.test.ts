@@ -1,3 +1,4 @@
+import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { combinedCluster } from '../../activities/cutover-clients.js';
 import {
@@ -13,16 +14,31 @@ import { createRouters } from '../../registry/routers.js';
 import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';
 import { expectNoClientErrors } from './routers.js';
 import { runLog } from './upgrade.js';
+import { machineAddress, onMachine } from '../../lab/machines/machine.js';
+import { pooler, routerMachine } from '../../lab/patroni/routers.js';
 
 it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again between Patroni clusters without client errors', async () => {
   const { fired } = await migrateUnderPatroni({
     migration: { cutover: { approval: false, maxWritePause: '10s' } },
     // The worker dies while clients are paused and both clusters are fenced.
     faults: [{ activity: 'fenceSide', nth: 1, at: 'after' }],
+    async before(source) {
+      const admin = await source.connect('n1');
+      await admin.query('CREATE DATABASE wiki OWNER app');
+      await admin.end();
+      await onMachine(
+        routerMachine,
+        `echo 'wiki = host=${machineAddress(1)}' >> /etc/pgbouncer/databases.ini
+         psql -h ${machineAddress(1)} -U app wiki -c 'CREATE TABLE page (id serial PRIMARY KEY)'`,
+      );
+      return ['wiki'];
+    },
     during: async (context) => {
       const { handle } = context;
       const asksFor = async (step: string): Promise<{ by: string; planHash: string | undefined }> => {
         const { plan } = await context.until(`it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
+        expect(plan?.databases).toEqual(['wiki']);
+        await addPage();
         return { by: 'the test', planHash: plan?.hash };
       };
       await asksFor('accept');
@@ -35,6 +51,7 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again betwe
       expect(outcomeOf(state), runLog(state)).toBe('completed');
       const moves = migrationIn(state)?.switches.map((s) => s.direction);
       expect(moves).toEqual(['forward', 'back', 'forward']);
+      expect(await addPage()).toBe(4);
       // A worker that froze during the failback would route clients to the source, which no longer appears
       // fenced.
       const { both, release } = routerOf(context);
@@ -44,6 +61,14 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again betwe
   });
   expect(fired).toHaveLength(1);
 });
+
+/** Writes to an additional database through PgBouncer, and returns its number of rows. */
+async function addPage(): Promise<number | null> {
+  const client = new Client({ ...pooler, database: 'wiki' });
+  await client.connect();
+  await client.query('INSERT INTO page DEFAULT VALUES');
+  return (await client.query('SELECT FROM page').finally(() => client.end())).rowCount;
+}
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'vanished' };
 

@@ -18,6 +18,8 @@ export type PairContext = ScenarioContext<PatroniCluster> & {
 interface Steps {
   readonly migration?: Record<string, unknown>;
   readonly faults?: readonly PlannedFault[];
+  /** Changes the source before the run, and returns the PgBouncer entries that it has added. */
+  readonly before?: (source: PatroniCluster) => Promise<readonly string[]>;
   readonly during: (context: PairContext) => Promise<void>;
   readonly after: (context: PairContext, result: ScenarioResult) => Promise<void>;
 }
@@ -32,6 +34,7 @@ const foreignSlots = [{ name: 'theirs', type: 'logical' }];
 export async function migrateUnderPatroni({
   migration,
   faults,
+  before,
   during,
   after,
 }: Steps): Promise<ScenarioResult> {
@@ -72,12 +75,14 @@ export async function migrateUnderPatroni({
       {
         faults: faults ?? [],
         workers: 2,
-        before: async ({ cluster }) => {
+        before: async (source) => {
+          const { cluster } = source;
+          const writes = [...pgbouncer.writes, ...((await before?.(source)) ?? [])];
           await callPatroniApi('n1', 'config', { ignore_slots: foreignSlots });
           await bypassHaproxy();
           if (pair) pair = { ...pair, clients: await startClients({ ...lightLoad, readers: 0 }) };
           const settings = { ...cluster.settings, database: 'app', pgDump: await samplePgDump() };
-          return { ...cluster, settings, routing: pgbouncer };
+          return { ...cluster, settings, routing: { ...pgbouncer, writes } };
         },
         during: (context) => during(Object.assign(context, both())),
         after: async (context, result) => {
