@@ -2,10 +2,8 @@ import { RollgateError } from '../../../core/index.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
 import { changeHost, runForLines } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
-import { ifReachable } from '../server/primary.js';
 import { requireIdentity } from '../upgrade/switchover/control-file.js';
 import { discardHost, locateNode, startAtBoot } from './host/index.js';
-import { withUngatedClient } from './login-gate.js';
 import { open } from './open.js';
 import { rebuildNodes } from './rebuild.js';
 import { analyzeDuring } from './refresh.js';
@@ -26,7 +24,7 @@ import {
   type Upgrade,
 } from './state.js';
 import type { Version } from './supervisor.js';
-import { resumeFailover } from './takeover.js';
+import { permitFailover, resumeFailover } from './takeover.js';
 
 /* The steps of an in-place upgrade after clients have resumed on either version. */
 
@@ -52,16 +50,6 @@ export async function restoreRedundancy(upgrade: Upgrade): Promise<void> {
   const others = nodeIds(upgrade).filter((id) => !converted.includes(id) && id !== layout.spare);
   const [running, pending] = [await readStates(upgrade, converted), await readStates(upgrade, others)];
   await analyzeDuring(upgrade, () => rebuildNodes(upgrade, 'new', running, pending));
-}
-
-/** Lets the supervisor replace a lost primary. It starts replicas only after the decision, so a running one proves it. */
-async function permitFailover(upgrade: Upgrade): Promise<void> {
-  if (!upgrade.supervisor.logsInAtStart) return;
-  for (const node of await readStates(upgrade, [...upgrade.job.layout.replicas])) {
-    const server = { id: node.id, systemId: node.converted ?? '' };
-    if (await ifReachable(withUngatedClient(upgrade, server, () => Promise.resolve(true))))
-      return resumeFailover(upgrade, 'new', [node]);
-  }
 }
 
 export async function finalize(upgrade: Upgrade): Promise<FollowUp[]> {

@@ -7,7 +7,16 @@ import { yieldsRows } from '../server/query.js';
 import { convert, startNewVersion } from './convert.js';
 import { gateAdmitsReplicas, gateName, withUngatedClient } from './login-gate.js';
 import { findPrimary, requireStreaming } from './replication.js';
-import { type NodeState, onAvailable, outOfOrder, requireState, scriptNamed, type Upgrade } from './state.js';
+import {
+  isHostUnreachable,
+  type NodeState,
+  onAvailable,
+  outOfOrder,
+  readStates,
+  requireState,
+  scriptNamed,
+  type Upgrade,
+} from './state.js';
 import { vetoTakeover } from './takeover.js';
 
 const openScript = scriptNamed('open');
@@ -16,7 +25,8 @@ const openScript = scriptNamed('open');
 export async function open(upgrade: Upgrade): Promise<void> {
   const { deps, job, clusters, supervisor, ctx } = upgrade;
   const { layout } = job;
-  const primary = await requireState(upgrade, layout.primary);
+  const primary = await stateUnlessReplaced(upgrade);
+  if (!primary) return;
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
   if (primary.resumed) return;
   if (!primary.verified) {
@@ -49,6 +59,20 @@ export async function open(upgrade: Upgrade): Promise<void> {
     await start([id]);
     await requireStreaming(upgrade, primary.record, [id]);
   });
+}
+
+/** Returns the primary's state, or `undefined` if its host is lost and a converted replica has taken over. */
+async function stateUnlessReplaced(upgrade: Upgrade): Promise<NodeState | undefined> {
+  const { primary, replicas } = upgrade.job.layout;
+  try {
+    return await requireState(upgrade, primary);
+  } catch (error) {
+    if (!isHostUnreachable(error)) throw error;
+    const states = await readStates(upgrade, [...replicas]);
+    const mayFailOver = states.some((node) => node.resumed && node.decision !== 'rollback');
+    if (mayFailOver && (await findPrimary(upgrade, replicas)) !== undefined) return undefined;
+    throw error;
+  }
 }
 
 async function stopIfWorkersAreDisabled(upgrade: Upgrade, { id, decision }: NodeState): Promise<void> {

@@ -22,7 +22,14 @@ import {
   scriptNamed,
   type Upgrade,
 } from './state.js';
-import { abandonBeforeFence, readSpare, requestTakeover, resumeFailover, vetoTakeover } from './takeover.js';
+import {
+  abandonBeforeFence,
+  permitFailover,
+  readSpare,
+  requestTakeover,
+  resumeFailover,
+  vetoTakeover,
+} from './takeover.js';
 
 const decideScript = scriptNamed('decide-rollback');
 const withdrawScript = scriptNamed('withdraw');
@@ -92,6 +99,7 @@ async function reachPrimary(upgrade: Upgrade): Promise<NodeState | undefined | '
     } catch (error) {
       if (!isHostUnreachable(error)) throw error;
       const spare = await readSpare(upgrade);
+      if (!spare?.promoted && (await permitFailover(upgrade))) return undefined;
       if (!spare?.proven) {
         if (await abandonBeforeFence(upgrade)) return undefined;
         throw error;

@@ -1,4 +1,6 @@
+import { ifReachable } from '../server/primary.js';
 import { exactReplicas } from './fence.js';
+import { withUngatedClient } from './login-gate.js';
 import {
   allFinished,
   hostOf,
@@ -76,4 +78,20 @@ export async function abandonBeforeFence(upgrade: Upgrade): Promise<boolean> {
   if (!decided.every(isUnfenced)) return false;
   await resumeFailover(upgrade, 'old', decided);
   return true;
+}
+
+/**
+ * Lets the supervisor replace a lost primary of the new version, and returns whether it did. The supervisor starts
+ * converted replicas only after the decision to open that version, so a running one proves the decision.
+ */
+export async function permitFailover(upgrade: Upgrade): Promise<boolean> {
+  if (!upgrade.supervisor.logsInAtStart) return false;
+  for (const node of await readStates(upgrade, [...upgrade.job.layout.replicas])) {
+    if (!node.exposed || node.decision === 'rollback') continue;
+    const server = { id: node.id, systemId: node.converted ?? '' };
+    if (!(await ifReachable(withUngatedClient(upgrade, server, () => Promise.resolve(true))))) continue;
+    await resumeFailover(upgrade, 'new', [node]);
+    return true;
+  }
+  return false;
 }
