@@ -14,6 +14,7 @@ import {
   slotOf,
   slotSync,
 } from './switchover-slots.js';
+import { DataDirectory } from '../../data-directory.js';
 
 /*
  * Configures a node to stream from an upstream node, through SQL if it is running and through its files if it
@@ -237,8 +238,11 @@ async function readOfflineSettings(
   // directory and cannot be checked here.
   if (main && ![text, main.toString('utf8')].some((file) => maySet.test(file))) return settings;
   const { args, ...binary } = await findServerBinary({ host: hostOf, launch }, cluster, node, ctx);
+  // A service can name the data directory in `PGDATA`, which `postmaster.opts` does not record.
+  const dataDir = args.includes('-D') ? undefined : DataDirectory.parse(nodeSpec(cluster, node).host);
+  const location = dataDir === undefined ? [] : ['-D', dataDir];
   for (const name of names) {
-    const tool = { ...binary, args: [...args, '-C', name], timeoutMs: 10_000 };
+    const tool = { ...binary, args: [...location, ...args, '-C', name], timeoutMs: 10_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code !== 0) {
       throw new RollgateError(
