@@ -15,6 +15,7 @@ import { probeLayout } from '../../../probe/files.js';
 import { createProbeRunner } from '../../../probe/runner.js';
 import { latestSession } from '../../../probe/sessions.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
+import { untilProgress } from '../../support/probe/progress.js';
 
 const dist = process.env['ROLLGATE_DIST'] ?? inCheckout('dist');
 const options = { writers: 8, interval: 5, timeout: 5000 };
@@ -61,14 +62,14 @@ async function query<T extends object>(sql: string): Promise<T[]> {
 
 test('R-PROOF-2: eight writers lose and duplicate no keys when the probe is killed and restarted', async () => {
   await start();
-  await sleep(1500);
+  await untilProgress(ledger, 100);
   const first = await pid();
   process.kill(first, 'SIGKILL');
   while (await inspectProcess(first)) await sleep(10);
   await sleep(500);
   await start();
   expect(await pid()).not.toBe(first);
-  await sleep(1500);
+  await untilProgress(ledger, 100);
   expect((await ledger()).lost).toBe(0);
   await probe().stop(runId, ctx);
 
@@ -85,7 +86,9 @@ test('R-PROOF-2: eight writers lose and duplicate no keys when the probe is kill
 
 test('R-PROOF-2 control: reports the key of each acknowledged row that is missing', async () => {
   await start();
-  await sleep(500);
+  await expect
+    .poll(() => query('SELECT FROM rollgate.ledger WHERE writer = 3 AND seq > 4 LIMIT 1'))
+    .toHaveLength(1);
   await probe().stop(runId, ctx);
   expect((await ledger()).lost).toBe(0);
   await query('DELETE FROM rollgate.ledger WHERE writer = 3 AND seq IN (1, 4)');
@@ -94,7 +97,7 @@ test('R-PROOF-2 control: reports the key of each acknowledged row that is missin
 
 test('R-PROOF-2: a two-second primary outage shows as a write gap of at least two seconds', async () => {
   await start();
-  await sleep(500);
+  await untilProgress(ledger, 10);
   const node = nodeSpec(sample.cluster, 'pg-1');
   await host(node).lifecycle.stop(sampleLaunch(node), { timeoutMs: 20_000, pollMs: 10 }, ctx);
   await sleep(2000);

@@ -12,6 +12,7 @@ import { createHistoryChecker } from '../../../probe/history-checker.js';
 import { createProbeRunner } from '../../../probe/runner.js';
 import { latestSession } from '../../../probe/sessions.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
+import { untilProgress } from '../../support/probe/progress.js';
 
 const options = { writers: 8, interval: 2, timeout: 500 };
 const ctx: EffectContext = { runId, signal: new AbortController().signal, heartbeat: () => undefined };
@@ -71,7 +72,7 @@ async function kill(): Promise<void> {
 
 test('R-PROOF-2: the reader journals each register in turn, and the history is linearizable', async () => {
   await start();
-  await sleep(500);
+  await untilProgress(ledger, 60);
   await stop();
   const result = await ledger();
   expect(result).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable', registers: 3 } });
@@ -85,14 +86,14 @@ test('R-PROOF-2: the reader journals each register in turn, and the history is l
 test('R-SAGA-1: the history stays linearizable across probe restarts and outages', async () => {
   await start();
   for (let round = 0; round < 2; round++) {
-    await sleep(200);
+    await untilProgress(ledger, 20);
     await kill();
     await start();
     await create('outage');
     await sleep(100);
     await remove('outage');
   }
-  await sleep(200);
+  await untilProgress(ledger, 20);
   await stop();
   expect(await ledger()).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
 });
@@ -108,11 +109,11 @@ test('R-PROOF-2 control: both checks detect lost acknowledged writes in 10 of 10
   let found = 0;
   for (let round = 0; round < 10; round++) {
     await start();
-    await sleep(100);
+    await untilProgress(ledger, 10);
     const before = await ledger();
     expect(before).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
     await create('drop');
-    await sleep(150);
+    await untilProgress(ledger, 20);
     await remove('drop');
     await stop();
     const result = await ledger();
@@ -125,9 +126,9 @@ test('R-PROOF-2 control: both checks detect lost acknowledged writes in 10 of 10
 
 test('R-PROOF-2 control: detects stale reads although no write is lost', async () => {
   await start();
-  await sleep(200);
+  await untilProgress(ledger, 20);
   await create('stale');
-  await sleep(200);
+  await untilProgress(ledger, 20);
   await stop();
   const result = await ledger();
   expect(result).toMatchObject({ lost: 0, linearizability: { verdict: 'violated' } });

@@ -101,7 +101,9 @@ test('R-PROOF-2: reports write outcomes correctly during repeated leadership tra
       outcomes.push({ writer, seq, kind: outcome.kind, reason });
     }
   });
+  const acknowledged = () => outcomes.filter((o) => o.kind === 'acknowledged').length;
   for (let i = 0; i < 6; i++) {
+    await expect.poll(acknowledged).toBeGreaterThan(acknowledged() + 10);
     const from = await sample.leader();
     const { term } = await sample.status(from);
     const candidates = followersOf(sample, from);
@@ -122,8 +124,7 @@ test('R-PROOF-2: reports write outcomes correctly during repeated leadership tra
     return (o.kind === 'acknowledged' && !there) || (o.kind === 'refused' && there);
   });
   expect(wrong).toEqual([]);
-  expect(outcomes.filter((o) => o.kind === 'acknowledged').length).toBeGreaterThan(50);
-}, 60_000);
+});
 
 test('R-PROOF-2: a write sent without a quorum has an unknown outcome', async () => {
   const leader = await sample.leader();
