@@ -7,7 +7,7 @@ import {
   type RunSpec,
 } from '../core/index.js';
 import { controlText, startText } from '../core/policy/signed-text.js';
-import { restrictedActions, type Starter, stepActions } from '../core/policy/state.js';
+import { isRestricted, type Starter, stepActions } from '../core/policy/state.js';
 import { awaitedWindow, currentFailure, awaitedApproval } from '../core/run/status.js';
 import { requestIdsOf } from '../temporal/runs.js';
 import { signText } from '../util/ssh-signature.js';
@@ -69,7 +69,7 @@ export async function withSignature(
   keyFile: string | undefined,
 ): Promise<ControlInput> {
   if (keyFile === undefined) return input;
-  if (restrictedActions.includes(action)) return signControl(run, action, input, keyFile);
+  if (isRestricted(action, input)) return signControl(run, action, input, keyFile);
   if (!optionallySigned.includes(action)) return input;
   return signControl(run, action, input, keyFile).catch((error: unknown) => {
     process.emitWarning(`Sending "${action}" without a signature: ${messageOf(error)}`);

@@ -56,12 +56,13 @@ export function validationInput(
       'Run the validation after the upgrade reaches the "validating-cutover" phase and before you finalize the upgrade. Validation is unavailable during a cutover or rollback.',
     );
   }
-  const { validation } = spec.migration;
+  const { validation, cutover } = spec.migration;
   return {
     cluster: spec.cluster,
     destination: spec.destination,
     migration: {
       ...spec.migration,
+      cutover: { ...cutover, maxWritePause: migration.maxWritePauseMs ?? cutover.maxWritePause },
       validation: {
         ...validation,
         mismatches: options.sample ?? validation.mismatches,

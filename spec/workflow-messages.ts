@@ -45,6 +45,9 @@ export const runControl = z.strictObject({
   ).optional(),
   node: text('For `rejoin`, the node. Default: the drained node.').optional(),
   withinMs: count.optional().describe('For `rejoin`, the time limit for the node to catch up.'),
+  maxWritePauseMs: count
+    .optional()
+    .describe('For `retry` in a blue/green major upgrade, the new `cutover.maxWritePause`.'),
   owner: text('For `pause`, `resume` and `reschedule`, the application that owns the request.').optional(),
   token: z.number().optional().describe('A monotonically increasing fencing token for use with `owner`.'),
   calendars: z

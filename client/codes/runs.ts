@@ -338,7 +338,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   CUT_REFUSED: {
     means:
       'rollgate could not take consistent snapshots of the source and target clusters within `timeouts.gate`. A long transaction holds a table lock, or replication is lagging.',
-    help: 'Terminate the blocking transaction or wait for replication to catch up, then run `rollgate retry CLUSTER`. If the error recurs, increase `cutover.maxWritePause`.',
+    help: 'Terminate the blocking transaction or wait for replication to catch up, then run `rollgate retry CLUSTER`. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
   },
   CUT_LOST: {
     means:
@@ -348,7 +348,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   FENCE_LATE: {
     means:
       'The cutover was canceled because writes could not be stopped and replicated within `cutover.maxWritePause`. A write transaction ran for too long, or replication lag was too high. The active cluster is still accepting writes.',
-    help: 'Run `rollgate retry CLUSTER` when write traffic is lower. If the error recurs, increase `cutover.maxWritePause`.',
+    help: 'Run `rollgate retry CLUSTER` when write traffic is lower. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
   },
   PAUSE_TOO_LONG: {
     means:

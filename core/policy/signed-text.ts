@@ -14,8 +14,8 @@ const toText = (fields: Readonly<Record<string, unknown>>): string =>
 export const controlText = (
   action: string,
   { cluster, run }: { readonly cluster: string; readonly run: string },
-  { step, planHash, reason, calendars, signedAt }: ControlInput,
-): string => toText({ action, cluster, run, step, planHash, reason, calendars, signedAt });
+  { step, planHash, reason, calendars, maxWritePauseMs, signedAt }: ControlInput,
+): string => toText({ action, cluster, run, step, planHash, reason, calendars, maxWritePauseMs, signedAt });
 
 export const startText = (requests: readonly string[], signedAt: string | undefined): string =>
   toText({ action: 'start', requests, signedAt });

@@ -31,7 +31,7 @@ export interface PlanTokens {
   authorization?: {
     /** States what the run may do. Only workers can create or change it. */
     readonly grant: string;
-    /** Whether the policy lists approvers, who must then sign the requests in `restrictedActions`. */
+    /** Whether the policy lists approvers, who must then sign the requests that `isRestricted` selects. */
     readonly requiresSignatures: boolean;
     readonly verifiedStarter?: string;
   };
@@ -58,8 +58,10 @@ export interface PolicyActivities {
   verifyRequest(input: { runId: string; action: string; payload: object }): Promise<RequestVerdict>;
 }
 
-/** The controls that only an approver can send if the policy lists approvers. */
-export const restrictedActions: readonly string[] = ['approve', 'proceed', 'reschedule', 'skip'];
+/** Whether only an approver can send a request if the policy lists approvers. */
+export const isRestricted = (action: string, request: { readonly maxWritePauseMs?: number }): boolean =>
+  ['approve', 'proceed', 'reschedule', 'skip'].includes(action) ||
+  (action === 'retry' && request.maxWritePauseMs != null);
 
 /** The controls whose signature must cover a step and a plan hash. */
 export const stepActions: readonly string[] = ['approve', 'proceed', 'skip'];

@@ -51,6 +51,8 @@ export interface ControlInput extends Signed {
    * settings.
    */
   readonly withinMs?: number;
+  /** For `retry` in a blue/green major upgrade, replaces `cutover.maxWritePause` for the rest of the upgrade. */
+  readonly maxWritePauseMs?: number;
   /**
    * For `pause`, `resume` and `reschedule`, the application that makes the request. An owner can clear only
    * its own pause, and that pause does not block a rollback or recovery.
@@ -75,6 +77,7 @@ const controlKeys: readonly string[] = [
   'planHash',
   'node',
   'withinMs',
+  'maxWritePauseMs',
   'owner',
   'token',
   'calendars',

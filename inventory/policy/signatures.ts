@@ -2,7 +2,7 @@ import type { ControlInput, RunSpec } from '../../core/index.js';
 import { stepIdOf } from '../../core/plan/step-name.js';
 import { controlText, startText } from '../../core/policy/signed-text.js';
 import type { Policy, Signer } from '../../core/policy/spec.js';
-import { type RequestVerdict, restrictedActions, type Signed, stepActions } from '../../core/policy/state.js';
+import { type RequestVerdict, isRestricted, type Signed, stepActions } from '../../core/policy/state.js';
 import { requestIdsOf } from '../../temporal/runs.js';
 import { bareKey, findSigningKey } from '../../util/ssh-signature.js';
 import type { GuardedCall } from '../guarded-call.js';
@@ -82,7 +82,7 @@ export async function verifyRequest(call: GuardedCall): Promise<RequestVerdict> 
     return { rejection: 'the signature is for a different run or request, or its key is not in the policy' };
   const rejection =
     whyExpired(request) ??
-    (restrictedActions.includes(action) ? whyNotApprover(policies, signers, grant) : undefined);
+    (isRestricted(action, request) ? whyNotApprover(policies, signers, grant) : undefined);
   if (rejection !== undefined) return { rejection };
   return { signer: signer.name, grant: sealGrant(call, withRequest(grant, action, request)) };
 }

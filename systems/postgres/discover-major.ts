@@ -55,7 +55,7 @@ export async function discoverMajor(
   const decide: string[] = [];
   if (others.length > 0)
     decide.push(
-      `only database ${database} will be migrated, but the source cluster also has ${listed(others)}. To migrate a different database, change settings.database in both clusters`,
+      `all databases will be migrated: ${listed([database, ...others])}. To migrate only the one in settings.database, add other-databases to accept`,
     );
   const source = { ...cluster, settings: { ...cluster.settings, database } };
 

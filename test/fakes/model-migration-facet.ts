@@ -228,7 +228,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       });
     },
 
-    fence: async (_pair, direction, { hold }) => {
+    fence: async (_pair, direction, { hold, maxWritePauseMs }) => {
       model.onCall(`fence ${direction}`);
       const [from, to] = [senderOf(direction), receiverOf(direction)];
       const name = `fence-${direction}`;
@@ -240,7 +240,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         await model.effect(`fence ${from}`, () => Object.assign(copies[from], { open: false, fenced: true }));
       }
       replicate();
-      if (model.lateFences > 0 || copies.streams[direction].stalled) {
+      if (model.lateFences > 0 || model.fenceMs > maxWritePauseMs || copies.streams[direction].stalled) {
         model.lateFences--;
         await unfence(model, direction);
         refuse('FENCE_LATE', 'writers have waited too long');

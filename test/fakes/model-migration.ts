@@ -31,6 +31,8 @@ export class MigrationModel {
   foreignWrites?: Record<Side, string[]>;
   /** The number of upcoming fences that time out. */
   lateFences = 0;
+  /** How long a fence pauses writes. */
+  fenceMs = 0;
   /** The node that clients use and whether they are paused. If unset, the router cannot pause clients. */
   clients: { at: string; wait: boolean } | undefined;
   /** The sequences whose last value cannot be determined from the source alone. */

@@ -12,6 +12,7 @@ import { addEvent } from './record.js';
 import { type Run, cancelIfStalled } from './run.js';
 import { changeStatus, runningStatus } from './status.js';
 import { isRejoining, ownerOf, printable } from './control-rejections.js';
+import { duration } from '../../core/format.js';
 
 /* Applies validated control requests to a run, and records all requests in its state. */
 
@@ -66,7 +67,7 @@ const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
 /** Applies a validated request and returns a description of when it takes effect. */
 function apply(run: Run, action: ControlAction, input: ControlInput): string {
   const { state } = run;
-  const { withinMs } = input;
+  const { withinMs, maxWritePauseMs } = input;
   const isWaiting = waitingPhases.includes(phaseOf(state));
   const safePoint = isWaiting
     ? 'at once'
@@ -96,6 +97,11 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       run.verdict = action === 'approve' ? 'approved' : 'rejected';
       return 'at once';
     case 'retry':
+      run.unblock = action;
+      if (typeof maxWritePauseMs !== 'number' || !('migration' in state)) return 'at once';
+      state.migration.maxWritePauseMs = maxWritePauseMs;
+      addEvent(run, 'decision', `Changed cutover.maxWritePause to ${duration(maxWritePauseMs)}`);
+      return `immediately, and allows write pauses of ${duration(maxWritePauseMs)}`;
     case 'skip':
       run.unblock = action;
       return 'at once';

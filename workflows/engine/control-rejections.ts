@@ -61,7 +61,7 @@ function whyNotApplicable(
     case 'reject':
       return whyVerdictRejected(state, action, input, channel);
     case 'retry':
-      return whyNotBlocked(state);
+      return whyCannotRetry(state, input);
     case 'skip':
       return whyNotBlocked(state) ?? whyCannotSkip(run, input, channel);
     case 'rejoin':
@@ -86,6 +86,17 @@ const whyNotBlocked = (state: RunState): string | undefined =>
   state.status.kind === 'blocked'
     ? undefined
     : `the run is not blocked by a failed step (current phase: ${phaseOf(state)})`;
+
+const longestWritePauseMs = 3_600_000;
+
+function whyCannotRetry(state: RunState, { maxWritePauseMs: limit }: ControlInput): string | undefined {
+  if (limit == null) return whyNotBlocked(state);
+  if (!('migration' in state))
+    return 'the write pause limit can be changed only in a blue/green major upgrade';
+  return Number.isInteger(limit) && limit > 0 && limit <= longestWritePauseMs
+    ? whyNotBlocked(state)
+    : `the write pause limit must be between 1 and ${longestWritePauseMs} milliseconds, but is ${JSON.stringify(limit)}`;
+}
 
 function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signal'): string | undefined {
   const { state } = run;

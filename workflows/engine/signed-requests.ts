@@ -1,5 +1,5 @@
 import { CancellationScope, condition } from '@temporalio/workflow';
-import { type RequestVerdict, restrictedActions } from '../../core/policy/state.js';
+import { type RequestVerdict, isRestricted } from '../../core/policy/state.js';
 import { effectiveCalendars } from '../../core/run/calendars.js';
 import type { ControlInput } from '../../core/run/control.js';
 import type { ControlAction, RunState } from '../../core/run/state.js';
@@ -22,7 +22,7 @@ const actBriefly = callerWith({ scheduleToCloseTimeout: '9s' });
 export function needsSignature(state: RunState, action: ControlAction, input: ControlInput): boolean {
   const hasApprovers =
     state.authorization?.requiresSignatures ?? declaredPolicies(state).some(({ approvers }) => approvers);
-  if (!hasApprovers || !restrictedActions.includes(action)) return false;
+  if (!hasApprovers || !isRestricted(action, input)) return false;
   // A release train has no key. A new change freeze is as harmless as a pause.
   return !(action === 'reschedule' && typeof input.owner === 'string' && onlyAddsFreezes(state, input));
 }

@@ -57,7 +57,6 @@ export async function compareNewSnapshots(
   direction: Direction | undefined,
 ): Promise<void> {
   const { spec, state, pairInput } = migrationParts(run);
-  const { maxWritePause } = spec.cutover;
   // While `deferrable` is set, `startChange` postpones the step outside a maintenance window, and passes the
   // latest start time as `limit`. The flag is cleared once the step has affected clients.
   const { deferrable } = run;
@@ -70,7 +69,7 @@ export async function compareNewSnapshots(
         ...limit,
         name: pairName,
         ...(direction === undefined ? { export: state.export } : { direction }),
-        maxWritePauseMs: maxWritePause,
+        maxWritePauseMs: state.maxWritePauseMs ?? spec.cutover.maxWritePause,
         timeoutMs: spec.timeouts.gate,
       });
     });

@@ -221,7 +221,7 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
       ...pairInput,
       ...limit,
       direction,
-      maxWritePauseMs: spec.cutover.maxWritePause,
+      maxWritePauseMs: state.maxWritePauseMs ?? spec.cutover.maxWritePause,
       timeoutMs: spec.timeouts.switchover,
     });
     const { from, at, position } = state.fence;

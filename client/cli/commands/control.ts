@@ -15,7 +15,7 @@ import type { RunHandle } from '../../run-handle.js';
 import { buildDowngrade } from '../../downgrade.js';
 import type { Cli } from '../cli.js';
 import { type ConfirmOptions, confirm } from '../launch.js';
-import { byOption, verboseOption } from '../options.js';
+import { byOption, durationOption, verboseOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
 import { confirmAndUpgrade } from './upgrade.js';
@@ -55,6 +55,10 @@ const descriptions: Readonly<Record<PlainControl, string>> = {
     'Start one step outside the maintenance window.\n\nThe step that is waiting for a maintenance window or for the end of a change freeze starts immediately. Later steps still follow the schedule.',
 };
 
+type ControlOptions = ControlInput &
+  ConfirmOptions &
+  PrintSignedOptions & { readonly maxWritePause?: number };
+
 /** The controls that accept `--step`. */
 const stepControls: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
 
@@ -71,7 +75,14 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   if (stepControls.includes(action))
     command.option('--step <id>', 'ID of the step that this request applies to');
   if (action === 'approve') command.option('--plan-hash <hash>', 'Hash of the plan that you reviewed');
-  if ([...stepControls, 'pause', 'abort'].includes(action)) command.addOption(printSignedOption());
+  if (action === 'retry')
+    command.addOption(
+      durationOption(
+        '--max-write-pause <duration>',
+        'In a blue/green major upgrade, replace cutover.maxWritePause for the rest of the run',
+      ),
+    );
+  if ([...stepControls, 'pause', 'abort', 'retry'].includes(action)) command.addOption(printSignedOption());
   if (action === 'skip')
     command.option(
       '-y, --yes',
@@ -85,41 +96,38 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   // Ctrl-C to that watcher, whereas `action` exits immediately.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
-    toAction(
-      async (invocation, cluster: string, options: ControlInput & ConfirmOptions & PrintSignedOptions) => {
-        const handle = await invocation.client.get(cluster).catch((error: unknown) => {
-          throw action === 'rollback' ? withDowngradeAdvice(error) : error;
-        });
-        const { by, reason, step, planHash } = options;
-        if (action === 'approve' && (step === undefined || planHash === undefined)) {
-          throw incompleteApprovalError(await handle.status());
+    toAction(async (invocation, cluster: string, options: ControlOptions) => {
+      const handle = await invocation.client.get(cluster).catch((error: unknown) => {
+        throw action === 'rollback' ? withDowngradeAdvice(error) : error;
+      });
+      const { by, reason, step, planHash } = options;
+      const input = { by, reason, step, planHash, maxWritePauseMs: options.maxWritePause };
+      if (action === 'approve' && (step === undefined || planHash === undefined)) {
+        throw incompleteApprovalError(await handle.status());
+      }
+      const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
+      if (action === 'skip' && canPrompt) {
+        const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
+        const question =
+          'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
+        if (isMajorUpgrade && !(await confirm(invocation, question))) {
+          invocation.log('Canceled. Nothing was skipped.');
+          return exitCodes.failed;
         }
-        const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
-        if (action === 'skip' && canPrompt) {
-          const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
-          const question =
-            'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
-          if (isMajorUpgrade && !(await confirm(invocation, question))) {
-            invocation.log('Canceled. Nothing was skipped.');
-            return exitCodes.failed;
-          }
-        }
-        if (options.printSigned === true)
-          return printSigned(invocation, (key) =>
-            signControl(handle, action, { by, reason, step, planHash }, key),
-          );
-        const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
-          const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
-          if (!ended) throw error;
-          // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
-          return buildDowngrade(ended);
-        });
-        // If the run had already finished, `reply` is the input of a downgrade instead of a response.
-        if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
-        invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
-        return exitCodes.done;
-      },
-    ),
+      }
+      if (options.printSigned === true)
+        return printSigned(invocation, (key) => signControl(handle, action, input, key));
+      const reply = await handle[action](input).catch(async (error: unknown) => {
+        const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
+        if (!ended) throw error;
+        // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
+        return buildDowngrade(ended);
+      });
+      // If the run had already finished, `reply` is the input of a downgrade instead of a response.
+      if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
+      invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
+      return exitCodes.done;
+    }),
   );
 }
 

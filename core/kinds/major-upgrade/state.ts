@@ -109,6 +109,8 @@ export interface MigrationState {
   phases: { readonly phase: MigrationPhase; readonly at: string }[];
   /** The cluster on which the run last enabled writes. */
   authority: Side;
+  /** The limit from a `retry` request, which replaces `cutover.maxWritePause`. */
+  maxWritePauseMs?: number;
   /** The source snapshot from which the initial copy reads. */
   export?: ExportCut;
   copy?: Progress;

@@ -40,7 +40,7 @@ export function explainApproval(state: MigrationRunState): string | undefined {
   const lossless = observe.synchronousReverse
     ? `loses no acknowledged writes. If ${destination} is lost, that guarantee covers only replicated tables`
     : `loses no acknowledged writes as long as ${destination} is available`;
-  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(maxValidationAgeMs)} old, it is repeated before the cutover.`;
+  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(state.migration.maxWritePauseMs ?? cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(maxValidationAgeMs)} old, it is repeated before the cutover.`;
 }
 
 /** Formats the write pause of the last cutover or rollback, or returns an empty string if there was none. */

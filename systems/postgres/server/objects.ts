@@ -80,5 +80,10 @@ export const fenceBypass = `-c local_preload_libraries= -c ${fencedSetting}=off 
 /** The slot name and `application_name` of the shadow, a node's temporary standby during a storage change. */
 export const shadowName = 'rollgate_storage';
 
-/** `pg_stat_replication` without the shadow, which is not a replica of the cluster. */
-export const senders = `(SELECT * FROM pg_stat_replication WHERE application_name <> '${shadowName}') senders`;
+/**
+ * `pg_stat_replication` without two kinds of connection that resemble replicas: the shadow, and a logical replication
+ * connection that has not acquired a slot.
+ */
+export const senders = `(SELECT * FROM pg_stat_replication r WHERE application_name <> '${shadowName}'
+  AND NOT EXISTS (SELECT FROM pg_stat_get_activity(r.pid) a WHERE a.datid IS NOT NULL AND r.state = 'startup'
+                     AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid))) senders`;

@@ -1,4 +1,4 @@
-import { type ClientBase, escapeLiteral, type QueryResultRow } from 'pg';
+import { type ClientBase, escapeLiteral, type QueryResult, type QueryResultRow } from 'pg';
 import { RollgateError } from '../../../core/index.js';
 import { errorCode } from '../../../util/errors.js';
 import { poll, type PollContext, type PollOptions } from '../../../util/poll.js';
@@ -25,6 +25,12 @@ export const queryRows = async <T extends QueryResultRow>(
   statement: string,
   values: readonly unknown[] = [],
 ): Promise<T[]> => (await client.query<T>(statement, [...values])).rows;
+
+/** Runs several statements in one round trip. The driver then returns an array, which its types do not declare. */
+export const queryAll = async <T extends QueryResultRow>(
+  client: ClientBase,
+  script: string,
+): Promise<QueryResult<T>[]> => [await client.query<T>(script)].flat();
 
 /** Returns the first row of a query that always has one. */
 export async function queryRow<T extends QueryResultRow>(

@@ -37,8 +37,7 @@ function start(
 }
 type Run = Awaited<ReturnType<typeof start>>;
 
-function startMajor(): Promise<Run> {
-  const model = new MigrationModel();
+function startMajor(model = new MigrationModel()): Promise<Run> {
   const cluster = { ...model.clusters.source.cluster('c'), policy };
   const destination = model.clusters.destination.cluster('d');
   const [source, target] = [
@@ -289,4 +288,14 @@ it('denies an in-place upgrade whose layout differs from the plan', async () => 
   await approveAll(run);
   const layout = { primary: 'c', mode: 'link', replicas: ['b'], spare: 'a' };
   expect(await denied(run, { layout })).toContain('finalizeInPlace');
+});
+
+it('only an approver can raise the write pause limit', async () => {
+  const run = await startMajor(Object.assign(new MigrationModel(), { fenceMs: 3000 }));
+  expect((await approveAll(run)).status.kind).toBe('blocked');
+  await expect(run.send('retry', { maxWritePauseMs: 5000 })).rejects.toThrow();
+  const signed = await run.sign('retry', { maxWritePauseMs: 5000 });
+  await expect(run.send('retry', { ...signed, maxWritePauseMs: 9000 })).rejects.toThrow();
+  await run.send('retry', signed);
+  expect((await approveAll(run)).status).toMatchObject({ outcome: 'completed' });
 });

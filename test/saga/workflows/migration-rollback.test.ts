@@ -284,6 +284,23 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     expectDiscarded(model, await run.result());
   });
 
+  it('applies the write pause limit of a retry to the failback and the next cutover', async () => {
+    const model = new MigrationModel();
+    const run = await observing(harness, model);
+    model.fenceMs = 3000;
+    await run.update('rollback');
+    expect(currentFailure(await blocked(run))?.code).toBe('FENCE_LATE');
+    for (const maxWritePauseMs of [0, 1.5, 1e10])
+      expect(await refusalOf(run.update('retry', { maxWritePauseMs }))).toContain('must be between');
+    await run.update('retry', { maxWritePauseMs: 5000 });
+    await approve(run, 'cutover/2');
+    await run.until('on the target', (s) => migrationIn(s)?.phase === 'observing');
+    await run.update('rollback');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/3');
+    await run.update('rollback');
+    expectDiscarded(model, await run.result());
+  });
+
   it('blocks on a failed failback despite onFailure: rollback, and keeps reverse replication', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, { onFailure: 'rollback' });

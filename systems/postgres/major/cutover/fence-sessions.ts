@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
 import { consumerRoles, revertHandover } from '../../cdc/handover.js';
-import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
+import { messageOf, receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { terminateBackends } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
@@ -226,7 +226,10 @@ export async function openFenceSessions(
       },
       async close() {
         // The watchdog ignores a disconnect, so terminate it. If that fails, it exits when its lifetime ends.
-        if (watchdog) await terminate(onSender.client, [watchdog.pid], 0).catch(() => undefined);
+        if (watchdog && !closing)
+          await terminate(onSender.client, [watchdog.pid], 0).catch((error: unknown) =>
+            ctx.warn?.(`could not terminate the fence watchdog on ${sender.node}: ${messageOf(error)}`),
+          );
         await close();
       },
       async abort() {

@@ -42,5 +42,5 @@ const tooSlowError = (reason: string): RollgateError =>
   new RollgateError(
     'FENCE_LATE',
     `could not switch writes to the other cluster: copying the data that is not replicated ${reason}`,
-    'The active cluster is still accepting writes. Suspend the jobs that refresh materialized views or write to unlogged tables and large objects, then retry. Alternatively, allow a longer pause with cutover.maxWritePause.',
+    'The active cluster is still accepting writes. Suspend the jobs that refresh materialized views or write to unlogged tables and large objects, then retry. Alternatively, allow a longer pause than cutover.maxWritePause with: rollgate retry CLUSTER --max-write-pause DURATION',
   );

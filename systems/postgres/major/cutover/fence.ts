@@ -558,5 +558,5 @@ const lateError = (reason: string): RollgateError =>
   new RollgateError(
     'FENCE_LATE',
     `could not switch writes to the other cluster: ${reason}`,
-    'The active cluster is still accepting writes. Retry when write traffic is lower, or allow a longer pause with cutover.maxWritePause.',
+    'The active cluster is still accepting writes. Retry when write traffic is lower, or allow a longer pause than cutover.maxWritePause with: rollgate retry CLUSTER --max-write-pause DURATION',
   );

@@ -1,6 +1,6 @@
-import type { ClientBase, QueryResult } from 'pg';
+import type { ClientBase } from 'pg';
 import type { Side } from '../../../../core/index.js';
-import { queryValues, transaction } from '../../server/query.js';
+import { queryAll, queryValues, transaction } from '../../server/query.js';
 import { readSequences, type SequenceState, writeSequences } from './sequences.js';
 import { lockInactive } from './side-state.js';
 
@@ -58,7 +58,7 @@ export async function startSequenceCopy(
   return {
     async readChanges() {
       const script = checks.map((check) => `BEGIN; ${check}; COMMIT`).join('; ');
-      const results = (await sender.query(script)) as unknown as QueryResult<{ oid: number }>[];
+      const results = await queryAll<{ oid: number }>(sender, script);
       const changed = results.flatMap(({ rows }) => rows.map(({ oid }) => oid));
       const sequences = changed.length === 0 ? [] : await readSequences(sender, changed);
       for (const { oid } of sequences) copied.add(oid);

@@ -1,8 +1,8 @@
-import type { ClientBase, QueryResult } from 'pg';
+import type { ClientBase } from 'pg';
 import { type Direction, type Position, RollgateError, type Side } from '../../../../core/index.js';
 import type { MovedSlot } from '../../../../core/slots.js';
 import { bookkeeping } from '../../server/objects.js';
-import { queryRow } from '../../server/query.js';
+import { queryRow, queryAll } from '../../server/query.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /*
@@ -130,11 +130,12 @@ export async function readSideState(client: ClientBase, side: Side): Promise<Sid
  */
 export async function lockInactive(client: ClientBase, side: Side): Promise<void> {
   // An uncommitted row with the name of the permit makes its writer wait, even if the row is deleted again.
-  const results = (await client.query(
+  const results = await queryAll<{ name: string }>(
+    client,
     `INSERT INTO ${factTable} VALUES ('${permitFact(side)}', 'null') ON CONFLICT DO NOTHING;
      DELETE FROM ${factTable} WHERE name = '${permitFact(side)}' AND value = 'null';
      SELECT name FROM ${factTable} WHERE name IN ('${fenceFact(side)}', '${openedFact(side)}')`,
-  )) as unknown as QueryResult<{ name: string }>[];
+  );
   const facts = new Set(results.at(-1)?.rows.map(({ name }) => name));
   const isInactive = facts.has(fenceFact(side)) || (side === 'destination' && !facts.has(openedFact(side)));
   if (isInactive && results[0]?.rowCount === 1) return;

@@ -205,7 +205,7 @@ function cutError({ name, timeoutMs }: CutOptions, reason: string): RollgateErro
   return new RollgateError(
     'CUT_REFUSED',
     `could not take matching snapshots of both clusters (consistency point ${name}) within ${timeoutMs} ms: ${reason}`,
-    'rollgate has released its table locks. Fix the reported cause, wait for lower write traffic, or raise cutover.maxWritePause. Then retry.',
+    'rollgate has released its table locks. Fix the reported cause or wait for lower write traffic, then retry. To raise cutover.maxWritePause in a blocked run, use: rollgate retry CLUSTER --max-write-pause DURATION',
   );
 }
 

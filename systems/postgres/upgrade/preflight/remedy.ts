@@ -61,7 +61,7 @@ export async function loginRemedy(
     return onFollower(
       message.includes('no password supplied')
         ? `Edit ${file} on ${followerHost}. The file must be owned by the PostgreSQL system user and have mode 0600. Add this line, using the same password as for the current primary: ${entry}:PASSWORD`
-        : `On ${followerHost}, correct the password for ${host}:${port} in ${file} or in primary_conninfo.`,
+        : `On ${followerHost}, correct the password for ${host}:${port} in ${file} or in primary_conninfo. If the cluster file sets settings.replication, check its user and password too.`,
     );
   }
   if (/root certificate file .* does not exist/.test(message)) {

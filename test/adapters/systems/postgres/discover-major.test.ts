@@ -1,5 +1,5 @@
 import { Client } from 'pg';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import { checkMigration, parseSpecs } from '../../../../spec/index.js';
 import type { Side } from '../../../../core/index.js';
@@ -65,6 +65,12 @@ beforeAll(async () => {
 afterAll(() => sample.destroy());
 
 it('R-SPEC-1: chooses a standby start if no server runs on the target hosts', async () => {
+  // Idle logical replication connections, such as Debezium's, must not outnumber the replica.
+  const logical = { ...login('source'), replication: 'database' };
+  for (const consumer of [new Client(logical), new Client(logical)]) {
+    await consumer.connect();
+    onTestFinished(() => consumer.end());
+  }
   const ports = [await freePort(), await freePort()];
   const { text, cluster, destination, migration } = await written(
     `first=127.0.0.1:${ports[0]},localhost:${ports[1]}`,
@@ -79,7 +85,7 @@ it('R-SPEC-1: chooses a standby start if no server runs on the target hosts', as
       { id: 'localhost', address: `localhost:${ports[1]}` },
     ],
   });
-  expect(text).toMatch(/# TODO: .*database shop .* also has another\./);
+  expect(text).toMatch(/# TODO: all databases will be migrated: shop.*another\./);
 });
 
 it('R-SPEC-1: new Patroni members inherit the API port and login, and need explicit names', async () => {
