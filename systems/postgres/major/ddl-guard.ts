@@ -10,6 +10,7 @@ import { checkCommand, checkDrops, droppedObjects } from './ddl/commands.js';
 import { createRoutines } from './ddl/install.js';
 import { catalogScan, refreshBaseline } from './ddl/journal.js';
 import { baselineTable, entrySettings, reject, rejectedState } from './ddl/routines.js';
+import { limitLocking, restoreLockTimeout } from './ddl/locks.js';
 
 /*
  * Logical replication does not replicate schema changes, so a major upgrade checks them with the DDL guard, a
@@ -164,15 +165,20 @@ const triggers: readonly Trigger[] = [
       END IF;
       IF tg_tag ~ 'INDEX' AND current_query() ~* ${escapeLiteral(concurrently)} THEN
         IF NOT ${isIdle} THEN ${reject('Indexes cannot be created or dropped concurrently.')} END IF;
+      ELSE ${limitLocking}
       END IF;`,
   },
-  { name: `${ddlGuard}_end`, event: 'ddl_command_end', check: `${skipOwnCommands} ${checkCommand}` },
+  {
+    name: `${ddlGuard}_end`,
+    event: 'ddl_command_end',
+    check: `${restoreLockTimeout} ${skipOwnCommands} ${checkCommand}`,
+  },
   {
     name: `${ddlGuard}_drop`,
     event: 'sql_drop',
     check: `
       IF NOT EXISTS (SELECT FROM ${droppedObjects}) THEN RETURN; END IF;
-      ${skipOwnCommands}
+      ${restoreLockTimeout} ${skipOwnCommands}
       IF NOT is_bypassed THEN ${rejectIfRestricted} END IF;
       ${checkDrops}`,
   },

@@ -58,7 +58,7 @@ import { streamName } from '../server/objects.js';
 import { copySchemaAtExport, withSchemaCopy } from './ddl/initial-copy.js';
 import { createJournal } from './ddl/install.js';
 import { lastingDifferences, lastingFindings } from './ddl/lasting.js';
-import { synchronizeActiveRoles } from './ddl/role-sync.js';
+import { synchronizeDatabaseRoles } from './ddl/role-ids.js';
 
 /*
  * The workflow calls these operations roughly in this order:
@@ -93,9 +93,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   const stream = createStream(sessions, walLimit);
   const recheck = createRecheck(sessions);
   const compare = createCompareDefinitions(sessions);
-  const synchronizeRoles = async (pair: Pair, ctx: EffectContext): Promise<void> => {
-    if (!isAdditional(pair.source)) await synchronizeActiveRoles(await pairPrimaries(sessions, pair), ctx);
-  };
+  const synchronizeRoles = (pair: Pair, ctx: EffectContext) => synchronizeDatabaseRoles(sessions, pair, ctx);
   return forAllDatabases(sessions, {
     async inspect(pair, ctx, options) {
       const selection = options?.allDatabases ? await selectDatabases(sessions, pair) : undefined;

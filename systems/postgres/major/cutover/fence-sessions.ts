@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
 import { consumerRoles, revertHandover } from '../../cdc/handover.js';
-import { messageOf, receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
+import { messageOf, opposite, receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { terminateBackends } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
@@ -39,6 +39,7 @@ import { databaseOf, isAdditional } from '../databases/scope.js';
 import { revertAdditional } from './additional-databases.js';
 import { withJournal } from '../ddl/journal.js';
 import { roleDigest, synchronizeRoles } from '../ddl/role-sync.js';
+import { ensureApplyRole } from '../ddl/apply-role.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
@@ -145,7 +146,10 @@ export async function openFenceSessions(
     async (client) =>
       (await recordedFenceMethod(client)) ?? chooseFenceMethod(client, sender.cluster, receiverVersion),
   );
-  if (method === 'triggers') await createFenceTriggers(sender, limits.timeoutMs, ctx);
+  if (method === 'triggers') {
+    await sender.withClient((client) => ensureApplyRole(client, opposite(direction)));
+    await createFenceTriggers(sender, limits.timeoutMs, ctx);
+  }
 
   const unreplicated = await sender.withClient(unreplicatedRelations);
   const hadUnreplicatedData = await hasUnreplicatedData(sender, receiver);

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
-import type { ClusterSpec } from '../../../../core/index.js';
-import { applyRole } from '../../server/objects.js';
-import { queryRow, yieldsRows } from '../../server/query.js';
+import type { ClusterSpec, Direction } from '../../../../core/index.js';
+import { applyRole, bypassDdlGuard, streamName } from '../../server/objects.js';
+import { currentDatabaseOid, queryRow, transaction, yieldsRows } from '../../server/query.js';
 import { ownerComment } from '../bookkeeping.js';
 import { chooseFenceMethod, recordedFenceMethod } from '../cutover/database-fence.js';
 import { databaseSettings } from '../cutover/fence-triggers.js';
@@ -47,6 +47,21 @@ export async function transferToApplyRole(client: ClientBase, subscription: stri
   ].map((scoped) => ({ ...scoped, role: applyRole }));
   await client.query(settingStatements(settings, database, [applyRole]).join('; '));
   await client.query(`ALTER SUBSCRIPTION ${subscription} OWNER TO ${applyRole}`);
+}
+
+/** Transfers a subscription that was created before its database came to need the method `triggers`. Idempotent. */
+export async function ensureApplyRole(client: ClientBase, direction: Direction): Promise<void> {
+  const name = streamName(direction);
+  const hasOtherOwner = `SELECT FROM pg_subscription
+    WHERE subname = $1 AND subdbid = ${currentDatabaseOid} AND pg_get_userbyid(subowner) <> '${applyRole}'`;
+  if (!(await yieldsRows(client, hasOtherOwner, [name])) || !(await hasJournal(client))) return;
+  await transaction(client, async () => {
+    // All databases share the role, and prepare their fences concurrently.
+    await client.query(
+      `${bypassDdlGuard}; LOCK TABLE pg_catalog.pg_db_role_setting IN SHARE ROW EXCLUSIVE MODE`,
+    );
+    await transferToApplyRole(client, name);
+  });
 }
 
 /** Drops the role once it owns no subscription in any database. Idempotent. */

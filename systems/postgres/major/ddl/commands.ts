@@ -1,4 +1,5 @@
 import { bookkeeping, fenceSchema } from '../../server/objects.js';
+import { holdPrefix } from '../bookkeeping.js';
 import { isPublishing } from './adopt.js';
 import { isPartitionLike } from './baseline.js';
 import { nameIn } from './partitions.js';
@@ -67,6 +68,18 @@ export const checkCommand = `
 export const droppedObjects = `pg_event_trigger_dropped_objects()
   WHERE (is_temporary OR address_names[1] ~ '^pg_temp([.]|$)') IS NOT TRUE`;
 
+/**
+ * The row copy cannot read a dropped table, but still copies the rows that referenced it at the exported snapshot,
+ * so their foreign key could not be created. A partition is detached first, and is then known only by its columns.
+ */
+const rejectIfCopyNeedsRows = `
+  IF EXISTS (SELECT FROM pg_stat_activity a JOIN pg_authid r ON r.oid = a.usesysid AND r.rolsuper
+              WHERE datname = current_database() AND starts_with(application_name, '${holdPrefix}export '))
+     AND EXISTS (SELECT FROM pg_constraint JOIN ${baselineTable} ON class = 'pg_class'::regclass AND object = confrelid
+                  WHERE parts -> 'columns' = item.parts -> 'columns') THEN
+    ${reject('The initial copy needs the rows of % for a foreign key. Drop the table after the target has caught up.', 'item.object_identity')}
+  END IF;`;
+
 /** The body of the `sql_drop` trigger. An object that is neither `original` nor `normal` is part of another one. */
 export const checkDrops = `
   FOR item IN SELECT *, (SELECT parts FROM ${baselineTable} WHERE class = classid AND object = objid) FROM ${droppedObjects} LOOP
@@ -82,6 +95,7 @@ export const checkDrops = `
     ELSIF is_bypassed OR item.object_type IN ('default acl', 'large object') THEN
       CONTINUE;
     ELSIF item.object_type = 'table' AND ${isPartitionLike('item.objid', 'item.parts')} THEN
+      ${rejectIfCopyNeedsRows}
       PERFORM write_journal(format('DROP TABLE IF EXISTS %s CASCADE', ${nameIn('item.parts')}), true);
       PERFORM save_override(${nameIn('item.parts')}, NULL);
     ELSIF item.original OR item.normal OR item.object_type NOT IN ('type', 'toast table', 'publication relation', 'statistics object') THEN

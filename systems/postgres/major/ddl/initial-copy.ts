@@ -12,6 +12,7 @@ import { pairPrimaries } from '../servers.js';
 import { readSnapshot } from '../validation/row-hash.js';
 import { createJournal } from './install.js';
 import { journalIds, journalLength, replicatesPartitions } from './journal.js';
+import { synchronizeDatabaseRoles } from './role-ids.js';
 import { journalTable } from './routines.js';
 
 /*
@@ -44,6 +45,8 @@ export const withSchemaCopy =
 
 /** Copies the schema or, if the copy has restarted, updates it to the new snapshot. Idempotent. */
 export async function copySchemaAtExport(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
+  // Copying the roles again would create a renamed role a second time.
+  await synchronizeDatabaseRoles(sessions, pair, ctx);
   await replayJournal(sessions, pair, ctx);
   await createSchema(sessions, pair, ctx).catch(async (error: unknown) => {
     await forgetOutdatedExport(await locatePrimary(sessions, pair.source), error, ctx);

@@ -8,6 +8,7 @@ import { adoptSql } from './adopt.js';
 import { baselineSql } from './baseline.js';
 import { commandsSql } from './commands.js';
 import { catalogScan, failureFact, hasJournal } from './journal.js';
+import { ownerAccessSql } from './owner-access.js';
 import { partitionsSql } from './partitions.js';
 import { privilegesSql } from './privileges.js';
 import {
@@ -18,20 +19,22 @@ import {
   reject,
   requireSuperuser,
   restrictToSuperusers,
+  roleIdsFact,
   routine,
 } from './routines.js';
 import { trustedCodeSql } from './trusted-code.js';
 
 /* Creates the DDL journal and the routines that write and apply it. They are dropped with the bookkeeping schema. */
 
+/** If there are `role_ids`, the statement is a `format` string for their names. The third role is the grantor. */
 const writeJournal = routine(
-  `write_journal(text, is_required boolean DEFAULT false, role_ids oid[] DEFAULT '{}', grantor_id oid DEFAULT NULL, since int DEFAULT NULL) RETURNS void`,
+  `write_journal(text, is_required boolean DEFAULT false, role_ids oid[] DEFAULT '{}', since int DEFAULT NULL) RETURNS void`,
   `BEGIN
      IF to_regclass('${journalTable}') IS NULL THEN
        ${reject('This upgrade was started by a release of rollgate that does not replicate DDL.')}
      END IF;
-     INSERT INTO ${journalTable} VALUES (DEFAULT, $1, is_required, ARRAY(SELECT rolname FROM pg_authid WHERE oid = ANY (role_ids)),
-                                         (SELECT rolname FROM pg_authid WHERE oid = grantor_id), since);
+     INSERT INTO ${journalTable} VALUES (DEFAULT, $1, is_required,
+       ARRAY(SELECT (SELECT rolname FROM pg_authid WHERE oid = role_id) FROM unnest(role_ids) role_id), role_ids, since);
      IF ${isFenced} THEN ${reject('This cluster is fenced. Connect to the cluster that accepts writes.')} END IF;
    END`,
 );
@@ -47,25 +50,32 @@ const writeJournal = routine(
 const applyEntry = routine(
   `apply_entry() RETURNS trigger ${entrySettings} SET ${guardBypassSetting} = on SET default_tablespace = ''
      SET enable_bitmapscan = off SET max_parallel_maintenance_workers = 0 SET max_parallel_workers_per_gather = 0`,
-  `DECLARE role_name name;
+  `DECLARE
+     role_name name; statement text;
+     roles text[] := ARRAY(
+       SELECT coalesce((SELECT rolname::text FROM ${factTable} JOIN pg_authid ON oid::text = value ->> peer_id::text WHERE name = '${roleIdsFact}'), peer_name)
+         FROM unnest(NEW.role_ids, NEW.roles) r (peer_id, peer_name));
    BEGIN
+     -- A restarted copy identifies entries by number, so this cluster must not reuse the numbers that it receives.
+     PERFORM setval('${journalTable}_id_seq', NEW.id) FROM ${journalTable}_id_seq WHERE last_value <= NEW.id;
      IF NEW.min_version > current_setting('server_version_num')::int / 10000 THEN RETURN NEW; END IF;
+     statement := CASE roles WHEN '{}' THEN NEW.statement ELSE format(NEW.statement, VARIADIC roles) END;
      BEGIN
-       FOREACH role_name IN ARRAY NEW.roles LOOP
-         CONTINUE WHEN to_regrole(quote_ident(role_name)) IS NOT NULL;
+       FOREACH role_name IN ARRAY roles LOOP
+         CONTINUE WHEN role_name IS NULL OR to_regrole(quote_ident(role_name)) IS NOT NULL;
          BEGIN
            EXECUTE format('CREATE ROLE %1$I; COMMENT ON ROLE %1$I IS %L', role_name, '${ownerComment}');
          EXCEPTION WHEN duplicate_object OR unique_violation THEN
            RAISE DEBUG 'role % was created concurrently', role_name;
          END;
        END LOOP;
-       IF NEW.grantor IS NOT NULL THEN PERFORM set_config('role', NEW.grantor, true); END IF;
-       EXECUTE NEW.statement;
-       IF NEW.grantor IS NOT NULL THEN PERFORM set_config('role', 'none', true); END IF;
+       IF roles[3] IS NOT NULL THEN PERFORM set_config('role', roles[3], true); END IF;
+       EXECUTE statement;
+       IF roles[3] IS NOT NULL THEN PERFORM set_config('role', 'none', true); END IF;
      EXCEPTION WHEN OTHERS THEN
        IF NEW.is_essential OR SQLSTATE ~ '^(40|53|57|58|55P03)' THEN RAISE; END IF;
-       RAISE WARNING 'rollgate could not apply %: %', NEW.statement, SQLERRM;
-       INSERT INTO ${factTable} VALUES ('${failureFact}' || clock_timestamp(), to_jsonb(NEW.statement || ': ' || SQLERRM)) ON CONFLICT DO NOTHING;
+       RAISE WARNING 'rollgate could not apply %: %', statement, SQLERRM;
+       INSERT INTO ${factTable} VALUES ('${failureFact}' || clock_timestamp(), to_jsonb(statement || ': ' || SQLERRM)) ON CONFLICT DO NOTHING;
      END;
      RETURN NEW;
    END`,
@@ -79,6 +89,9 @@ export async function createRoutines(client: ClientBase): Promise<void> {
     [
       requireSuperuser,
       privilegesSql,
+      // Facts contain SQL that a superuser runs, such as the original replica identities.
+      restrictToSuperusers(factTable),
+      ownerAccessSql,
       baselineSql,
       trustedCodeSql,
       partitionsSql,
@@ -92,7 +105,8 @@ export async function createRoutines(client: ClientBase): Promise<void> {
 
 /**
  * Creates the journal, which must precede the cluster's publications and subscription. It has no key, because
- * each cluster numbers its own entries. Idempotent.
+ * each cluster numbers its own entries. Entries stay until the cleanup, because a target that fails over can lose
+ * any number of them, which the restarted copy then replays. Idempotent.
  */
 export const createJournal = ({ withClient }: Server): Promise<void> =>
   withClient(
@@ -102,7 +116,7 @@ export const createJournal = ({ withClient }: Server): Promise<void> =>
         await createRoutines(client);
         await client.query(`
           CREATE TABLE ${journalTable} (
-            id bigserial, statement text NOT NULL, is_essential boolean NOT NULL, roles text[] NOT NULL, grantor text, min_version int);
+            id bigserial, statement text NOT NULL, is_essential boolean NOT NULL, roles text[] NOT NULL, role_ids oid[], min_version int);
           ${restrictToSuperusers(journalTable)}
           CREATE TRIGGER apply_entry BEFORE INSERT ON ${journalTable} FOR EACH ROW EXECUTE FUNCTION ${bookkeeping}.apply_entry();
           ALTER TABLE ${journalTable} ENABLE REPLICA TRIGGER apply_entry`);

@@ -94,11 +94,19 @@ export async function whileDdlPaused(
   }
 }
 
-/** Stops giving temporary replica identities to new partitions, so that the cleanup can restore all of them. */
+/**
+ * Stops giving temporary replica identities to new partitions, so that the cleanup can restore all of them. Also
+ * deletes the rows that {@link subscribeTo} wrote while their subscription was being dropped.
+ */
 export const closeJournal = ({ withClient }: Server): Promise<void> =>
   withClient(async (client) => {
-    if (await replicatesPartitions(client))
-      await whileDdlPaused(client, 'stop replicating DDL', () => writeFact(client, journalFact, 'closed'));
+    if (!(await replicatesPartitions(client))) return;
+    await whileDdlPaused(client, 'stop replicating DDL', async () => {
+      await writeFact(client, journalFact, 'closed');
+      await client.query(
+        'DELETE FROM pg_catalog.pg_subscription_rel WHERE srsubid NOT IN (SELECT oid FROM pg_subscription)',
+      );
+    });
   });
 
 /** Updates the baseline with the changes that the DDL guard has not seen, such as the schema restore. */

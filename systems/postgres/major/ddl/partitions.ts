@@ -1,5 +1,5 @@
 import { codeLabel } from '../definitions/definition.js';
-import { reject, routine } from './routines.js';
+import { formatEscaped, reject, routine } from './routines.js';
 
 /*
  * Translates the difference between two descriptions of a partition (see baseline.ts) into journal entries.
@@ -124,7 +124,7 @@ export const partitionsSql = routine(
               ELSE 'RENAME TO ' || quote_ident(own.relname) END), true);
      END IF;
      IF old_parts -> 'owner' IS DISTINCT FROM new_parts -> 'owner' THEN
-       PERFORM write_journal(${alter('OWNER TO %s', 'own.relowner::regrole')}, true, ARRAY[own.relowner]);
+       PERFORM write_journal('ALTER TABLE ' || ${formatEscaped('relation')} || ' OWNER TO %I', true, ARRAY[own.relowner]);
      END IF;
      FOR kind, name, before, after, value IN ${changedParts} LOOP
        statement := NULL;

@@ -1,5 +1,12 @@
 import { bookkeeping, fenceSchema } from '../../server/objects.js';
-import { entrySettings, privilegesTable, reject, restrictToSuperusers, routine } from './routines.js';
+import {
+  entrySettings,
+  formatEscaped,
+  privilegesTable,
+  reject,
+  restrictToSuperusers,
+  routine,
+} from './routines.js';
 
 /*
  * Replicates GRANT, REVOKE, ALTER DEFAULT PRIVILEGES and DROP OWNED. An event trigger is not told which objects
@@ -77,7 +84,7 @@ const recordPrivileges = routine(
   `record_privileges(is_replicated boolean) RETURNS void ${entrySettings}`,
   `DECLARE
      changed record; step record; owner_id oid; defaults jsonb; old_items jsonb; new_items jsonb; column_list text;
-     has_written boolean := false;
+     has_written boolean := false; revoked oid[];
    BEGIN
      FOR changed IN
        SELECT kind, object, part, owner, acl, items FROM (SELECT * FROM ${allAcls} WHERE acl IS NOT NULL) fresh
@@ -110,15 +117,17 @@ const recordPrivileges = routine(
          END IF;
          PERFORM write_journal(concat_ws(' ',
              CASE WHEN changed.kind ~ '^d' THEN
-               concat('ALTER DEFAULT PRIVILEGES FOR ROLE ', owner_id::regrole, ' IN SCHEMA ' || nullif(changed.part, 0)::oid::regnamespace) END,
+               concat('ALTER DEFAULT PRIVILEGES FOR ROLE %2$I', ' IN SCHEMA ' || ${formatEscaped('nullif(changed.part, 0)::oid::regnamespace')}) END,
              CASE WHEN step.is_grant THEN 'GRANT' WHEN step.is_option THEN 'REVOKE GRANT OPTION FOR' ELSE 'REVOKE' END,
-             step.privileges, 'ON', ${target}, CASE WHEN step.is_grant THEN 'TO' ELSE 'FROM' END,
-             coalesce(nullif(step.grantee, 0)::regrole::text, 'PUBLIC'),
+             ${formatEscaped('step.privileges')}, 'ON', ${formatEscaped(target)}, CASE WHEN step.is_grant THEN 'TO' ELSE 'FROM' END,
+             CASE step.grantee WHEN 0 THEN 'PUBLIC' ELSE '%1$I' END,
              CASE WHEN NOT step.is_grant THEN 'CASCADE' WHEN step.is_option THEN 'WITH GRANT OPTION' END),
-           role_ids => ARRAY[step.grantee, CASE WHEN changed.kind ~ '^d' THEN owner_id END], grantor_id => step.grantor, since => step.since);
+           role_ids => ARRAY[step.grantee, CASE WHEN changed.kind ~ '^d' THEN owner_id END, step.grantor], since => step.since);
          has_written := true;
+         IF changed.kind IN ('f', 'n') AND NOT step.is_grant THEN revoked := revoked || changed.object; END IF;
        END LOOP;
      END LOOP;
+     IF revoked IS NOT NULL THEN PERFORM require_owner_access(revoked); END IF;
      IF has_written THEN PERFORM write_journal('SELECT record_privileges(false)', true); END IF;
    END`,
 );

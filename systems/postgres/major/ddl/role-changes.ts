@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { escapeIdentifier } from 'pg';
+import type { Side } from '../../../../core/index.js';
 import { grantStatement, type Membership, orderMemberships, type Role, roleStatements } from '../roles.js';
 
 /* Computes the statements that make the roles of the inactive cluster equal to those of the active one. */
@@ -29,6 +30,29 @@ export function roleChanges(role: Role, existing: Role | undefined, known: Known
     verifier: keepsPassword ? existing.verifier : role.verifier,
   };
   return isDeepStrictEqual(wanted, existing) ? [] : roleStatements(wanted, existing, wanted.login);
+}
+
+/** Returns the roles that `sender` has renamed with their new names, in an order in which each name is free. */
+export function renamedRoles(
+  wanted: readonly Pick<Role, 'name' | 'oid'>[],
+  existing: readonly string[],
+  known: readonly KnownRole[],
+  sender: Side,
+): [previous: KnownRole, name: string][] {
+  const taken = new Set(existing);
+  const byOid = new Map(known.map((role) => [role.oids[sender], role]));
+  const pending = new Map<string, KnownRole>();
+  for (const { name, oid } of wanted) {
+    const previous = byOid.get(oid);
+    if (previous && previous.name !== name && taken.has(previous.name)) pending.set(name, previous);
+  }
+  const renames = [...pending].filter(([name]) => !taken.has(name));
+  // Each rename frees a name, for which another role may be waiting.
+  for (const [, { name }] of renames) {
+    const next = pending.get(name);
+    if (next) renames.push([name, next]);
+  }
+  return renames.map(([name, previous]) => [previous, name]);
 }
 
 const keyOf = ({ role, member }: Membership): string => JSON.stringify([role, member]);

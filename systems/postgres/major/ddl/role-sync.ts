@@ -23,7 +23,13 @@ import { migratedDatabases } from '../databases/scope.js';
 import { readRoleProperties, rolePropertyChanges } from '../role-settings.js';
 import { isOperational, readMemberships, readRoles, type Role, rolesFact } from '../roles.js';
 import { onBothSides, type Servers } from '../servers.js';
-import { type KnownRole, membershipGrants, membershipRevocations, roleChanges } from './role-changes.js';
+import {
+  type KnownRole,
+  membershipGrants,
+  membershipRevocations,
+  renamedRoles,
+  roleChanges,
+} from './role-changes.js';
 
 /*
  * Event triggers do not fire for roles, so the worker copies their changes from the active cluster (the sender)
@@ -42,6 +48,10 @@ interface SyncRecord {
   /** The direction and both digests after a pass that left nothing to do. */
   readonly state?: string;
 }
+
+/** @param target a session in the target's main database */
+export const knownRoles = async (target: ClientBase): Promise<readonly KnownRole[]> =>
+  (await readFact<SyncRecord>(target, syncFact))?.known ?? [];
 
 /** Selects the roles whose `LOGIN` a fence has suspended. */
 const fencedLogins = `SELECT jsonb_array_elements_text(value -> 'logins') FROM ${factTable}
@@ -151,10 +161,7 @@ async function runPass(pass: Pass): Promise<SyncRecord> {
   const wanted = await read(sender, await queryValues(sender, fencedLogins));
   const known = new Map(record.known.map((role) => [role.name, role]));
   const before = await read(receiver);
-  const byOid = new Map(record.known.map((role) => [role.oids[from], role]));
-  for (const { name, oid } of wanted.values()) {
-    const previous = byOid.get(oid);
-    if (!previous || before.has(name) || !before.has(previous.name)) continue;
+  for (const [previous, name] of renamedRoles([...wanted.values()], [...before.keys()], record.known, from)) {
     await apply(pass, [`ALTER ROLE ${escapeIdentifier(previous.name)} RENAME TO ${escapeIdentifier(name)}`]);
     known.set(name, previous);
   }

@@ -11,6 +11,12 @@ export const privilegesTable = `${bookkeeping}.ddl_privileges`;
 export const journalFact = 'ddl-journal';
 
 /**
+ * The fact that maps the OIDs of the other cluster's roles to the local ones. A role is not renamed in commit order,
+ * so its name in a journal entry can be older or newer than its name on the receiver.
+ */
+export const roleIdsFact = 'role-ids';
+
+/**
  * The settings of the routines that are entry points. They make deparsed text independent of the session and
  * of the keywords of a version, and let the routines call each other by unqualified names.
  */
@@ -22,6 +28,9 @@ export const entrySettings = `SET search_path = pg_catalog, ${bookkeeping}, pg_t
 /** Returns SQL that creates a PL/pgSQL function in the bookkeeping schema. */
 export const routine = (header: string, body: string): string =>
   `CREATE FUNCTION ${bookkeeping}.${header} LANGUAGE plpgsql AS ${escapeLiteral(body)};`;
+
+/** Escapes SQL text for a journal entry with roles, which is a `format` string whose arguments are those roles. */
+export const formatEscaped = (text: string): string => `replace((${text})::text, '%', '%%')`;
 
 /** The private SQLSTATE with which a routine rejects a command. The guard reports its message as the detail. */
 export const rejectedState = 'RG001';

@@ -25,7 +25,7 @@ import { privilegedCodeCheck } from './privileged-code.js';
  */
 
 /** A FROM clause that joins the user's tables and materialized views (`c`) with {@link called}. */
-const callers = `called JOIN pg_class c ON c.oid = called.relation AND c.relkind IN ('r', 'm') AND c.relpersistence <> 't'
+const callers = `called JOIN pg_class c ON c.oid = called.relation AND c.relkind IN ('r', 'p', 'm') AND c.relpersistence <> 't'
   JOIN pg_namespace n ON n.oid = c.relnamespace AND ${isUserSchema('n.nspname')}`;
 
 /**
@@ -41,7 +41,7 @@ export const requireTrustedCode = (sessions: Sessions, source: ClusterSpec): Pro
 
 /**
  * Before PostgreSQL 16, replicated rows are applied as the subscription owner instead of the table owner. The
- * DDL guard prevents new findings after the upgrade starts.
+ * DDL guard lets new partitions have only the code of existing tables, so a table without partitions counts too.
  * https://www.postgresql.org/docs/15/logical-replication-security.html
  */
 export const applyChecks = (source: Inspected): UpgradeCheck[] => {
@@ -51,7 +51,8 @@ export const applyChecks = (source: Inspected): UpgradeCheck[] => {
       source,
       'for functions that reverse replication would run',
       `${called} SELECT DISTINCT ${relationName} AS name, f.oid::regprocedure::text AS function
-             FROM ${userTables} JOIN pg_roles o ON o.oid = c.relowner AND NOT o.rolsuper
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND c.relkind IN ('r', 'p') AND ${isUserSchema('n.nspname')}
+             JOIN pg_roles o ON o.oid = c.relowner AND NOT o.rolsuper
              JOIN runs r ON r.relation = c.oid AND r.classid <> 'pg_statistic_ext'::regclass
             CROSS JOIN regexp_matches(r.tree, ':(?:op)?funcid ([0-9]+)', 'g') m
              JOIN pg_proc f ON f.oid = m[1]::oid JOIN pg_roles w ON w.oid = f.proowner

@@ -12,7 +12,7 @@ export const userColumns = `${userTables} JOIN pg_attribute a ON a.attrelid = c.
 export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
    SELECT DISTINCT a.atttypid, a.atttypid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
      JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-    WHERE c.relkind IN ('r', 'm') AND ${isUserSchema('n.nspname')}
+    WHERE c.relkind IN ('r', 'p', 'm') AND ${isUserSchema('n.nspname')}
    UNION
    SELECT p.root, d.oid FROM parts p JOIN pg_type t ON t.oid = p.oid CROSS JOIN LATERAL (
      SELECT t.typbasetype AS oid WHERE t.typtype = 'd'

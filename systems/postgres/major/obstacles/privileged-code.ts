@@ -28,6 +28,13 @@ const domainCalls = `pg_constraint k JOIN pg_type t ON t.oid = k.contypid
 const untrustedOperators = `pg_operator p JOIN pg_proc f ON f.oid = p.oprcode
   AND (${isUntrusted('f.proowner')} OR (${isUntrusted('p.oprowner')} AND ${mayRunAnything}))`;
 
+/**
+ * The catalogs whose references to functions are checked here or by another preflight check, or are never followed
+ * by a superuser. A reference from any other catalog, such as that of operator classes, is reported.
+ */
+const analyzedCatalogs =
+  'pg_attrdef,pg_cast,pg_class,pg_constraint,pg_event_trigger,pg_operator,pg_policy,pg_proc,pg_rewrite,pg_statistic_ext,pg_trigger,pg_type';
+
 /** `checked` pairs each domain that calls an untrusted function with itself and the types that contain it. */
 const otherUses = `${called},
    checked(domain, function, oid) AS (
@@ -75,6 +82,11 @@ const otherUses = `${called},
      JOIN parts p ON p.root = a.atttypid JOIN pg_cast x ON x.castsource = p.oid AND x.castcontext = 'i'
      JOIN pg_proc f ON f.oid = x.castfunc AND ${isUntrusted('f.proowner')}
     WHERE k.contype = 'f'
+   UNION
+   SELECT pg_describe_object(d.classid, d.objid, d.objsubid), f.oid::regprocedure::text, 'the server calls the function implicitly'
+     FROM pg_depend d JOIN pg_proc f ON d.refclassid = f.tableoid AND f.oid = d.refobjid AND ${isUntrusted('f.proowner')}
+     JOIN pg_language l ON l.oid = f.prolang AND l.lanpltrusted
+    WHERE d.classid <> ALL ('{${analyzedCatalogs}}'::regclass[])
     ORDER BY 1, 2, 3`;
 
 const expressions = `${called}

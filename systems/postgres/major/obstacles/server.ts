@@ -78,7 +78,7 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
         message: `${label} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(rows.map((s) => `${s.name} in database ${s.database}`))}`,
         remedy:
           server.side === 'source'
-            ? 'Upgrade in place with --method pg-upgrade, which keeps subscriptions.'
+            ? 'Upgrade in place with --method pg-upgrade, which keeps subscriptions. If the source is older than PostgreSQL 17, they must be resynchronized afterward.'
             : 'Use a target without subscriptions.',
       }),
       [slotNames(server.cluster)],

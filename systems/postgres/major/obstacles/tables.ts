@@ -42,6 +42,11 @@ const columnsOfTypes = (types: string): string => `${typeParts}
   WHERE a.atttypid IN (SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid
                         WHERE t.typnamespace = 'pg_catalog'::regnamespace AND t.typname ~ '^(${types})$') ORDER BY 1`;
 
+/** Matches the template table that pg_partman creates for each partitioned table. It has no key and stays empty. */
+const isEmptyTemplate = `CASE WHEN c.relname IN (
+    SELECT format('template_%s_%s', s.nspname, p.relname)::name FROM pg_class p JOIN pg_namespace s ON s.oid = p.relnamespace WHERE p.relkind = 'p')
+  THEN pg_relation_size(c.oid) = 0 ELSE false END`;
+
 /**
  * Returns the preflight checks for tables that logical replication cannot migrate correctly. Replication runs
  * in both directions, so the restrictions of both versions apply.
@@ -83,7 +88,7 @@ export function tableChecks(
     rowCheck<Column>(
       server,
       'for ambiguous replica identities',
-      `${typeParts} SELECT ${column} FROM ${userColumns} AND ${usesFullIdentity} AND a.attgenerated = ''
+      `${typeParts} SELECT ${column} FROM ${userColumns} AND ${usesFullIdentity} AND a.attgenerated = '' AND NOT ${isEmptyTemplate}
         WHERE EXISTS (SELECT FROM pg_collation l WHERE l.oid = a.attcollation AND NOT l.collisdeterministic)
            OR (NOT (a.atttypid = 'numeric'::regtype AND a.atttypmod >= 0) AND a.atttypid IN (
                  SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid

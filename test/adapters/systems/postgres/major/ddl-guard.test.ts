@@ -1,5 +1,5 @@
 import { Client } from 'pg';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
 import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
@@ -110,6 +110,9 @@ describe.each(['17.10', '18.4'] as const)(
       'DROP TABLE IF EXISTS gone; DROP TRIGGER IF EXISTS gone ON kept; ALTER EXTENSION plpgsql UPDATE',
       'CREATE INDEX CONCURRENTLY IF NOT EXISTS kept_note ON public."kept" (note)',
       'DROP INDEX CONCURRENTLY IF EXISTS gone',
+      'ALTER TABLE kept ALTER COLUMN id SET NOT NULL',
+      'ALTER TABLE kept SET TABLESPACE pg_default',
+      'DO $$ BEGIN CREATE TEMP TABLE kept (); ALTER TABLE kept ADD extra int; END $$',
       'TRUNCATE kept',
       'REINDEX TABLE kept',
       'REINDEX INDEX CONCURRENTLY kept_note',
@@ -136,6 +139,52 @@ describe.each(['17.10', '18.4'] as const)(
       await client.query(statement);
       await client.query('DISCARD ALL');
       expect(await catalog()).toEqual(before);
+    });
+
+    async function lockTable(): Promise<void> {
+      const writer = new Client(sample.connection('pg-1'));
+      await writer.connect();
+      onTestFinished(() => writer.end());
+      await writer.query('BEGIN; LOCK TABLE kept IN ROW EXCLUSIVE MODE');
+    }
+
+    it('rejects evident changes without waiting for locks', async () => {
+      await lockTable();
+      for (const statement of [
+        'ALTER TABLE kept ADD extra int',
+        '-- a\nalter table if exists only "public"."kept" /* b */ add column if not exists "Note" int; SELECT',
+        'ALTER TABLE kept ADD CHECK(id > 0)',
+        'ALTER TABLE public.kept ADD CONSTRAINT positive CHECK (id > 0)',
+        'DO $$ BEGIN ALTER TABLE kept ALTER COLUMN note SET NOT NULL; END $$',
+        'CREATE INDEX ON kept (note)',
+        'CREATE UNIQUE INDEX IF NOT EXISTS late ON ONLY public.kept(note)',
+      ]) {
+        await expect(client.query(statement), statement).rejects.toMatchObject({ code: '55000' });
+      }
+    });
+
+    it('limits the lock wait of other commands, and leaves lock_timeout as it was', async () => {
+      for (const timeout of ['0', '1min']) {
+        await client.query(
+          `BEGIN; SET LOCAL lock_timeout = '${timeout}'; ALTER TABLE kept DROP IF EXISTS gone`,
+        );
+        const { rows } = await client.query('SHOW lock_timeout');
+        await client.query('COMMIT');
+        expect(rows).toEqual([{ lock_timeout: timeout }]);
+      }
+      await lockTable();
+      await expect(
+        client.query("SET LOCAL statement_timeout = '1min'; ALTER TABLE kept DROP note"),
+      ).rejects.toMatchObject({ code: '55P03' });
+    });
+
+    it.each([
+      ['ALTER TABLE kept ADD COLUMN note text', '42701'],
+      ['ALTER TABLE kept ADD CONSTRAINT kept_pkey CHECK (true)', '42710'],
+      ['ALTER TABLE kept ADD PRIMARY KEY (id)', '42P16'],
+      ['CREATE INDEX kept_note ON kept (note)', '42P07'],
+    ])('keeps the error that a migration tool expects from %s', async (statement, code) => {
+      await expect(client.query(statement)).rejects.toMatchObject({ code });
     });
 
     it('ignores CONCURRENTLY in a string, comment or identifier', async () => {

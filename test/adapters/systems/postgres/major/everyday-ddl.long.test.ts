@@ -1,13 +1,16 @@
+import { readFile } from 'node:fs/promises';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   type Direction,
+  nodeSpec,
   opposite,
   type Pair,
   receiverOf,
   senderOf,
   type Side,
 } from '../../../../../core/index.js';
+import { layoutOf } from '../../../../../hosts/local/layout.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
@@ -24,7 +27,7 @@ const startUp = `
 
 const schema = `
   CREATE ROLE app LOGIN; CREATE ROLE team ROLE app; CREATE ROLE early; CREATE ROLE leaver; GRANT ALL ON SCHEMA public TO team;
-  CREATE SCHEMA archive AUTHORIZATION team; SET SESSION AUTHORIZATION app;
+  CREATE SCHEMA archive AUTHORIZATION team; CREATE SCHEMA util AUTHORIZATION app; SET SESSION AUTHORIZATION app;
   CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE account (id int PRIMARY KEY); INSERT INTO account VALUES (1);
   CREATE TABLE event (
     id serial, gone int, day int, account int DEFAULT 1 REFERENCES account, note text COLLATE "C" CHECK (note <> ''), doc json, mood mood DEFAULT 'ok',
@@ -32,7 +35,13 @@ const schema = `
   ALTER TABLE event DROP gone; CREATE INDEX ON event (lower(note)) WITH (fillfactor = 80); COMMENT ON COLUMN event.note IS 'it''s';
   CREATE TRIGGER quiet BEFORE UPDATE ON event FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
   CREATE TABLE log (day int, line text, tags text[]) PARTITION BY LIST (day); CREATE TABLE log_rest PARTITION OF log DEFAULT;
-  CREATE FUNCTION own(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN n; END';
+  CREATE FUNCTION util.helper(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN
+    RAISE LOG 'called as superuser: %', (SELECT rolsuper FROM pg_roles WHERE rolname = current_user); RETURN n; END $$;
+  CREATE FUNCTION own(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN util.helper(n); END';
+  CREATE TYPE level AS ENUM ('low'); CREATE FUNCTION number(level) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN util.helper(1); END';
+  CREATE CAST (level AS int) WITH FUNCTION number AS IMPLICIT; CREATE TABLE leveled (level level, day int) PARTITION BY LIST (day);
+  CREATE TABLE sale (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE sale_1 PARTITION OF sale DEFAULT; INSERT INTO sale VALUES (1);
+  CREATE TABLE "100%" ("%s" int PRIMARY KEY REFERENCES sale); INSERT INTO "100%" VALUES (1);
   CREATE TABLE coded (n int PRIMARY KEY CHECK (own(n) > 0)) PARTITION BY LIST (n); CREATE INDEX ON coded (own(n));
   CREATE FUNCTION add_day(day int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
     EXECUTE format('CREATE TABLE event_%1$s PARTITION OF event FOR VALUES IN (%1$s); INSERT INTO event (day) VALUES (%1$s), (%1$s);
@@ -40,6 +49,8 @@ const schema = `
       ALTER TABLE log ATTACH PARTITION log_%1$s FOR VALUES IN (%1$s); UPDATE log SET line = day WHERE day = %1$s', day);
   END $$;
   SELECT add_day(day) FROM generate_series(1, 4) day; ${startUp}`;
+
+const dropReferenced = 'DELETE FROM "100%"; ALTER TABLE sale DETACH PARTITION sale_1; DROP TABLE sale_1';
 
 /** `#` stands for a number that is unique to the direction. */
 const maintenance = [
@@ -59,6 +70,9 @@ const maintenance = [
   'DROP TABLE event_#1, log_#1; SELECT add_day(#1); ALTER TABLE log_#1 RENAME TO renamed_#; ALTER TABLE log_#0 ADD PRIMARY KEY (day)',
   'CREATE TABLE full_# PARTITION OF log FOR VALUES IN (#5); ALTER TABLE full_# REPLICA IDENTITY FULL',
   'CREATE TABLE coded_# PARTITION OF coded FOR VALUES IN (#); INSERT INTO coded VALUES (#)',
+  `CREATE TABLE "coded %#" (LIKE coded INCLUDING CONSTRAINTS); INSERT INTO "coded %#" VALUES (#0);
+   ALTER TABLE coded ATTACH PARTITION "coded %#" FOR VALUES IN (#0); CREATE TABLE leveled_# PARTITION OF leveled FOR VALUES IN (#)`,
+  'REVOKE ALL ON FUNCTION own FROM PUBLIC; GRANT SELECT ("%s") ON "100%" TO "guest #"',
   `GRANT SELECT, UPDATE (name) ON account TO "reader #" WITH GRANT OPTION; GRANT USAGE ON SCHEMA archive TO "reader #";
    GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO "reader #"; REVOKE ALL ON FUNCTION greet FROM PUBLIC; GRANT USAGE ON TYPE mood TO "reader #"`,
   'SET SESSION AUTHORIZATION "reader #"; GRANT SELECT ON account TO "guest #"',
@@ -107,11 +121,12 @@ describe.each([
 
   beforeAll(async () => {
     const duringCopy = `SELECT add_day(6); DROP TABLE event_2, log_2, log_3; ALTER TABLE event_3 SET SCHEMA archive; SELECT add_day(2);
-      UPDATE event SET note = 'copy'; RESET SESSION AUTHORIZATION; ALTER ROLE early RENAME TO renamed; DROP ROLE leaver`;
+      UPDATE event SET note = 'copy'; GRANT SELECT ON account TO early; RESET SESSION AUTHORIZATION; ALTER ROLE early RENAME TO renamed; DROP ROLE leaver`;
     if (from === 'rows') {
       const real = await createCopyingPair({ version });
       [clusters, pair, dispose] = [real.sample, real.pair, () => real.sample.destroy()];
       await sql('source', schema);
+      await sql('source', 'ALTER ROLE early RENAME TO earliest');
       await real.steps.prepare(pair, ctx);
       // `pg_dump` fails at this snapshot.
       await real.steps.exportAt(pair, ctx);
@@ -120,12 +135,15 @@ describe.each([
       await migration.createSchema(pair, ctx);
       // The copy restarts from a snapshot with other partitions.
       await asApp('source', 'SELECT add_day(5); DROP TABLE event_1');
+      await sql('source', 'GRANT SELECT ON log TO earliest; ALTER ROLE earliest RENAME TO early');
       await migration.releaseCut(pair, { name: 'export' }, ctx);
       const cut = await migration.exportAt(pair, ctx);
       await migration.createSchema(pair, ctx);
       await asApp('source', duringCopy);
+      await expect(asApp('source', dropReferenced)).rejects.toMatchObject({ code: '55000' });
       await real.copyAll(cut);
       await migration.finishSchema(pair, ctx);
+      await migration.releaseCut(pair, { name: 'export' }, ctx);
     } else {
       const real = await createStandbyFixture({ version }, 1);
       [clusters, pair, dispose] = [real, real.pair, () => real.dispose()];
@@ -148,6 +166,7 @@ describe.each([
   afterAll(() => dispose());
 
   it('delivers the changes made during the copy, and validates the tables that existed at a cut', async () => {
+    await asApp('source', dropReferenced);
     const afterCut = 'DROP TABLE log_4; SELECT add_day(7); ALTER TABLE event_4 SET SCHEMA archive';
     expect(await expectEqual('forward', afterCut)).toEqual(['"public"."log_4"']);
   });
@@ -161,6 +180,13 @@ describe.each([
     'ALTER TABLE event DISABLE TRIGGER quiet',
     'DROP TABLE log',
     'REVOKE UPDATE ON account FROM app',
+    'REVOKE ALL ON FUNCTION own FROM PUBLIC, app',
+    'REVOKE ALL ON FUNCTION util.helper FROM PUBLIC, app',
+    'REVOKE USAGE ON SCHEMA util FROM app',
+    'CREATE TABLE casting (LIKE leveled, FOREIGN KEY (level) REFERENCES account) PARTITION BY LIST (day)',
+    ...(from === 'standby'
+      ? ['CREATE TABLE casting (LIKE leveled); ALTER TABLE casting ADD CHECK (JSON_ARRAY(level) IS NOT NULL)']
+      : []),
     'CREATE TABLE hashed (LIKE event) PARTITION BY HASH (mood)',
     'CREATE POLICY p ON log_5 USING (true)',
     'CREATE INDEX ON log_5 (own(1))',
@@ -172,10 +198,13 @@ describe.each([
     await expect(asApp('source', statement)).rejects.toMatchObject({ code: '55000' });
   });
 
-  it('lets only superusers write the journal, and rejects DDL on the fenced cluster', async () => {
+  it('lets only superusers write the journal and the facts, and rejects DDL on the fenced cluster', async () => {
     const insert = `GRANT USAGE ON SCHEMA rollgate_migration TO app; GRANT INSERT ON rollgate_migration.ddl_journal TO app;
       SET SESSION AUTHORIZATION app; INSERT INTO rollgate_migration.ddl_journal VALUES (0, 'SELECT', false, '{}')`;
     await expect(sql('source', insert)).rejects.toMatchObject({ code: '42501' });
+    const change = `GRANT USAGE ON SCHEMA rollgate_migration TO app; GRANT ALL ON rollgate_migration.fact TO app;
+      SET SESSION AUTHORIZATION app; UPDATE rollgate_migration.fact SET value = value`;
+    await expect(sql('source', change)).rejects.toMatchObject({ code: '42501' });
     await expect(asApp('destination', 'SELECT add_day(99)')).rejects.toMatchObject({ code: '55000' });
   });
 
@@ -199,8 +228,18 @@ describe.each([
       expect(await migration.auditFence?.(pair, receiver, ctx)).toMatchObject({ kind: 'intact' });
     });
 
-    it('includes the changes made just before the fence', async () => {
+    it('replicates grants to roles that were renamed since the last synchronization', async () => {
+      await run('CREATE ROLE blue_#; CREATE ROLE green_#; GRANT SELECT ON account TO blue_#');
+      await migration.auditFence?.(pair, receiver, ctx);
+      await run(`ALTER ROLE blue_# RENAME TO old_#; ALTER ROLE green_# RENAME TO blue_#;
+        GRANT INSERT ON account TO old_#; GRANT DELETE ON account TO blue_#`);
+      await expectEqual(direction);
+    });
+
+    it('includes the changes made just before the fence, whose method can change until then', async () => {
+      if (from === 'rows') await run('ALTER ROLE team RESET local_preload_libraries');
       await migration.startStream(pair, opposite(direction), { synchronous: false }, ctx);
+      await run("ALTER ROLE team SET local_preload_libraries = 'unused'");
       const hold = async (): Promise<void> => {
         await run(`DROP OWNED BY "reader #"; DROP ROLE "reader #"; ALTER ROLE app PASSWORD 'new #'; CREATE ROLE admin_# SUPERUSER LOGIN;
           SET SESSION AUTHORIZATION app; SELECT add_day(#6); DROP TABLE sub_#`);
@@ -215,9 +254,25 @@ describe.each([
       expect(await run("SELECT rolcanlogin FROM pg_roles WHERE rolname = 'admin_#'", receiver)).toEqual([
         true,
       ]);
+      // An apply worker gets the settings of the fence when it restarts.
+      await run('SELECT pg_terminate_backend(pid) FROM pg_stat_subscription');
+      await run('SET SESSION AUTHORIZATION app; SELECT add_day(#7)', receiver);
       await run("UPDATE log SET line = 'moved #'; UPDATE event SET note = 'moved #'", receiver);
       await expectEqual(opposite(direction));
     });
+  });
+
+  it("has run the application's functions as a superuser only where rows are applied that way", async () => {
+    for (const side of ['source', 'destination'] as const) {
+      const log = await readFile(layoutOf(nodeSpec(pair[side], nodeOf[side])).log, 'utf8');
+      expect(log).toContain('called as superuser: f');
+      expect(log.includes('called as superuser: t')).toBe(side === 'source' && version < '16');
+    }
+  });
+
+  it('has not reused the numbers of the entries that it received', async () => {
+    const reused = 'SELECT id FROM rollgate_migration.ddl_journal GROUP BY id HAVING count(*) > 1';
+    expect(await sql('source', reused)).toEqual([]);
   });
 
   it('restarts replication while a transaction with DDL is open', async () => {
@@ -236,7 +291,10 @@ describe.each([
   });
 
   it("restores the replica identities in a rollback, except the user's", async () => {
+    // A partition that is created while the subscription is being dropped leaves such a row.
+    await sql('source', "INSERT INTO pg_subscription_rel VALUES (1, 'log_5'::regclass, 'r')");
     await migration.discard(pair, ctx);
+    expect(await sql('source', 'TABLE pg_subscription_rel')).toEqual([]);
     const identities =
       "SELECT relname FROM pg_class WHERE relkind = 'r' AND oid >= 16384 AND relreplident <> 'd' ORDER BY 1";
     expect(await sql('source', identities)).toEqual(['full_1', 'full_2']);

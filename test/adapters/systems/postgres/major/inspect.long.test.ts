@@ -104,6 +104,23 @@ interface BlockerCase {
 const blockerCases: readonly BlockerCase[] = [
   {
     code: 'PG_LOOSE_IDENTITY',
+    make: `CREATE TABLE a (doc jsonb) PARTITION BY LIST (doc); CREATE TABLE b (LIKE a) PARTITION BY LIST (doc);
+      CREATE TABLE template_public_a (LIKE a); CREATE TABLE template_public_b (LIKE b); INSERT INTO template_public_a VALUES ('1')`,
+    undo: 'DROP TABLE a, b, template_public_a, template_public_b',
+    told: ['public.template_public_a.doc (jsonb);'],
+    remedy: 'ALTER TABLE public.template_public_a ADD PRIMARY KEY',
+    acceptAs: 'loose-identity',
+  },
+  {
+    code: 'PG_CODE_OF_OTHERS',
+    make: `CREATE ROLE sorter; CREATE FUNCTION compare(int, int) RETURNS int LANGUAGE sql AS 'SELECT $1 - $2';
+      ALTER FUNCTION compare OWNER TO sorter; CREATE OPERATOR CLASS own_ops FOR TYPE int USING btree AS FUNCTION 1 compare`,
+    undo: 'DROP OPERATOR FAMILY own_ops USING btree; DROP FUNCTION compare; DROP ROLE sorter',
+    told: ['own_ops'],
+    remedy: 'ALTER FUNCTION public.compare(integer,integer) OWNER TO',
+  },
+  {
+    code: 'PG_LOOSE_IDENTITY',
     make: 'CREATE TABLE prices (n numeric, m numeric(9, 2), t text, x float8); ALTER TABLE prices REPLICA IDENTITY FULL',
     undo: 'DROP TABLE prices',
     told: ['public.prices.n (numeric);'],

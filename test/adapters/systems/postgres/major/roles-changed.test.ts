@@ -1,14 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Direction } from '../../../../../core/index.js';
+import { type Direction, receiverOf, senderOf } from '../../../../../core/index.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
 import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 
-describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the export', () => {
+describe('R-MIG-4: roles and partitions follow the active cluster', () => {
   let two: CutoverPair;
   beforeAll(async () => {
     two = await createCutoverPair();
+    for (const side of ['source', 'destination'] as const)
+      await two.sql(side, 'CREATE TABLE log (day int, line text) PARTITION BY LIST (day)');
     await two.exported();
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
   });
@@ -49,6 +51,21 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
     await two.sql('source', 'DROP OWNED BY replicated; DROP ROLE replicated');
   });
 
+  async function expectPartitionsReplicated(direction: Direction, day: number): Promise<void> {
+    await two.sql(
+      senderOf(direction),
+      `CREATE TABLE log_${day} PARTITION OF log FOR VALUES IN (${day}); ALTER TABLE log_${day} OWNER TO owner;
+       INSERT INTO log VALUES (${day}); UPDATE log SET line = 'updated'; DROP TABLE IF EXISTS log_${day - 1}`,
+    );
+    const rows = 'SELECT relname, relowner::regrole, line FROM log JOIN pg_class c ON c.oid = log.tableoid';
+    await expect
+      .poll(() => two.sql(receiverOf(direction), rows))
+      .toEqual([{ relname: `log_${day}`, relowner: 'owner', line: 'updated' }]);
+  }
+
+  it('replicates a new partition without a key to the target', () =>
+    expectPartitionsReplicated('forward', 1));
+
   it('LOGIN changes on the source apply to the target after the cutover', async () => {
     await two.sql('source', 'ALTER ROLE app NOLOGIN');
     await two.sql('source', 'ALTER ROLE locked LOGIN');
@@ -62,6 +79,8 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
       'Odd Name': true,
     });
   });
+
+  it('replicates new and dropped partitions to the source', () => expectPartitionsReplicated('back', 2));
 
   it('LOGIN changes on the target apply to the source after a failback', async () => {
     await two.sql('destination', 'ALTER ROLE owner NOLOGIN');
