@@ -172,7 +172,7 @@ describe.each([
   });
 
   it.each([
-    'CREATE TABLE other (id int)',
+    'CREATE TABLE other (other int)',
     'CREATE TABLE filled AS TABLE log',
     'CREATE UNLOGGED TABLE fast PARTITION OF log FOR VALUES IN (99)',
     'CREATE INDEX ON event (mood)',

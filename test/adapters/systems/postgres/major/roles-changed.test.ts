@@ -17,7 +17,7 @@ describe('R-MIG-4: roles and partitions follow the active cluster', () => {
   afterAll(() => two.destroy());
 
   async function move(direction: Direction, reverse: Direction): Promise<void> {
-    await two.stream.startStream(two.pair, reverse, { synchronous: false }, two.ctx);
+    await two.change.startStream(two.pair, reverse, { synchronous: false }, two.ctx);
     const limits = { maxWritePauseMs: 15_000, timeoutMs: 20_000 };
     const fence = await two.change.fence(two.pair, direction, limits, two.ctx);
     await two.change.cutOver(two.pair, direction, fence, validated(direction), two.ctx);
