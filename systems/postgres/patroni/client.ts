@@ -9,6 +9,7 @@ import { derivedTimeout, maxResponseTimeoutMs, measureResponse } from '../server
 import { settingsOf } from '../server/sessions.js';
 import type { PatroniSettings } from '../settings.js';
 import { rejectionRemedy, connectionRemedy } from './remedy.js';
+import { setActiveTimeout } from '../server/active-timeout.js';
 
 /** A client for the Patroni REST API of each node. https://patroni.readthedocs.io/en/latest/rest_api.html */
 export interface PatroniClient {
@@ -79,6 +80,11 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     );
     const credentials =
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
+    // A stalled worker must not make a read fail. A change, however, must not be sent after its time limit.
+    const read = new AbortController();
+    const cancelTimeout = setActiveTimeout(timeout, () =>
+      read.abort(new Error(`no response within ${timeout} ms`)),
+    );
     const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {
       const { statusCode, body } = await request(`${tls ? 'https' : 'http'}://${address}${path}`, {
         // The connection timeout precedes `usualMs`, so that a failure to connect is reported as such. It is
@@ -92,15 +98,16 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
             authorization: `Basic ${Buffer.from(credentials).toString('base64')}`,
           }),
         },
-        headersTimeout: timeout,
-        bodyTimeout: timeout,
-        signal: AbortSignal.timeout(timeout),
+        headersTimeout: 0,
+        bodyTimeout: 0,
+        signal: change ? AbortSignal.timeout(timeout) : read.signal,
       });
       return { status: statusCode, text: await body.text() };
     };
+    const pending = exchange().finally(cancelTimeout);
     const response = await (change
-      ? exchange().catch(messageOf)
-      : measureResponse(endpoint, usualMs, exchange));
+      ? pending.catch(messageOf)
+      : measureResponse(endpoint, usualMs, () => pending));
     // A string is the reason why the request failed.
     if (typeof response !== 'string') return response;
     throw new RollgateError(
