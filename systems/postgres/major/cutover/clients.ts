@@ -124,8 +124,8 @@ export const isRewindRole = `(NOT r.rolsuper AND EXISTS (
 
 /**
  * Returns the roles that keep `LOGIN` on a fenced cluster because physical standbys use them. Otherwise, a
- * restarted standby could not reconnect and synchronous commits would hang. Patroni can rebuild a standby at
- * any time, so under Patroni every replication or rewind role qualifies. A role that can write to the
+ * restarted standby could not reconnect and synchronous commits would hang. A standby may be disconnected
+ * right now, so every replication role qualifies, and under Patroni every rewind role. A role that can write to the
  * database, directly or through a membership, never qualifies.
  */
 export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<string[]> =>
@@ -133,9 +133,7 @@ export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<
     client,
     `SELECT r.rolname::text AS role FROM pg_roles r
       WHERE NOT r.rolsuper
-        AND (EXISTS (SELECT FROM pg_stat_activity a
-                      WHERE a.usesysid = r.oid AND a.backend_type = 'walsender' AND a.datid IS NULL)
-             ${isManaged(cluster) ? `OR r.rolreplication OR ${isRewindRole}` : ''})
+        AND (r.rolreplication ${isManaged(cluster) ? `OR ${isRewindRole}` : ''})
         AND NOT EXISTS (
           SELECT FROM pg_roles g JOIN pg_class c ON pg_has_role(r.oid, g.oid, 'MEMBER') JOIN pg_namespace n ON n.oid = c.relnamespace
            WHERE c.relkind IN ('r', 'p', 'v', 'f', 'S') AND n.nspname NOT IN ('pg_catalog', 'information_schema')

@@ -119,7 +119,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     expect(await count('destination')).toBe(acknowledged);
     expect(proof).toMatchObject({
       side: 'source',
-      closedTo: ['Odd Name', 'app', 'owner', 'replicator', 'root'],
+      closedTo: ['Odd Name', 'app', 'owner', 'root'],
       sessionsGone: true,
       applied: true,
       cut: { name: 'fence-forward', position: proof.position },
@@ -253,7 +253,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
       fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
     );
     const proof = await fenceSource();
-    expect(proof.closedTo).toEqual(['Odd Name', 'app', 'owner', 'replicator', 'root']);
+    expect(proof.closedTo).toEqual(['Odd Name', 'app', 'owner', 'root']);
     await unfence();
   });
 
