@@ -26,7 +26,7 @@ import { dropFacts, factTable, hasBookkeeping, markerTable, readFact, writeFact 
 import { countUnlistedLargeObjects } from '../unreplicated/large-objects.js';
 import { restoreForcedRls, suspendForcedRls } from '../row-security.js';
 import { onBothSides, streamPrimaries } from '../servers.js';
-import { unmute } from '../stream/muting.js';
+import { preloadPublication, unmute } from '../stream/muting.js';
 import type { ClientRoles } from './clients.js';
 import {
   readClientRoles,
@@ -115,7 +115,11 @@ export async function cutOver(
   const [mainPair] = pairsFor(pair, expected.databases ?? []);
   const [sender, receiver] = await streamPrimaries(sessions, mainPair, direction, locatePrimary);
   const side = receiverOf(direction);
-  const receiverCheck = receiver.withClient((client) => readSideState(client, side));
+  const receiverCheck = receiver.withClient(async (client) => {
+    // The sender's checks take longer, and the pool normally reuses this session for the activation.
+    await preloadPublication(client, opposite(direction));
+    return readSideState(client, side);
+  });
   const senderCheck = concurrently(everyDatabase(sessions, sender), (database, index) =>
     database.withClient(async (client) => {
       const part = index === 0 ? expected : { ...expected, position: partOf(expected.cut, index).position };

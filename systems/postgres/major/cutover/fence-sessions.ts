@@ -66,6 +66,8 @@ export interface FenceSessions {
   readonly locker: ClientBase;
   /** The session on the receiver. */
   readonly onReceiver: ClientBase;
+  /** Opens another session on the sender, which must not write. `close` ends it. */
+  readonly openReader: () => Promise<ClientBase>;
   /** A unique ID that distinguishes this attempt from earlier and concurrent ones. */
   readonly attempt: string;
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
@@ -242,6 +244,7 @@ export async function openFenceSessions(
       },
       onSender: onSender.client,
       locker: locker.client,
+      openReader: async () => (await open(sender)).client,
       onReceiver: onReceiver.client,
       holders: { sender: senderHolder, receiver: receiverHolder },
     };

@@ -156,7 +156,7 @@ async function prepareDatabase(prepared: FenceSessions, direction: Direction): P
   // A resumed fence already blocks writes, so it leaves the sequences to `cutOver`.
   const sequences = prepared.priorFence
     ? undefined
-    : await startSequenceCopy(prepared.onSender, prepared.onReceiver, receiverOf(direction));
+    : await startSequenceCopy(prepared, receiverOf(direction));
   await preloadTables(prepared.locker, prepared.tables);
   return { ...prepared, sequences };
 }

@@ -28,6 +28,15 @@ export async function mute(client: ClientBase, direction: Direction): Promise<vo
   );
 }
 
+/** Loads the published tables into the session's catalog cache, which takes most of the time of {@link unmute}. */
+export async function preloadPublication(client: ClientBase, direction: Direction): Promise<void> {
+  await client.query(
+    `SELECT count(pg_relation_filenode(r.prrelid)) FROM pg_publication_rel r
+       JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $1`,
+    [streamName(direction)],
+  );
+}
+
 const lacksOperations =
   'FROM pg_publication WHERE pubname = $1 AND NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate)';
 

@@ -40,6 +40,34 @@ describe('R-MIG-2: cutover and failback under load', () => {
     await stream.stopStream(pair, 'back', ctx);
   });
 
+  it('copies the last changes to sequences that are divided among sessions', async () => {
+    const { change, pair, ctx } = two;
+    const onBoth = (sql: string) =>
+      Promise.all(
+        (['source', 'destination'] as const).map((side) =>
+          two.sql(side, `SET rollgate.migration = on; ${sql}`),
+        ),
+      );
+    await onBoth(
+      `CREATE SCHEMA many; ${Array.from({ length: 2050 }, (_, i) => `CREATE SEQUENCE many.s${i}`).join('; ')}`,
+    );
+    const hold = async (): Promise<void> => {
+      await two.sql(
+        'source',
+        "SELECT nextval('many.s0'), nextval('many.s2048'), setval('many.s2049', 70, false)",
+      );
+    };
+    await change.fence(pair, 'forward', { ...limits, hold }, ctx);
+    expect(
+      await two.sql(
+        'destination',
+        "SELECT nextval('many.s' || i)::int AS n FROM unnest('{0,2047,2048,2049}'::int[]) i",
+      ),
+    ).toEqual([34, 1, 34, 70].map((n) => ({ n })));
+    await change.unfence(pair, 'forward', ctx);
+    await onBoth('DROP SCHEMA many CASCADE');
+  });
+
   it('synchronous reverse replication delivers each commit before it is acknowledged', async () => {
     const { stream, change, pair, ctx } = two;
     await stream.startStream(pair, 'back', { synchronous: true }, ctx);
