@@ -28,7 +28,7 @@ export interface Clients {
    * Resumes the clients on `primary`. Returns the length of the pause in ms, or `undefined` if there was
    * none.
    */
-  sendTo(primary: NodeId): Promise<number | undefined>;
+  sendTo(primary: NodeId, options?: { readonly keepsRoles: boolean }): Promise<number | undefined>;
   /** Keeps renewing a pause that an earlier attempt started. */
   keepRenewing(): void;
   /** Stops renewing the pause, so that the router resumes the clients when it expires. */
@@ -85,13 +85,13 @@ export function createClientControl(router: Router, cluster: ClusterSpec, ctx: E
       pausedAt ??= startedAt;
       keepRenewing();
     },
-    async sendTo(primary) {
+    async sendTo(primary, options) {
       stopRenewing();
       await renewal;
       const complete =
         prepared?.candidate === primary && performance.now() < prepared.until ? prepared.complete : undefined;
       prepared = undefined;
-      await (complete ? complete() : router.release?.(cluster, nodeSpec(cluster, primary), ctx));
+      await (complete ? complete() : router.release?.(cluster, nodeSpec(cluster, primary), ctx, options));
       const pausedMs = pausedAt === undefined ? undefined : Math.round(performance.now() - pausedAt);
       [routedTo, pausedAt] = [primary, undefined];
       return pausedMs;

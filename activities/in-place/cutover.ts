@@ -56,7 +56,7 @@ export async function cutOver(
     context.heartbeat({ kind: 'open' });
     await facet.open(job, context);
     await Promise.all([
-      clients.sendTo(job.layout.primary),
+      clients.sendTo(job.layout.primary, { keepsRoles: true }),
       restoreReads?.().catch((error: unknown) =>
         ctx.warn?.(`Reads resume after the next health checks: ${messageOf(error)}`),
       ),
@@ -103,11 +103,6 @@ async function convertInTime(
   ctx: EffectContext,
 ): Promise<void> {
   const { maxWritePause } = input.inPlace.cutover;
-  const tooLong = new RollgateError(
-    'PAUSE_TOO_LONG',
-    `the conversion did not finish within the maximum write pause of ${duration(maxWritePause)}`,
-    'Check that the workers and hosts were available, or raise the limit with --max-write-pause or cutover.maxWritePause.',
-  );
   const remainingMs = Math.max(0, Math.ceil(maxWritePause - elapsedMs));
   const limit = remainingMs === 0 ? AbortSignal.abort() : AbortSignal.timeout(remainingMs);
   const cancellation = new AbortController();
@@ -119,7 +114,13 @@ async function convertInTime(
       limit,
     );
   } catch (error) {
-    throw limit.aborted ? tooLong : error;
+    if (!limit.aborted) throw error;
+    const reason = error instanceof RollgateError ? `: ${error.message}` : '';
+    throw new RollgateError(
+      'PAUSE_TOO_LONG',
+      `the conversion did not finish within the maximum write pause of ${duration(maxWritePause)}${reason}`,
+      'Check that the workers and hosts were available, or raise the limit with --max-write-pause or cutover.maxWritePause.',
+    );
   } finally {
     clearTimeout(timer);
   }

@@ -73,9 +73,15 @@ export interface Router {
    * call must be inexpensive if nothing needs to change. If the method is omitted, rollgate does not redirect
    * writes.
    *
+   * @param options.keepsRoles Set if no replica was promoted, so that read sessions need not be moved.
    * @throws `ROUTER_UNREACHABLE` or `ROUTER_REFUSED`.
    */
-  release?(cluster: ClusterSpec, primary: NodeSpec, ctx: EffectContext): Promise<void>;
+  release?(
+    cluster: ClusterSpec,
+    primary: NodeSpec,
+    ctx: EffectContext,
+    options?: { readonly keepsRoles: boolean },
+  ): Promise<void>;
   /**
    * Prepares the proxy for a switchover by doing as much of `Router.release` as possible before clients are
    * paused. This method must not redirect any client.

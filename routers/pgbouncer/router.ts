@@ -145,7 +145,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       await armWatchdog(cluster, ctx);
     },
 
-    async release(cluster, primary, ctx) {
+    async release(cluster, primary, ctx, options) {
       const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster)];
       // The output is empty if no clients were paused.
       const resumed = await query(scripts.release, cluster, args, ctx);
@@ -153,7 +153,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       if (resumed === '' && colocatedNodeId === undefined) return;
       await cancelWatchdog(cluster, ctx);
       // The load balancer is about to terminate the read sessions that the new primary served as a replica.
-      await reconnect(cluster, ctx);
+      if (!options?.keepsRoles) await reconnect(cluster, ctx);
     },
   };
 }

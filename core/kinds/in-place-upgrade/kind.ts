@@ -30,7 +30,7 @@ export const writePauseOf = ({ inPlace, spec }: InPlaceRunState): WritePause => 
 
 export const describeWritePause = ({ limitMs, predictedMs, measuredMs }: WritePause): string =>
   [
-    ...(measuredMs === undefined ? [] : [`measured ${formatMs(measuredMs)}`]),
+    ...(measuredMs === undefined ? [] : [`measured at most ${formatMs(measuredMs)}`]),
     ...(predictedMs === undefined ? [] : [`predicted ${formatMs(predictedMs)}`]),
     `limit ${duration(limitMs)}`,
   ].join(', ');

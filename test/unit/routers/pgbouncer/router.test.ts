@@ -403,3 +403,15 @@ test('R-ROUTE-2: read entries stay paused until writes resume and their load bal
   await until('the watchdog has finished', () => Promise.resolve(!exists(`${watchdog}.runs`)));
   expect(arePaused()).toEqual([false, false]);
 });
+
+test.each([true, false])(
+  'moves read sessions only after a promotion (keepsRoles: %s)',
+  async (keepsRoles) => {
+    for (const name of ['p1', 'p2']) serve(name, 'app = host=db-1 port=5432\nread = host=balancer port=5001');
+    stub.write('nodes/db-1', 'f\n');
+    const { hold, release } = router({ writes: ['app'], reads: ['read'] });
+    await hold?.(cluster, old, ctx);
+    await release?.(cluster, old, ctx, { keepsRoles });
+    expect(stub.calls('psql').join().includes('SET server_lifetime')).toBe(!keepsRoles);
+  },
+);
