@@ -5,11 +5,11 @@
 # shellcheck disable=SC2086 # The lists are split into words, which contain no spaces.
 . ../package/fresh-lists.sh
 wanted=$1; shift
-simulate() { LC_ALL=C apt-get install -s -y --no-remove --no-install-recommends "$@"; }
+simulate() { LC_ALL=C apt-get install -s -y -o APT::Get::Show-User-Simulation-Note=false --no-remove --no-install-recommends "$@"; }
 # The installation updates the package lists first, so the host's current lists predict nothing.
 fresh_lists >&2
 if ! actions=$(simulate $wanted "$@" 2>&1); then
-  actions=$(simulate $wanted) || { printf '%s\n' "$actions" | tail -n 8 >&2; exit 44; }
+  actions=$(simulate $wanted) || { printf '%s\n' "$actions" | sed '/^Reading /d; /^Building /d' | tail -n 8 >&2; exit 44; }
   for name; do
     if more=$(simulate $wanted "$name"); then wanted="$wanted $name" actions=$more; else echo "missing $name"; fi
   done

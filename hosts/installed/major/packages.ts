@@ -58,7 +58,7 @@ export async function checkPackages(
   });
   if (result.code === notInstallableCode) {
     const message = `${installer.kind} cannot install ${server} on ${node}: ${result.stderr}`;
-    const remedy = `Enable a repository that provides PostgreSQL ${change.to} on the host, or correct the package versions in spec.artifacts.`;
+    const remedy = `If "${installer.kind === 'apt' ? 'apt-get' : 'dnf'} check" reports broken packages on the host, repair them. Otherwise, enable a repository that provides PostgreSQL ${change.to}, or correct the package versions in spec.artifacts.`;
     return { extensions: [], obstacles: [problem('server', message, remedy)] };
   }
   const output = requireSuccess(host, `check the availability of ${server}`, result).stdout.toString();

@@ -1,12 +1,12 @@
 import { type EffectContext, RollgateError } from '../../../../core/index.js';
-import type { InPlaceRequest } from '../../../../core/ports/in-place.js';
+import type { InPlaceJob } from '../../../../core/ports/in-place.js';
 import { loadScript } from '../../../../shell/load-script.js';
 import { changeHost, runChecked } from '../../clone/host-context.js';
 import { allFinished } from '../state.js';
 import { layoutObstacles } from './check.js';
 import { checkConfiguration } from './configuration.js';
 import type { HostDeps } from './definition.js';
-import { bindNode, configDirs, describeNode, readRecord } from './locate.js';
+import { bindNode, type BoundNode, configDirs, describeNode, readRecord } from './locate.js';
 
 const moveDefaultScript = loadScript(import.meta.url, './move-default-cluster.sh');
 const recordScript = loadScript(import.meta.url, './record.sh');
@@ -14,11 +14,13 @@ const recordScript = loadScript(import.meta.url, './record.sh');
 /** Installs the same release of the new version on every host, and checks that it accepts the configuration. */
 export async function installNewVersion(
   deps: HostDeps,
-  request: InPlaceRequest,
+  request: Omit<InPlaceJob, 'layout'>,
   ctx: EffectContext,
 ): Promise<void> {
   const { nodes } = request.cluster;
-  const versions = await allFinished(nodes.map(({ id }) => installOn(deps, request, id, ctx)));
+  const versions = await allFinished(
+    nodes.map(({ id }) => installOn(bindNode(deps, request, id, ctx), request.accept ?? [])),
+  );
   if (versions.every((version) => version === versions[0] && version.split('.')[0] === request.to)) return;
   throw new RollgateError(
     'HOST_INSTALL_FAILED',
@@ -28,15 +30,15 @@ export async function installNewVersion(
 }
 
 /** Returns the version of the new binaries. */
-async function installOn(...input: Parameters<typeof bindNode>): Promise<string> {
-  const bound = bindNode(...input);
+async function installOn(bound: BoundNode, accepted: readonly string[]): Promise<string> {
   const { old, change, stateDir } = bound;
   let record = await readRecord(bound);
   if (record?.runId !== old.ctx.runId) {
     if (old.host.has('majors')) await old.host.majors.install(change, old.ctx);
     record = await describeNode(bound);
     const obstacles = await layoutObstacles({ ...bound, ...record });
-    const blocker = obstacles.find(({ cause }) => cause !== 'default-cluster');
+    // The empty cluster may have been created after the plan.
+    const blocker = obstacles.find(({ acceptAs }) => acceptAs === undefined || !accepted.includes(acceptAs));
     if (blocker) throw new RollgateError('HOST_INSTALL_FAILED', blocker.message, blocker.remedy);
     if (obstacles.length > 0) {
       const args = [configDirs(record)[1], change.to];

@@ -51,7 +51,7 @@ const HostRecord = z.object({
 });
 type HostRecord = z.infer<typeof HostRecord>;
 
-interface BoundNode {
+export interface BoundNode {
   /** The node under the definition from before the upgrade. */
   readonly old: HostContext;
   /** The node under the upgraded definition. */

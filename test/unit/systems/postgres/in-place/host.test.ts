@@ -81,8 +81,8 @@ function createNode(data: string, configDir: string, config: string) {
     to: '18',
   };
 }
-async function install(request: ReturnType<typeof createNode>) {
-  await installNewVersion(deps, request, ctx);
+async function install(request: ReturnType<typeof createNode>, accept = ['empty-cluster']) {
+  await installNewVersion(deps, { ...request, accept }, ctx);
   return locateNode(deps, request, 'n-1', ctx);
 }
 
@@ -164,13 +164,14 @@ it('neither overwrites nor removes a cluster that was created after the plan', a
   expect(stub.read(`${newEtc}/postgresql.conf`)).toBe('other');
 });
 
-it("moves Debian's default cluster aside, unless it has a table", async () => {
+it("moves Debian's default cluster aside only if it has no table and the risk is acknowledged", async () => {
   const request = createNode('17/main', oldEtc, '');
   stub.write(`${newEtc}/postgresql.conf`, `data_directory = '${at('18/main')}' # comment\n`);
   for (const name of ['PG_VERSION', 'base/5/1259', 'pg_tblspc/.keep']) stub.write(`18/main/${name}`, '18');
   const table = stub.write('18/main/base/5/16384', '');
   await expect(install(request)).rejects.toMatchObject({ code: 'HOST_INSTALL_FAILED' });
   rmSync(table);
+  await expect(install(request, [])).rejects.toMatchObject({ code: 'HOST_INSTALL_FAILED' });
   expect((await checkHosts(deps, request, ctx)).obstacles).toMatchObject([{ acceptAs: 'empty-cluster' }]);
   await install(request);
   for (const parent of ['18', 'etc/postgresql/18'])
