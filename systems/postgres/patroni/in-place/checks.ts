@@ -8,7 +8,7 @@ import type { PatroniFacts } from '../facts.js';
 import { type PatroniConfig, requirePatroniConfig } from '../joiner.js';
 import { patroniObstacles } from '../obstacles.js';
 import { type DynamicConfig, hasTag, isPaused, isStrict, isSynchronous, type NodeStatus } from '../status.js';
-import { newPaths, renderConfig } from './config-file.js';
+import { newCommands, newPaths, renderConfig } from './config-file.js';
 import type { Dependencies } from './member.js';
 import { readSystemIdentifier } from './system-identifier.js';
 
@@ -107,16 +107,20 @@ function configProblems(node: UpgradeNode, config: PatroniConfig, settings: Dyna
       message: `the environment variable ${variable} overrides the file`,
       remedy: 'Move the setting from the Patroni unit to the YAML file.',
     }));
+  const commands = Object.entries(newCommands(config, dataDir, node.new.dataDir));
+  const replaced = [...edited, ...commands.map(([section]) => `${section}.command`)];
   const references = [
-    ...['postgresql', 'restapi', 'ctl', 'log'].flatMap((key) =>
-      findReferences(config.value(key), key, dataDir),
-    ),
-    ...findReferences(settings.postgresql, 'postgresql', dataDir),
-  ].filter((key) => !edited.includes(key));
+    ...['postgresql', 'restapi', 'ctl', 'log']
+      .flatMap((key) => findReferences(config.value(key), key, dataDir))
+      .filter((key) => !replaced.includes(key)),
+    ...commands.flatMap(([section, values]) => findReferences(values, section, dataDir)),
+    ...findReferences(settings.postgresql, 'postgresql', dataDir).filter((key) => !edited.includes(key)),
+  ];
   if (references.length > 0 && dataDir !== node.new.dataDir) {
     problems.push({
       message: `the old data directory ${dataDir} appears in ${references.join(', ')}`,
-      remedy: 'Use relative paths, or paths outside the data directory.',
+      remedy:
+        'Use relative paths, or paths outside the data directory. Define replica creation methods in the local file, where rollgate updates their commands.',
     });
   }
   if (config.setting('citus.group') !== undefined)

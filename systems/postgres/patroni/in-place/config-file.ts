@@ -27,6 +27,32 @@ export const newPaths = ({ paths, new: upgraded }: UpgradeNode, config: PatroniC
   ...(config.setting('postgresql.config_dir') && { config_dir: posix.dirname(paths.newConfigFile) }),
 });
 
+/**
+ * Returns the commands of replica creation methods that name the data directory, such as `wal-g backup-fetch`, with
+ * the new directory. The result is the same if `config` already has these commands.
+ */
+export function newCommands(
+  config: Pick<PatroniConfig, 'value'>,
+  oldDir: string,
+  newDir: string,
+): Record<string, { command: string }> {
+  if (oldDir === newDir) return {};
+  const names = Object.keys(z.looseObject({}).catch({}).parse(config.value('postgresql')));
+  const isIn = (directory: string, word: string): boolean => `${word}/`.startsWith(`${directory}/`);
+  return Object.fromEntries(
+    names.flatMap((name) => {
+      const command = config.value(`postgresql.${name}.command`);
+      if (typeof command !== 'string') return [];
+      const words = command
+        .split(/([\s='";])/)
+        .map((word) => (isIn(oldDir, word) ? newDir + word.slice(oldDir.length) : word));
+      return words.some((word) => isIn(newDir, word))
+        ? [[`postgresql.${name}`, { command: words.join('') }]]
+        : [];
+    }),
+  );
+}
+
 /** Patroni accepts the options of `pg_basebackup` as a list or as a mapping. */
 const withWalDir = (options: unknown, waldir: string): unknown =>
   Array.isArray(options)
@@ -52,6 +78,7 @@ function overridesFor(
   };
   return {
     ...(Object.keys(postgresql).length > 0 && { postgresql }),
+    ...(version === 'new' && newCommands(config, node.old.dataDir, node.new.dataDir)),
     // A reboot starts Patroni, which registers the member. Without the tag, the leader would retain WAL for it.
     ...(role === 'detached' && { tags: { nostream: true } }),
   };

@@ -7,7 +7,7 @@ import { z } from 'zod';
  * therefore be reverted exactly, without losing changes that an operator has made to other lines in the meantime.
  */
 
-/** The new values by top-level section and key. */
+/** The new values by section and key. A nested section has a dotted path, and must exist. */
 export type Overrides = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 const addedSuffix = (to: string): string => ` # rollgate: set for the upgrade to ${to}`;
@@ -37,8 +37,13 @@ function entriesOf(text: string, mapping: unknown) {
 
 function setValue(text: string, to: string, sectionName: string, key: string, value: unknown): string {
   const lines = text.split('\n');
-  const section = entriesOf(text, parse(text).contents).find((entry) => entry.key === sectionName);
-  const entries = entriesOf(text, section?.value);
+  let section: ReturnType<typeof entriesOf>[number] | undefined;
+  let mapping: unknown = parse(text).contents;
+  for (const name of sectionName.split('.')) {
+    section = entriesOf(text, mapping).find((entry) => entry.key === name);
+    mapping = section?.value;
+  }
+  const entries = entriesOf(text, mapping);
   const indent = (entries[0] && /^ +/.exec(lines[entries[0].first] ?? '')?.[0]) ?? '  ';
   const line = `${indent}${key}: ${JSON.stringify(value)}${addedSuffix(to)}`;
   const existing = entries.find((entry) => entry.key === key);
@@ -50,6 +55,14 @@ function setValue(text: string, to: string, sectionName: string, key: string, va
   return lines.join('\n');
 }
 
+function withValues(value: unknown, [name, ...rest]: readonly string[], values: object): object {
+  const section = Section.parse(value);
+  return {
+    ...section,
+    ...(name === undefined ? values : { [name]: withValues(section[name], rest, values) }),
+  };
+}
+
 /**
  * Reverts the earlier edits of the upgrade to version `to`, and applies `overrides`.
  * @returns `undefined` unless the result differs in exactly those values. Flow style, for example, cannot be edited.
@@ -57,9 +70,9 @@ function setValue(text: string, to: string, sectionName: string, key: string, va
 export function applyOverrides(current: string, to: string, overrides: Overrides): string | undefined {
   let text = revert(current, to);
   try {
-    const expected = Section.parse(parse(text).toJS());
+    let expected: object = Section.parse(parse(text).toJS());
     for (const [section, values] of Object.entries(overrides)) {
-      expected[section] = { ...Section.parse(expected[section]), ...values };
+      expected = withValues(expected, section.split('.'), values);
       for (const [key, value] of Object.entries(values)) text = setValue(text, to, section, key, value);
     }
     const result = parse(text);

@@ -12,7 +12,7 @@ import { createPatroniSupervisor } from './supervisor.js';
 
 const notes = [
   'Patroni is in maintenance mode, without automatic failover, from shortly before the outage until clients have resumed',
-  'rollgate changes bin_dir, data_dir and config_dir in the Patroni configuration file of each node. Make the same change in your configuration management',
+  'rollgate changes bin_dir, data_dir, config_dir and the data directory of replica creation commands in the Patroni configuration file of each node. Make the same change in your configuration management',
 ];
 
 /** A rollback can promote the spare, so a member that is tagged `nofailover` must not be selected. */

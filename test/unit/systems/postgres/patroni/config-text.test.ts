@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { parse } from 'yaml';
+import { isCollection, parse, parseDocument } from 'yaml';
+import { newCommands } from '../../../../../systems/postgres/patroni/in-place/config-file.js';
 import { applyOverrides } from '../../../../../systems/postgres/patroni/in-place/config-text.js';
 
 const original = `bootstrap:
@@ -48,4 +49,23 @@ it.each([
   'postgresql:\n  data_dir: /a\n  data_dir: /b\n',
 ])('rejects a file that cannot be edited line by line: %j', (text) => {
   expect(applyOverrides(text, '18', overrides)).toBeUndefined();
+});
+
+it('replaces the data directory in the command of a replica creation method, and nothing else', () => {
+  const edit = (text: string): string => {
+    const value = (path: string): unknown => {
+      const node = parseDocument(text).getIn(path.split('.'));
+      return isCollection(node) ? node.toJSON() : node;
+    };
+    return applyOverrides(text, '18', newCommands({ value }, '/data/14', '/data/18')) ?? '';
+  };
+  const text = `${original}    wal_g:\n      command: wal-g --config=/data/14.json backup-fetch /data/14 LATEST\n      keep_data: no\n`;
+  const edited = edit(text);
+  expect(parse(edited, { version: '1.1' })).toHaveProperty('postgresql.wal_g', {
+    command: 'wal-g --config=/data/14.json backup-fetch /data/18 LATEST',
+    keep_data: false,
+  });
+  expect(edit(edited)).toBe(edited);
+  expect(applyOverrides(edited, '18', {})).toBe(text);
+  expect(applyOverrides(original, '18', { 'postgresql.wal_g': { command: '' } })).toBeUndefined();
 });
