@@ -24,7 +24,7 @@ import {
   type Upgrade,
 } from './state.js';
 import type { Version } from './supervisor.js';
-import { permitFailover, resumeFailover } from './takeover.js';
+import { adoptFailover, permitFailover, resumeFailover } from './takeover.js';
 
 /* The steps of an in-place upgrade after clients have resumed on either version. */
 
@@ -40,7 +40,8 @@ export async function restoreRedundancy(upgrade: Upgrade): Promise<void> {
     if (isHostUnreachable(error)) await permitFailover(upgrade);
     throw error;
   });
-  if (primary.decision !== 'open') throw outOfOrder('the new version has not been opened');
+  if ((await adoptFailover(upgrade, primary)).decision !== 'open')
+    throw outOfOrder('the new version has not been opened');
   if (primary.finished) return;
   // This restarts the servers if a host has rebooted.
   await open(upgrade);

@@ -12,12 +12,11 @@ import {
   type NodeState,
   onAvailable,
   outOfOrder,
-  readStates,
   requireState,
   scriptNamed,
   type Upgrade,
 } from './state.js';
-import { vetoTakeover } from './takeover.js';
+import { mayHaveFailedOver, vetoTakeover } from './takeover.js';
 
 const openScript = scriptNamed('open');
 
@@ -29,20 +28,20 @@ export async function open(upgrade: Upgrade): Promise<void> {
   if (!primary) return;
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
   if (primary.resumed) return;
-  if (!primary.verified) {
+  const isRepeated = primary.decision === 'open';
+  // An operator may have promoted a replica. The previous primary must then keep any login gate.
+  if (isRepeated && (await findPrimary(upgrade, layout.replicas)) !== undefined) return;
+  if (!isRepeated && !primary.verified) {
     // A rollback may have found that the linked files are the only copy.
     if (!(primary.exposed && layout.mode === 'link')) throw outOfOrder('the conversion is incomplete');
     await convert(upgrade);
   }
-  const isRepeated = primary.decision === 'open';
   if (!isRepeated && !(await vetoTakeover(upgrade, primary)))
     throw outOfOrder('the upgrade has been rolled back');
   const needsRestart = primary.record.hasWorkers && !supervisor.logsInAtStart;
   if (needsRestart) await stopIfWorkersAreDisabled(upgrade, primary);
   await changeHost(primary.hostCtx, 'open the new version', { script: openScript, args: [gateName] });
 
-  // An operator may have promoted a replica since the first call.
-  if (isRepeated && (await findPrimary(upgrade, layout.replicas)) !== undefined) return;
   const server = serverOf(deps.sessions, clusters.new, primary.id);
   const start = (replicas: readonly string[]) =>
     supervisor.start(job, { primary: primary.id, replicas }, 'new', ctx);
@@ -68,9 +67,9 @@ async function stateUnlessReplaced(upgrade: Upgrade): Promise<NodeState | undefi
     return await requireState(upgrade, primary);
   } catch (error) {
     if (!isHostUnreachable(error)) throw error;
-    const states = await readStates(upgrade, [...replicas]);
-    const mayFailOver = states.some((node) => node.resumed && node.decision !== 'rollback');
-    if (mayFailOver && (await findPrimary(upgrade, replicas)) !== undefined) return undefined;
+    const states = await onAvailable(upgrade, replicas, (id) => requireState(upgrade, id));
+    if (states.some(mayHaveFailedOver) && (await findPrimary(upgrade, replicas)) !== undefined)
+      return undefined;
     throw error;
   }
 }

@@ -7,6 +7,7 @@ import { inspectDiskLayout } from '../growth/directory.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import { whyGateIsIneffective } from './login-gate.js';
 import { isHostUnreachable, readState } from './state.js';
+import { mayHaveFailedOver } from './takeover.js';
 
 /* The plan checks that follow from how an in-place upgrade records its progress, moves directories and blocks logins. */
 
@@ -49,7 +50,9 @@ export async function findUnfinished(
   return {
     from: record.from,
     layout: record.layout,
-    unfinished: states.some((state) => state?.decision === 'open') ? 'opened' : 'prepared',
+    unfinished: states.some((state) => state && (state.decision === 'open' || mayHaveFailedOver(state)))
+      ? 'opened'
+      : 'prepared',
     obstacles: record.to === to ? [] : [otherTarget],
     notes: [],
   };

@@ -24,6 +24,7 @@ import {
 } from './state.js';
 import {
   abandonBeforeFence,
+  adoptFailover,
   permitFailover,
   readSpare,
   requestTakeover,
@@ -49,7 +50,7 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
   const primary = await reachPrimary(upgrade);
   if (primary === undefined) return observeOutcome(upgrade);
   if (primary !== 'lost') {
-    if (!(await decideRollback(upgrade, primary))) return { kind: 'opened' };
+    if (!(await decideRollback(upgrade, await adoptFailover(upgrade, primary)))) return { kind: 'opened' };
     if (!primary.prepared || primary.resumed) {
       // While failover is suspended, a supervisor does not restart a primary that has crashed.
       await resumeFailover(upgrade, 'old', [primary]);

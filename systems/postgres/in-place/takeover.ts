@@ -1,10 +1,12 @@
-import { ifReachable } from '../server/primary.js';
+import { RollgateError } from '../../../core/index.js';
+import { ifReachable, isPrimaryServer } from '../server/primary.js';
 import { exactReplicas } from './fence.js';
 import { withUngatedClient } from './login-gate.js';
 import {
   allFinished,
   hostOf,
   type NodeState,
+  onAvailable,
   readState,
   readStates,
   recordOnce,
@@ -80,18 +82,46 @@ export async function abandonBeforeFence(upgrade: Upgrade): Promise<boolean> {
   return true;
 }
 
+/** Returns whether this node has recorded that the new version may accept writes without the planned primary. */
+export const mayHaveFailedOver = (node: NodeState): boolean =>
+  node.exposed !== undefined && node.resumed !== undefined && node.decision !== 'rollback';
+
 /**
- * Lets the supervisor replace a lost primary of the new version, and returns whether it did. The supervisor starts
- * converted replicas only after the decision to open that version, so a running one proves the decision.
+ * Returns the reachable converted replicas through which clients may have written to the new version. A supervisor
+ * that logs in starts them only after the decision or at an operator's request, so it is enough that one is running.
  */
+async function findOpenedReplicas(upgrade: Upgrade): Promise<NodeState[]> {
+  const opened = await onAvailable(upgrade, upgrade.job.layout.replicas, async (id) => {
+    const node = await readState(hostOf(upgrade, id));
+    if (!node?.exposed || node.decision === 'rollback') return [];
+    if (mayHaveFailedOver(node)) return [node];
+    const server = { id, systemId: node.converted ?? '' };
+    const isPrimary = await ifReachable(withUngatedClient(upgrade, server, isPrimaryServer));
+    return isPrimary === true || (isPrimary === false && upgrade.supervisor.logsInAtStart) ? [node] : [];
+  });
+  return opened.flat();
+}
+
+/** Lets a converted replica replace the lost primary of the new version, and returns whether it did. */
 export async function permitFailover(upgrade: Upgrade): Promise<boolean> {
-  if (!upgrade.supervisor.logsInAtStart) return false;
-  for (const node of await readStates(upgrade, [...upgrade.job.layout.replicas])) {
-    if (!node.exposed || node.decision === 'rollback') continue;
-    const server = { id: node.id, systemId: node.converted ?? '' };
-    if (!(await ifReachable(withUngatedClient(upgrade, server, () => Promise.resolve(true))))) continue;
-    await resumeFailover(upgrade, 'new', [node]);
-    return true;
-  }
-  return false;
+  const opened = await findOpenedReplicas(upgrade);
+  if (opened.length > 0) await resumeFailover(upgrade, 'new', opened);
+  return opened.length > 0;
+}
+
+/**
+ * Returns the primary's state after recording the decision that an operator made by promoting a converted replica.
+ * A rollback would otherwise delete the writes to that replica.
+ */
+export async function adoptFailover(upgrade: Upgrade, primary: NodeState): Promise<NodeState> {
+  if (primary.decision === 'open' || primary.converted === undefined) return primary;
+  const [opened] = await findOpenedReplicas(upgrade);
+  if (!opened) return primary;
+  const adopted = await recordOnce(primary, 'decision', 'open');
+  if (adopted.decision === 'open') return adopted;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${primary.id} has started a rollback, but ${opened.id} may have accepted writes on the new version`,
+    `Keep the server on ${primary.id} stopped, and back up ${opened.id}. rollgate cannot continue this upgrade, so rebuild the other nodes from ${opened.id} manually.`,
+  );
 }

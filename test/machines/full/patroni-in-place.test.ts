@@ -4,7 +4,7 @@ import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
 import { lightLoad, startClients } from '../../../lab/patroni/clients.js';
-import { callPatroniApi, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
+import { callPatroniApi, dataDirOf, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
 import {
   createInPlaceCluster,
   powerCycle,
@@ -36,7 +36,13 @@ const debian = {
     sed -i -e 's/ -X stream/& -c fast/' -e 's,^exit .*,mv $DATADIR/pg_wal/* /wal \\&\\& rmdir $DATADIR/pg_wal \\&\\& ln -s /wal $DATADIR/pg_wal,' /usr/share/patroni/*`,
 };
 
-const setup = (variant?: typeof debian): ScenarioSetup<ServedCluster> => ({
+/** A replica creation method whose command names the data directory, as autobase configures WAL-G. */
+const walG = {
+  unit: 'patroni',
+  script: `sed -i ${file} -e '/^postgresql:/a\\  create_replica_methods: [wal_g, basebackup]\\n  wal_g:\\n    command: /bin/false backup-fetch ${dataDirOf(14)} LATEST\\n    no_params: True'`,
+};
+
+const setup = (variant = walG, fields?: object): ScenarioSetup<ServedCluster> => ({
   async make(where) {
     const sample = await createInPlaceCluster({ ...where, variant });
     await callPatroniApi('n1', 'config', settings);
@@ -44,7 +50,10 @@ const setup = (variant?: typeof debian): ScenarioSetup<ServedCluster> => ({
     return { ...sample, clients, destroy: () => clients.leave().then(() => sample.destroy()) };
   },
   start: (client, cluster) =>
-    client.startInPlaceUpgrade({ cluster, inPlace: upgradeTo18(cluster.name, { onFailure: 'rollback' }) }),
+    client.startInPlaceUpgrade({
+      cluster,
+      inPlace: upgradeTo18(cluster.name, { onFailure: 'rollback', ...fields }),
+    }),
 });
 
 async function expectHealthy(sample: ServedCluster, major: number, log: string): Promise<void> {
@@ -166,7 +175,7 @@ it.each([
           await expect.poll(() => sample.clients.confirmed(), { interval: 10 }).toBeGreaterThan(confirmed);
         }
         await cutPower(1);
-        expect(await callPatroniApi(converted, 'config')).toHaveProperty('pause');
+        if (moment === 'before') expect(await callPatroniApi(converted, 'config')).toHaveProperty('pause');
         const memberWith = async (role: string) =>
           (await sample.members()).find((m) => m.role === role)?.name;
         await expect
@@ -191,3 +200,47 @@ it.each([
     });
   },
 );
+
+it('completes after a manual failover if the host is lost at the point of no return', async () => {
+  await runOn(setup(walG, { cutover: { maxWritePause: '60s' } }), {
+    async during(context) {
+      const { sample, cluster } = context;
+      const [converted = ''] =
+        (await waitForApproval(context, 'cutover')).plan?.inPlace?.layout.replicas ?? [];
+      const onReplica = (script: string) => onMachine(machineOf(converted), script);
+      const patronictl = (command: string) => onReplica(`patronictl -c ${file} ${command} --force`);
+      await approve(context, 'cutover');
+      await untilRecorded('converted');
+      // This lock delays the replica's vote, which is the last action before the decision.
+      await onReplica(`cd ${dataDirOf(14)}.rollgate-upgrade; until [ -e state/exposed ]; do sleep 0.01; done
+        setsid -f flock state sh -c 'until [ -e /tmp/cut ]; do sleep 0.1; done' >/dev/null 2>&1`);
+      await untilRecorded('verified');
+      await cutPower(1);
+      await onReplica('touch /tmp/cut');
+
+      // These are the steps in docs/systems/postgres-in-place-recovery.md.
+      expect(await onReplica(`cat ${dataDirOf(18)}/PG_VERSION; systemctl restart patroni`)).toBe('18');
+      await expect
+        .poll(() => patronictl(`restart ${cluster.name} ${converted}`), { interval: 1000 })
+        .toContain('Success');
+      await patronictl('edit-config --set synchronous_mode_strict=false');
+      await patronictl(`failover --candidate ${converted}`);
+      const confirmed = sample.clients.confirmed();
+      await expect.poll(() => sample.clients.confirmed(), { timeout: 180_000 }).toBeGreaterThan(confirmed);
+      await expect
+        .poll(() => callPatroniApi(converted, 'config'), { interval: 500 })
+        .not.toHaveProperty('pause');
+      await boot(1);
+      await expect
+        .poll(() => patronictl(`reinit ${cluster.name} n1`), { interval: 1000 })
+        .toContain('Success');
+      await approve(context, 'accept');
+    },
+    async after({ sample }, { state }) {
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
+      await untilCleanedUp(sample);
+      expect((await sample.clients.finish()).lost).toBe(0);
+      for (const text of await readFiles()) expect(text).toContain(`backup-fetch ${dataDirOf(18)} LATEST`);
+    },
+  });
+});

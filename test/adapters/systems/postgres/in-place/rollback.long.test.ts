@@ -134,3 +134,21 @@ test('the upgrade continues if the spare is lost, and the spare cannot take over
   expect((await f.real.status('pg-3')).kind).toBe('stopped');
   await f.expectServing(18, 'pg-1', ['pg-1', 'pg-2']);
 }, 240_000);
+
+test('the writes to a manually promoted replica survive the return of an undecided primary', async () => {
+  const f = await conversionFixture({ mode: 'copy', replicas: ['pg-2'] }, { nodes: 2, synchronous: null });
+  const { real, facet, job, ctx } = f;
+  await f.run('prepare', 'convert');
+  await expect(f.without('pg-1').rollBack(job, ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await real.stop('pg-1');
+  await real.sql('pg-2', 'SELECT pg_promote()');
+  await f.write('pg-2');
+  expect(await f.without('pg-1').rollBack(job, ctx)).toEqual({ kind: 'opened' });
+  await f.without('pg-1').open(job, ctx);
+
+  expect(await facet.inspect(job, ctx)).toMatchObject({ unfinished: 'opened' });
+  await expect(f.run('discard')).rejects.toMatchObject(refused);
+  await f.run('open');
+  expect((await real.status('pg-1')).kind).toBe('stopped');
+  await f.expectServing(18, 'pg-2', ['pg-2']);
+}, 240_000);
