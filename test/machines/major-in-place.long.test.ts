@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parseDocument, stringify } from 'yaml';
 import { apiVersion } from '../../core/index.js';
+import { inCheckout } from '../../lab/checkout.js';
 import {
   boot,
   cutPower,
@@ -130,6 +131,24 @@ const installExtension = `
   done
   echo 'deb [trusted=yes] file:/srv/extra ./' >>/etc/apt/sources.list; dpkg -i 17.deb; apt-mark hold postgresql-17`;
 
+/** Turns the data directory of n1 and n3 into a mount point, and then applies the remedy from the manual. */
+async function applyMountPointRemedy(): Promise<void> {
+  const page = await readFile(inCheckout('docs/systems/postgres-in-place-hosts.md'), 'utf8');
+  const [, remedy = ''] = /## Mount points[^]*?```sh([^]*?)```/.exec(page) ?? [];
+  const whileStopped = (n: number, script: string) =>
+    onMachine(n, `systemctl stop postgresql@17-main\n${script}\nsystemctl start postgresql@17-main`);
+  const mount = `data=/var/lib/postgresql/17/main; mv $data /srv/disk/volume; mkdir $data
+    echo "/srv/disk/volume $data none bind" >>/etc/fstab; mount $data`;
+  await whileStopped(1, `${mount}\n${remedy}`);
+  await whileStopped(3, mount);
+  expect(await exits(1, start('plan', file, '--to=18', '--method=pg-upgrade'))).toContain(
+    'HOST_MAJOR_LAYOUT',
+  );
+  await exits(0, start('drain', '-f', file, 'n3'));
+  await whileStopped(3, remedy);
+  await exits(0, start('rejoin', name, 'n3'));
+}
+
 it("upgrades Debian's layout after a rollback, although the primary's host loses power", async () => {
   await createMachineCluster({ name, directory });
   await onHosts(`${installExtension}; rm /etc/postgresql-common/createcluster.d/lab.conf /etc/sudoers.d/rollgate
@@ -146,6 +165,7 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
     0,
     start('init', `postgres://${machineAddress(1)}`, '--to=18', `--name=${name}`, '-f', file, '-y', ...flags),
   );
+  await applyMountPointRemedy();
 
   const servers = () => onHosts(`pg_lsclusters -h; ${sql('SELECT pg_postmaster_start_time()')}`);
   const before = await servers();
