@@ -1,9 +1,11 @@
 import { join } from 'node:path';
+import { formatMs } from '../../core/format.js';
 import { awaitedApproval } from '../../core/index.js';
-import { sleep } from '../../util/poll.js';
+import { sleep, waitUntil } from '../../util/poll.js';
 import type { PlannedFault } from '../faults.js';
 import {
   type ClientReport,
+  type Clients,
   countErrors,
   describeClientReport,
   lightLoad,
@@ -15,6 +17,7 @@ import {
   powerCycle,
   untilConverting,
   untilRecorded,
+  untilSendingBackup,
   upgradeTo18,
 } from '../patroni/in-place.js';
 import { plainUpgradeSteps } from '../patroni/plain-upgrade.js';
@@ -30,7 +33,7 @@ const kills: readonly PlannedFault[] = [
 
 /**
  * Demonstrates an in-place upgrade from PostgreSQL 14 to 18 under Patroni. The part `faults` kills the worker in every
- * step and cuts the primary's power twice. The part `pause` compares an undisturbed upgrade with a plain script.
+ * step and cuts the primary's power in two steps. The part `pause` compares an undisturbed upgrade with a plain script.
  */
 export async function playPgUpgrade(
   stage: DemoStage,
@@ -47,14 +50,14 @@ export async function playPgUpgrade(
 async function underLoad<T>(
   stage: DemoStage,
   name: string,
-  body: (sample: PatroniCluster) => Promise<T>,
+  body: (sample: PatroniCluster, clients: Clients) => Promise<T>,
 ): Promise<[T, ClientReport]> {
   console.log('  Three Debian hosts run PostgreSQL 14 with Patroni in synchronous mode.');
   console.log('  Four writers and four readers connect through PgBouncer and HAProxy.');
   const sample = await createInPlaceCluster({ name, directory: join(stage.work, name) });
   const clients = await startClients(lightLoad);
   stage.onCleanup(() => clients.leave());
-  const result = await body(sample);
+  const result = await body(sample, clients);
   const report = await clients.finish();
   for (const [error, times] of Object.entries(report.errors))
     console.log(`  ${times.length} × ${error}, from ${times[0] ?? ''} to ${times.at(-1) ?? ''}`);
@@ -89,33 +92,68 @@ async function upgrade(
   );
 }
 
+/** HAProxy terminates the sessions of a server after three failed health checks, which are 3 seconds apart. */
+const healthChecksMs = 9000;
+
+/**
+ * Clients are paused during the power failures in `cutover`, and must see no errors. In `finalize`, the primary is
+ * serving them, and no proxy can save their transactions. Errors are permitted only during that outage.
+ */
 async function playFaults(stage: DemoStage): Promise<boolean> {
   printHeading(
-    'Upgrade with faults: the demo kills the worker in every step, and cuts the power of the primary twice',
+    'Upgrade with faults: the demo kills the worker in every step, and cuts the power of the primary in two steps',
   );
-  let cuts = 0;
-  const cutPower = async (when: string): Promise<void> => {
-    console.log(`  ✗ Power failure on n1 ${when}`);
+  const cuts: string[] = [];
+  const outage = { from: 0, to: 0 };
+  const cutPower = async (step: string, when: string): Promise<void> => {
+    console.log(`  ✗ Power failure on n1 in step ${step}, ${when}`);
     await powerCycle(1);
-    cuts++;
+    cuts.push(step);
   };
-  // Clients are paused at both points. No proxy could save a transaction whose server loses power.
-  const cutPowerTwice = async (): Promise<void> => {
+  const disturbCutover = async (): Promise<void> => {
     await untilConverting();
-    await cutPower('while pg_upgrade is running');
+    await cutPower('cutover', 'while pg_upgrade is running');
     await untilRecorded('decision');
-    await cutPower('after the point of no return, while Patroni is starting');
+    await cutPower('cutover', 'after the point of no return');
   };
-  const onApproval = (step: string | undefined): void => {
-    if (step === 'cutover') cutPowerTwice().catch(console.error);
+  const disturbFinalize = async (clients: Clients): Promise<void> => {
+    await untilSendingBackup();
+    outage.from = Date.now();
+    await cutPower('finalize', 'after the old data is deleted and while the spare is being rebuilt');
+    const confirmed = clients.confirmed();
+    const hasResumed = () => Promise.resolve(clients.confirmed() > confirmed);
+    if (!(await waitUntil(hasResumed, { timeoutMs: 120_000, pollMs: 50 })))
+      throw new Error('writes did not resume after the power failure');
+    outage.to = Date.now();
+    // The clients keep running, so that any later errors are detected.
+    await sleep(2 * healthChecksMs);
   };
-  const [passed, report] = await underLoad(stage, 'faults', (sample) =>
-    upgrade(stage, sample, { onApproval }),
-  );
+  const [passed, report] = await underLoad(stage, 'faults', async (sample, clients) => {
+    const disturbances: Promise<void>[] = [];
+    const isUpgraded = await upgrade(stage, sample, {
+      onApproval(step) {
+        disturbances.push(
+          (step === 'cutover' ? disturbCutover() : disturbFinalize(clients)).catch(console.error),
+        );
+      },
+    });
+    await Promise.all(disturbances);
+    return isUpgraded;
+  });
+  const inOutage = Object.values(report.errors)
+    .flat()
+    .map((time) => Date.parse(time))
+    .filter((at) => at >= outage.from && at <= outage.to + healthChecksMs).length;
+  const others = countErrors(report) - inOutage;
   return (
     printChecks([
-      [cuts === 2, `Power failures: ${cuts} (planned: 2)`],
-      [countErrors(report) + report.lost === 0, `Application clients: ${describeClientReport(report)}`],
+      [cuts.length === 3, `Power failures: ${cuts.length} (planned: 3), in ${cuts.join(', ')}`],
+      [report.lost === 0, `Application clients: ${describeClientReport(report)}`],
+      [
+        outage.to > 0,
+        `Client errors from the power failure of the serving primary: ${inOutage} (${formatMs(outage.to - outage.from)} until writes resumed, plus ${formatMs(healthChecksMs)} for health checks)`,
+      ],
+      [others === 0, `Client errors at all other times, including the cutover: ${others}`],
     ]) && passed
   );
 }

@@ -61,6 +61,10 @@ export const untilConverting = (): Promise<string> =>
     `timeout 300 sh -c 'until [ ! -e ${dataDirOf(14)}/PG_VERSION ] && pgrep -x pg_restore; do sleep 0.05; done'`,
   );
 
+/** Waits until a replica requests a base backup from n1. */
+export const untilSendingBackup = (): Promise<string> =>
+  onMachine(1, 'timeout 300 sh -c \'until pgrep -u postgres -f "walsender.*backup"; do sleep 0.05; done\'');
+
 /** Waits until n1 has written a state file of the upgrade. */
 export const untilRecorded = (name: string): Promise<string> =>
   onMachine(
