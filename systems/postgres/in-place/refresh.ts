@@ -1,12 +1,11 @@
 import { type ClientBase, DatabaseError } from 'pg';
 import { type EffectContext, listed, messageOf } from '../../../core/index.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
-import { waitUntil } from '../../../util/poll.js';
 import { type Member, queryPrimary } from '../clone/members.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
-import { hasSqlState, queryValues, scalar, yieldsRows } from '../server/query.js';
-import { archiverOf, isPgBackRest } from './checks/archive.js';
+import { hasSqlState, queryValues } from '../server/query.js';
+import { archiverOf, isPgBackRest, testArchiving } from './checks/archive.js';
 import { allFinished, type Upgrade } from './state.js';
 
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
@@ -119,29 +118,14 @@ async function executeAll(client: ClientBase, query: string): Promise<Map<string
   return failed;
 }
 
-const archiveTimeoutMs = 60_000;
-
-/** Completes a WAL segment, which carries the new system identifier, and waits until the server has archived it. */
 async function verifyArchiving(primary: Member, ctx: EffectContext): Promise<FollowUp[]> {
   const archiver = archiverOf(primary);
   if (archiver === '') return [];
-  const read = (statement: string) => primary.withClient((client) => scalar<string>(client, statement));
-  const archiverHas = (condition: string, value: unknown) =>
-    primary.withClient((client) =>
-      yieldsRows(client, `SELECT FROM pg_stat_archiver WHERE ${condition}`, [value]),
-    );
-  const failures = await read('SELECT failed_count::text FROM pg_stat_archiver');
-  const segment = await read("SELECT pg_walfile_name(pg_create_restore_point('rollgate'))");
-  await read('SELECT pg_switch_wal()');
-  const isArchived = () => archiverHas('last_archived_wal >= $1 COLLATE "C"', segment);
-  // The archiver pauses after three failed attempts.
-  const hasEnded = async () =>
-    (await isArchived()) || archiverHas('failed_count >= $1::bigint + 3', failures);
-  await waitUntil(hasEnded, { timeoutMs: archiveTimeoutMs, pollMs: 250 }, ctx);
-  if (await isArchived()) return [];
+  const { segment, isArchived } = await testArchiving(primary, ctx);
+  if (isArchived) return [];
   return [
     {
-      what: `${primary.node} has not archived WAL segment ${segment ?? ''} of the new version. WAL accumulates on its disk until archiving works`,
+      what: `${primary.node} has not archived WAL segment ${segment} of the new version. WAL accumulates on its disk until archiving works`,
       command: isPgBackRest(archiver)
         ? `set pg1-path to ${primary.settings['data_directory'] ?? ''}, then run pgbackrest stanza-upgrade and pgbackrest check`
         : `fix the archive error in the server log on ${primary.node}, and do not use the archive of the old version`,

@@ -26,7 +26,7 @@ import { checkHosts, locateNode, type UpgradeNode } from '../host/index.js';
 import { checkArchive } from './archive.js';
 import { inspectDisks, totalDataBytes } from './disks.js';
 import { type LayoutNode, selectLayout } from './layout.js';
-import { serverObstacles } from './server.js';
+import { removedExtensions, serverObstacles } from './server.js';
 import { supervisorMs } from './trial.js';
 
 /** The blockers of `observe` that concern only a switchover, or that server.ts reports in terms of `pg_upgrade`. */
@@ -76,6 +76,7 @@ export async function inspectInPlace(
       // Patroni reports pending restarts itself.
       ...(isManaged(cluster) ? [] : await pendingRestarts(sessions, cluster, ids)),
       ...(await serverObstacles(members)),
+      ...(await removedExtensions(sessions, members.primary, request.to)),
       ...archive.obstacles,
     );
     const hosts = await checkHosts(deps, request, ctx);

@@ -18,8 +18,9 @@ transfer=${MODE#copy}
 run_pg_upgrade() {
   "$new_bin/pg_upgrade" -b "$old_bin" -B "$new_bin" -D "$work_dir/new" -U "$SUPERUSER" -s "$socket" ${transfer:+"--$transfer"} "$@" >upgrade.log 2>&1 7<"$work_dir" 6<&- 8>&- && return
   # pg_upgrade writes the details to separate files, which are removed with the working directory.
-  grep -v -e ' ok$' -e '^$' -e '^--' upgrade.log | tail -n 8 >&2
-  find . \( -name '*.txt' -exec head -n 10 {} + -o -name '*dump_*.log' -exec grep -h -m 2 -e 'from TOC entry' -e ERROR: {} + -o -name '*_server.log' -exec grep -h -m 1 FATAL: {} + \) >&2
+  # A check of a running server always logs that its lock file exists.
+  grep -v -e ' ok$' -e '^$' -e '^--' -e '^Performing ' -e '^Failure, exiting' -e '\.txt$' upgrade.log | tail -n 8 | tr -s ' \n' ' ' >&2
+  find . \( -name '*.txt' -exec head -n 10 {} + -o -name '*dump_*.log' -exec grep -h -m 2 -e 'from TOC entry' -e ERROR: {} + -o -name '*_server.log' -exec grep -h -m 2 FATAL: {} + \) | grep -v 'lock file "postmaster.pid"' >&2
   exit 1
 }
 

@@ -13,6 +13,7 @@ import { runJob } from '../../server/job.js';
 import { isManaged } from '../../server/sessions.js';
 import { initdbArguments } from '../../standby/new-data.js';
 import { locateNode } from '../host/index.js';
+import { archiverOf, testArchiving } from './archive.js';
 import { totalDataBytes } from './disks.js';
 
 const script = loadScript(import.meta.url, './trial.sh');
@@ -38,6 +39,13 @@ export async function runTrial(
   const { sessions } = deps;
   const { mode, replicas } = job.layout;
   const primary = await queryPrimary(sessions, job.cluster);
+  // The plan cannot detect a broken archive command that has not run yet, and the shutdown depends on it.
+  if (archiverOf(primary) !== '' && !(await testArchiving(primary, ctx)).isArchived)
+    throw new RollgateError(
+      'REHEARSAL_FAILED',
+      `${primary.node} did not archive a WAL segment that the trial completed`,
+      `Fix the archive error in the server log on ${primary.node}, take a base backup, and start the upgrade again.`,
+    );
   const { old, paths } = await locateNode(deps, job, primary.node, ctx);
   const databases = await listDatabases(primary);
   const neededBytes = 3 * instanceBytes(await measureSchemas(sessions, primary, databases));
@@ -62,7 +70,7 @@ export async function runTrial(
     throw new RollgateError(
       'REHEARSAL_FAILED',
       `the trial upgrade to PostgreSQL ${job.to} failed on ${old.id}: ${summarizeStderr(stderr) || `exit code ${code}`}`,
-      'Fix the reported cause, then retry. The trial has not changed the cluster.',
+      'Fix the reported cause, then start the upgrade again. The trial has not changed the cluster.',
     );
   const measured = (name: string): number => Number(taggedValues(stdout, name)[0] ?? 0);
   const notes = [

@@ -111,10 +111,11 @@ test('an object that needs a superuser makes the test partial, and does not bloc
 test('reports the server state that pg_upgrade rejects or discards', async () => {
   await sql("SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')");
   await sql("CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)");
+  await sql('CREATE EXTENSION adminpack');
   await sql('CREATE DATABASE closed ALLOW_CONNECTIONS false');
   await sql("BEGIN; PREPARE TRANSACTION 'open'");
   await setArchiveCommand(`cp %p ${shared}/missing/%f`);
-  await sql('SELECT pg_switch_wal()');
+  await expect(facet.trial(job, real.ctx)).rejects.toThrow('did not archive');
   const archiverHas = (condition: string) =>
     until(condition, async () => (await sql(`SELECT FROM pg_stat_archiver WHERE ${condition}`)).length > 0);
   await archiverHas('failed_count > 0');
@@ -123,6 +124,7 @@ test('reports the server state that pg_upgrade rejects or discards', async () =>
   for (const undo of [
     "ROLLBACK PREPARED 'open'",
     'DROP DATABASE closed',
+    'DROP EXTENSION adminpack',
     'DROP SUBSCRIPTION feed',
     "SELECT pg_drop_replication_slot('cdc')",
   ])
@@ -135,6 +137,7 @@ test('reports the server state that pg_upgrade rejects or discards', async () =>
     'PG_SAME_ARCHIVE',
     'PG_UPGRADE_SUBSCRIPTIONS',
     'connections',
+    'removed-extension',
   ]);
 });
 
