@@ -83,6 +83,11 @@ async function prepareAndConvert(run: InPlaceRun): Promise<void> {
 /** Leaves the stage `undecided`, with a writable primary on one of the two versions. */
 export async function reconcile(run: InPlaceRun): Promise<'opened' | 'restored'> {
   unpinIdentities(run, run.state.spec.cluster, 'server');
+  addEvent(
+    run,
+    'migration',
+    'Restoring a writable primary, on the previous version if that is still possible',
+  );
   const result = await actDuringOutage('reconcileInPlace', 'Restore a writable primary', inputOf(run));
   if (result.kind === 'opened') recordOpened(run);
   else {

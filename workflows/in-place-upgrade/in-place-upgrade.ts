@@ -132,7 +132,7 @@ const lacksRedundancy = (run: InPlaceRun): boolean =>
   run.state.inPlace.stage === 'opened' && !isStepDone(run, 'restore-redundancy');
 
 const procedure: Procedure<InPlaceRunState> = {
-  rollBack: (run) => startRollback(run, 'Rolling back to the previous version'),
+  rollBack: (run) => startRollback(run, 'Rolling back the remaining changes of the upgrade'),
   needsOperator: ({ state }) =>
     state.direction === 'back' || ['undecided', 'opened'].includes(state.inPlace.stage),
   isHalfDone: (run) => run.state.inPlace.stage === 'undecided' || lacksRedundancy(run),

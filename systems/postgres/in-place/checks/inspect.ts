@@ -216,9 +216,9 @@ async function testSchemas(
     return notRestored(
       `PostgreSQL ${change.to} is not yet installed on ${old.id}. The trial step tests the schema before the outage`,
     );
-  return testRestore(sessions, primary, schemas, {
-    hostCtx: old,
-    bin: paths.newBin,
-    major: Number(change.to),
-  });
+  const installation = { hostCtx: old, bin: paths.newBin, major: Number(change.to) };
+  const { obstacles, notes } = await testRestore(sessions, primary, schemas, installation);
+  const exception =
+    'If only the new version of an extension rejects an object, acknowledge this risk. pg_upgrade keeps the installed version, the trial step tests that, and the object then only prevents ALTER EXTENSION UPDATE.';
+  return { notes, obstacles: obstacles.map((o) => ({ ...o, remedy: `${o.remedy} ${exception}` })) };
 }

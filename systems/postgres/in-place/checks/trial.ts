@@ -12,7 +12,7 @@ import { instanceBytes, listDatabases, measureSchemas } from '../../scratch/sche
 import { runJob } from '../../server/job.js';
 import { isManaged } from '../../server/sessions.js';
 import { initdbArguments } from '../../standby/new-data.js';
-import { locateNode } from '../host/index.js';
+import { checkConfiguration, locateNode } from '../host/index.js';
 import { archiverOf, testArchiving } from './archive.js';
 import { totalDataBytes } from './disks.js';
 
@@ -73,7 +73,12 @@ export async function runTrial(
       'Fix the reported cause, then start the upgrade again. The trial has not changed the cluster.',
     );
   const measured = (name: string): number => Number(taggedValues(stdout, name)[0] ?? 0);
+  // Without the new binaries, the plan could not report removed settings.
+  const configuration = await Promise.all(
+    job.cluster.nodes.map(async ({ id }) => checkConfiguration(await locateNode(deps, job, id, ctx))),
+  );
   const notes = [
+    ...new Set(configuration.flat()),
     `pg_upgrade converted a copy of the schema of ${counted(databases.length, 'database')} in ${formatMs(measured('upgrade'))}`,
   ];
   if (taggedValues(stdout, 'check').length === 0)

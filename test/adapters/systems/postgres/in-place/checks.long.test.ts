@@ -46,6 +46,7 @@ beforeAll(async () => {
     archive_command: versionedArchive(),
     unix_socket_directories: shared,
     max_prepared_transactions: 1,
+    vacuum_defer_cleanup_age: 0,
   };
   for (const [name, value] of Object.entries(settings)) await sql(`ALTER SYSTEM SET ${name} = '${value}'`);
   const hba = (await sql('SHOW hba_file'))[0]?.['hba_file'] ?? '';
@@ -170,6 +171,7 @@ test('an upgrade ends with statistics, current extensions and a separate archive
   await facet.install(job, real.ctx);
   const { notes } = await facet.trial(job, real.ctx);
   expect(notes.join()).not.toContain('Unix socket');
+  expect(notes.join()).toContain('vacuum_defer_cleanup_age');
   expect(readdirSync(join(shared, 'disk/space'))).toHaveLength(1);
   for (const step of ['prepare', 'convert', 'open', 'restoreRedundancy'] as const)
     await facet[step](job, real.ctx);
