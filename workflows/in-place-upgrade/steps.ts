@@ -44,7 +44,7 @@ export async function trial(run: InPlaceRun): Promise<void> {
 }
 
 export async function restoreRedundancy(run: InPlaceRun): Promise<void> {
-  addEvent(run, 'migration', 'Restoring the replicas and automatic failover');
+  addEvent(run, 'migration', 'Restoring redundancy');
   await withProgress(
     run,
     actLong('restoreRedundancy', 'Restore the replicas and automatic failover', inputOf(run)),

@@ -1,5 +1,6 @@
 import type { EffectContext, Obstacle } from '../../../core/index.js';
 import type { InPlaceJob, InPlaceRequest, InPlaceView } from '../../../core/ports/in-place.js';
+import { quoted } from '../../../shell/invocation.js';
 import { createHostContext, filterFailing } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
 import { cloneDirectoryObstacles } from '../clone/prerequisites.js';
@@ -88,10 +89,18 @@ export async function conversionObstacles(
     // scripts/reserve.sh handles a WAL directory that cannot be renamed.
     const mayBeRebuilt =
       layout.spare !== undefined || ![layout.primary, ...layout.replicas].includes(node.id);
+    for (const { link, path, status } of directories)
+      if (mayBeRebuilt && link.startsWith('pg_tblspc') && status !== 'free')
+        obstacles.push({
+          code: 'PG_JOINER_DISK',
+          node: node.id,
+          message: `a rebuild of ${node.id} would have to rename the tablespace directory ${path}, which ${status === 'mounted' ? 'is a mount point' : 'has a parent that the PostgreSQL system user cannot write to'}`,
+          remedy: `Drain and stop the node, and run as that user: mkdir -m 700 ${quoted(`${path}/data`)} && mv ${quoted(path)}/PG_* ${quoted(`${path}/data`)} && ln -sfn ${quoted(`${path}/data`)} ${quoted(`${hostCtx.dataDir}/${link}`)}. Alternatively, use --transfer-mode clone or copy, which need no spare replica.`,
+        });
     const checked = directories.map((directory) =>
-      directory.link === '.' || (mayBeRebuilt && directory.link !== 'pg_wal')
+      directory.link === '.'
         ? directory
-        : { ...directory, status: 'free', entries: 0 },
+        : { ...directory, status: 'free', entries: mayBeRebuilt ? directory.entries : 0 },
     );
     obstacles.push(...cloneDirectoryObstacles(hostCtx, checked, new Map()));
   }

@@ -103,6 +103,9 @@ export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
   ];
 }
 
+/** The detail of this error names the objects. The details of other errors can contain row data. */
+const dependentObjects = '2BP01';
+
 /** Runs each statement that `query` returns, and returns the error message of each that fails. */
 async function executeAll(client: ClientBase, query: string): Promise<Map<string, string>> {
   const failed = new Map<string, string>();
@@ -112,7 +115,10 @@ async function executeAll(client: ClientBase, query: string): Promise<Map<string
     } catch (error) {
       if (!(error instanceof DatabaseError) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown'))
         throw error;
-      failed.set(statement, error.message);
+      failed.set(
+        statement,
+        error.code === dependentObjects ? `${error.message} (${error.detail ?? ''})` : error.message,
+      );
     }
   }
   return failed;

@@ -1,6 +1,6 @@
 import { type EffectContext, listed, type Obstacle, valueOf } from '../../../../core/index.js';
 import type { InPlaceLayout, InPlaceRequest, InPlaceView } from '../../../../core/ports/in-place.js';
-import { filterFailing } from '../../clone/host-context.js';
+import { createHostContext, filterFailing } from '../../clone/host-context.js';
 import { type Member, type Members, queryMembers, streamingFrom } from '../../clone/members.js';
 import {
   errorToObstacle,
@@ -23,7 +23,7 @@ import { connectionObstacles } from '../../upgrade/preflight/connections.js';
 import { pendingRestarts } from '../../upgrade/preflight/pending-restart.js';
 import { unloggedObstacles } from '../../upgrade/promotion/unlogged.js';
 import { checkHosts, locateNode, type UpgradeNode } from '../host/index.js';
-import { checkArchive } from './archive.js';
+import { archiverOf, checkArchive, checkPgBackRest } from './archive.js';
 import { inspectDisks, totalDataBytes } from './disks.js';
 import { type LayoutNode, selectLayout } from './layout.js';
 import { removedExtensions, serverObstacles } from './server.js';
@@ -70,14 +70,19 @@ export async function inspectInPlace(
     const unsupported = versionObstacles(from, request.to);
     if (unsupported.length > 0) return blocked(...unsupported);
     const ids = cluster.nodes.map((n) => n.id);
-    const archive = await checkArchive(members);
+    const archive = await Promise.all([
+      checkArchive(members),
+      ...[members.primary, ...members.replicas].map((member) =>
+        checkPgBackRest(createHostContext(deps.host(member.spec), ctx), archiverOf(member), request.to),
+      ),
+    ]);
     obstacles.push(
       ...(await connectionObstacles(sessions, cluster, ids)),
       // Patroni reports pending restarts itself.
       ...(isManaged(cluster) ? [] : await pendingRestarts(sessions, cluster, ids)),
       ...(await serverObstacles(members)),
       ...(await removedExtensions(sessions, members.primary, request.to)),
-      ...archive.obstacles,
+      ...archive.flatMap((findings) => findings.obstacles),
     );
     const hosts = await checkHosts(deps, request, ctx);
     obstacles.push(...hosts.obstacles);
@@ -114,7 +119,7 @@ export async function inspectInPlace(
       from,
       layout,
       obstacles: [...obstacles, ...restore.obstacles],
-      notes: [recommendation, ...restore.notes, ...archive.notes, ...hosts.notes],
+      notes: [recommendation, ...restore.notes, ...archive.flatMap(({ notes }) => notes), ...hosts.notes],
     };
   } catch (error) {
     return blocked(errorToObstacle(error));

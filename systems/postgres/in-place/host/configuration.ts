@@ -138,7 +138,7 @@ export async function inspectConfiguration(
   });
   const notes = [...new Set(removed.map(({ name }) => name))].map(
     (name) =>
-      `The setting ${name} does not exist in PostgreSQL ${change.to}, and is commented out in the new configuration.`,
+      `The setting ${name} does not exist in PostgreSQL ${change.to}, and is commented out in the new configuration.${change.isSupervised ? ` After the upgrade, also remove it from Patroni's file, or with "patronictl edit-config --pg ${name}=null".` : ''}`,
   );
   if (large.length > 0) {
     notes.push(

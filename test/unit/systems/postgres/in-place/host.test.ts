@@ -22,6 +22,7 @@ import {
   switchToNew,
   switchToOld,
 } from '../../../../../systems/postgres/in-place/host/index.js';
+import { checkPgBackRest } from '../../../../../systems/postgres/in-place/checks/archive.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 import { createStubHost, type StubHost } from '../../../../support/machines/stub-host.js';
 import type { HostDeps } from '../../../../../systems/postgres/in-place/host/definition.js';
@@ -195,4 +196,13 @@ it('reports occupied paths, other volumes, and settings that cannot be migrated'
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'shared-file', subject: 'gone' },
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'value' },
   ]);
+});
+
+it('rejects a pgBackRest that does not support the new version, and notes one that cannot be checked', async () => {
+  const { old } = await locateNode(deps, createNode('data', 'data', ''), 'n-1', ctx);
+  const check = (to: string) => checkPgBackRest(old, `${at('bin/pgbackrest')} archive-push %p`, to);
+  expect((await check('18')).notes).toHaveLength(1);
+  stub.stand('pgbackrest', 'echo pgBackRest 2.46');
+  expect(await check('16')).toEqual({ obstacles: [], notes: [] });
+  expect((await check('18')).obstacles).toMatchObject([{ cause: 'pgbackrest' }]);
 });
