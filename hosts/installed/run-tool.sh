@@ -3,6 +3,8 @@
 # Arguments: the data directory, the timeout in seconds, the standard input, NAME=VALUE pairs, `--`, the
 # command.
 directory=$1; until [ -e "$directory" ] || [ -L "$directory" ]; do directory=$(dirname "$directory"); done
+# A dangling link can mean an unmounted disk, and is an error unless an in-place upgrade is renaming its target.
+if [ ! -e "$directory" ] && [ -d "$(readlink -m "$directory").rollgate-upgrade" ]; then directory=$(dirname "$directory"); fi
 cd "$directory" && seconds=$2 && input=$3 && shift 3 || exit
 # Export each NAME=VALUE pair, and then drop the `--`.
 while [ "$1" != -- ]; do export "${1?}"; shift; done; shift

@@ -206,3 +206,13 @@ it('rejects a pgBackRest that does not support the new version, and notes one th
   expect(await check('16')).toEqual({ obstacles: [], notes: [] });
   expect((await check('18')).obstacles).toMatchObject([{ cause: 'pgbackrest' }]);
 });
+
+it('runs scripts despite a dangling data directory link only while an upgrade is renaming its target', async () => {
+  const request = createNode('data', 'data', '');
+  const { paths } = await install(request);
+  rmSync(at('data'), { recursive: true });
+  symlinkSync(at('target'), at('data'));
+  await expect(locateNode(deps, request, 'n-1', ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  stub.write('target.rollgate-upgrade/variables', '');
+  expect(await locateNode(deps, request, 'n-1', ctx)).toMatchObject({ paths });
+});
