@@ -161,7 +161,10 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   return {
     ...changing(deps, {
       // Creates rollgate's bookkeeping objects and blocks DDL, which is not replicated.
-      prepareMigration: (input, ctx) => seedingOf(deps, input).prepare(input.pair, ctx, input.databases),
+      prepareMigration: async (input, ctx) => {
+        await seedingOf(deps, input).prepare(input.pair, ctx, input.databases);
+        return 'prepared' as const;
+      },
       // Takes the snapshot from which rows are copied, and retains all later changes.
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),

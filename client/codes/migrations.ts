@@ -142,14 +142,14 @@ export const majorUpgradeCodes: Codes = {
   },
   PG_SLOT_UNCONFIRMED: {
     means:
-      'A slot does not use `pgoutput`, so the cutover may disconnect its consumer before it confirms the last changes.',
-    help: 'If the consumer processes the changes that it received before a disconnect, acknowledge the risk. Otherwise, use `pgoutput` or `--method pg-upgrade`.',
-    accept: 'unconfirmed-changes',
+      'A slot does not use `pgoutput`, so writes stay paused at the cutover until its consumer has confirmed the last change.',
+    help: "Set `cutover.maxWritePause` to more than twice the interval between the consumer's confirmations, and acknowledge the longer pause. Alternatively, use `pgoutput`.",
+    accept: 'consumer-wait',
     see: 'docs/systems/postgres-major-cdc.md',
   },
   PG_OUTPUT_PLUGIN: {
-    means: 'The target cannot load the output plugin of a logical replication slot on the source.',
-    help: "Install the plugin for the target's version on every target host.",
+    means: 'The new version lacks the output plugin of a logical replication slot, or cannot load it.',
+    help: 'Install the plugin for the new version on every host that will run it.',
     see: 'docs/systems/postgres-major-cdc.md',
   },
   PG_SUBSCRIBER: {

@@ -554,7 +554,10 @@ export interface RedirectResult {
  * verifies the result.
  */
 export interface MigrationChangingActivities {
-  prepareMigration(input: PairTarget & { readonly databases?: readonly string[] | undefined }): Promise<void>;
+  /** A worker of release 0.1 ignores `databases`, and returns nothing. */
+  prepareMigration(
+    input: PairTarget & { readonly databases?: readonly string[] | undefined },
+  ): Promise<'prepared' | undefined>;
   /** Takes the snapshot for the initial copy, and retains all later changes for the target. */
   exportSource(input: PairTarget): Promise<ExportCut>;
   createSchema(input: PairTarget): Promise<void>;

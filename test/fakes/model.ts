@@ -129,6 +129,8 @@ export class Model {
   onEffect: (effect: string) => void | Promise<void> = () => undefined;
   /** Runs when a worker receives an activity task, and may modify its input. */
   onTask: (name: string, input: { notAfter?: number }) => void | Promise<void> = () => undefined;
+  /** An activity that returns nothing, as on a worker of an earlier release. */
+  activityWithoutResult?: string;
   /** The nodes on whose hosts the automatic update timers are stopped. */
   readonly timersStopped = new Set<string>();
   /** Runs after each operation. Throw to simulate a lost reply. */

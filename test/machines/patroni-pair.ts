@@ -20,6 +20,8 @@ interface Steps {
   readonly faults?: readonly PlannedFault[];
   /** Changes the source before the run, and returns the PgBouncer entries that it has added. */
   readonly before?: (source: PatroniCluster) => Promise<readonly string[]>;
+  /** The logical slots that the target must still protect from Patroni after the run. */
+  readonly movedSlots?: readonly string[];
   readonly during: (context: PairContext) => Promise<void>;
   readonly after: (context: PairContext, result: ScenarioResult) => Promise<void>;
 }
@@ -35,6 +37,7 @@ export async function migrateUnderPatroni({
   migration,
   faults,
   before,
+  movedSlots,
   during,
   after,
 }: Steps): Promise<ScenarioResult> {
@@ -77,8 +80,8 @@ export async function migrateUnderPatroni({
         workers: 2,
         before: async (source) => {
           const { cluster } = source;
-          const writes = [...pgbouncer.writes, ...((await before?.(source)) ?? [])];
           await callPatroniApi('n1', 'config', { ignore_slots: foreignSlots });
+          const writes = [...pgbouncer.writes, ...((await before?.(source)) ?? [])];
           await bypassHaproxy();
           if (pair) pair = { ...pair, clients: await startClients({ ...lightLoad, readers: 0 }) };
           const settings = { ...cluster.settings, database: 'app', pgDump: await samplePgDump() };
@@ -90,7 +93,8 @@ export async function migrateUnderPatroni({
           expect(result.state).toMatchObject({ leftUndone: [], writes: { lost: 0 } });
           expect(await callPatroniApi('n1', 'config')).toMatchObject({ ignore_slots: foreignSlots });
           const left = await fetch(`http://${machineAddress(2)}:8009/config`);
-          expect(await left.json()).not.toHaveProperty('ignore_slots');
+          const { ignore_slots: entries } = (await left.json()) as { ignore_slots?: { name: string }[] };
+          expect(entries?.map(({ name }) => name)).toEqual(movedSlots);
         },
       },
     );

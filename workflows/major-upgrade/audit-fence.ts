@@ -5,7 +5,7 @@ import { replicationDirection } from '../../core/kinds/major-upgrade/phases.js';
 import { actLong } from '../engine/activities.js';
 import { withMonitor, ignoreCancellation } from '../engine/monitor.js';
 import { failStep, toRunFailure, now } from '../engine/failure.js';
-import { recordVerdicts } from '../engine/record.js';
+import { addEvent, recordVerdicts } from '../engine/record.js';
 import { type MigrationRun, migrationParts, mayBeFenced, toTarget } from './migration-run.js';
 import { watcherOf } from '../engine/watch.js';
 
@@ -88,7 +88,14 @@ const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as 
  */
 function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
   if (!audit) return;
-  const { state } = migrationParts(run);
+  const { state, pair } = migrationParts(run);
+  const reported = state.fenceAudit?.side === audit.side ? state.fenceAudit.drainedSlots : undefined;
+  for (const slot of audit.drainedSlots?.filter((name) => !reported?.includes(name)) ?? [])
+    addEvent(
+      run,
+      'migration',
+      `Replication slot ${slot} is drained on ${pair[audit.side].name}, so its consumer can move to ${pair[state.authority].name}`,
+    );
   state.fenceAudit = audit;
   if (audit.kind === 'bypassed' && audit.tables.length > 0) {
     const tables = [...new Set([...(state.foreignWrites?.[audit.side] ?? []), ...audit.tables])];

@@ -1,9 +1,11 @@
+import { patched } from '@temporalio/workflow';
 import { countCutovers } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationInput } from '../../core/run/input.js';
 import type { MigrationRunState, RunState } from '../../core/run/state.js';
 import { actLong, actToPlan } from '../engine/activities.js';
 import { type StepResult, awaitStepApproval, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
+import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
 import { loop } from '../engine/loop.js';
@@ -128,7 +130,18 @@ async function prepare(run: MigrationRun): Promise<void> {
   await createScratch(run);
   trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
   const summary = "Create rollgate's progress tables and DDL-blocking event triggers";
-  await actLong('prepareMigration', summary, { ...pairInput, databases: run.state.plan?.databases });
+  const needsCurrentWorker = patched('current-worker-prepares');
+  const result = await actLong('prepareMigration', summary, {
+    ...pairInput,
+    databases: run.state.plan?.databases,
+  });
+  // From here on, the stored state makes the workers of earlier releases fail.
+  if (needsCurrentWorker && result !== 'prepared')
+    failStep(
+      'SYSTEM_REFUSED',
+      'a worker of an earlier rollgate release prepared the clusters, and that release migrates only one database',
+      'Run rollgate doctor, and replace the workers that it reports. Then roll back and start the upgrade again.',
+    );
   // The write probe connects as an ordinary client, with a role that was just created.
   await startProbe(run);
   enterPhase(run, 'exporting');

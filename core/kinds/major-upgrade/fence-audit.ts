@@ -6,7 +6,12 @@ import type { Side } from './migration.js';
  * active cluster. It is `intact`, was `bypassed`, or could not be checked (`unverified`). `side` is the
  * audited cluster.
  */
-export type FenceAudit = { readonly side: Side; readonly message: string } & (
+export type FenceAudit = {
+  readonly side: Side;
+  readonly message: string;
+  /** The replication slots on this cluster whose consumers have confirmed every change from before the fence. */
+  readonly drainedSlots?: readonly string[];
+} & (
   | { readonly kind: 'intact' | 'unverified' }
   /** `tables` is empty if the fence was lifted but nothing was written. */
   | { readonly kind: 'bypassed'; readonly tables: readonly string[]; readonly remedy: string }
@@ -17,4 +22,11 @@ export type FenceAudit = { readonly side: Side; readonly message: string } & (
  * attempts.
  */
 export const auditKey = (audit: FenceAudit | undefined): string =>
-  audit ? [audit.side, audit.kind, ...(audit.kind === 'bypassed' ? audit.tables : [])].join(' ') : '';
+  audit
+    ? [
+        audit.side,
+        audit.kind,
+        ...(audit.kind === 'bypassed' ? audit.tables : []),
+        ...(audit.drainedSlots ?? []),
+      ].join(' ')
+    : '';

@@ -12,7 +12,14 @@ import {
 import { ifReachable } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { maxNameLength } from './kept-slots.js';
-import { namesOf, readUserSlots, type UserSlot, usesPublications, writesOnReceipt } from './slots.js';
+import {
+  databasesOf,
+  mustConfirmInPause,
+  namesOf,
+  readUserSlots,
+  type UserSlot,
+  usesPublications,
+} from './slots.js';
 
 /* The preflight checks of a blue/green upgrade that concern change data capture. */
 
@@ -29,18 +36,6 @@ export const movableSlotChecks = (sessions: Sessions, source: Inspected): Upgrad
       code: 'PG_FOREIGN_SLOTS',
       message: `logical replication slots on ${serverLabel(source)} cannot be moved to the target: ${listed(slots)}`,
       remedy: `Let initial table synchronizations finish. Each other slot must be on the primary, in a migrated database, and have a name of at most ${maxNameLength} characters. pg_copy_logical_replication_slot() copies a slot under another name. Alternatively, use --method pg-upgrade.`,
-    }),
-  ),
-  checkFrom(
-    source,
-    'the consumers of logical replication slots',
-    slotsWhere(source, (slot) => !usesPublications(slot) && slot.consumer !== null && !writesOnReceipt(slot)),
-    (_, names) => ({
-      code: 'PG_SLOT_UNCONFIRMED',
-      message: `these slots on ${serverLabel(source)} do not use pgoutput, so the cutover disconnects their consumers once the last change is sent, possibly before it is confirmed: ${listed(names)}`,
-      remedy:
-        'If each consumer processes the changes that it received before a disconnect, acknowledge the risk with --accept unconfirmed-changes. Otherwise, switch it to pgoutput, or use --method pg-upgrade.',
-      acceptAs: 'unconfirmed-changes',
     }),
   ),
   nameCheck(
@@ -99,6 +94,32 @@ export const idleSlotChecks = (source: Inspected): UpgradeCheck[] =>
       }),
     ),
   );
+
+/** The limit cannot be raised during a run, so the plan points out the requirement. */
+export const confirmationCheck = (source: Inspected): UpgradeCheck =>
+  checkFrom(
+    source,
+    'the consumers of logical replication slots',
+    slotsWhere(source, (slot) => slot.consumer !== null && mustConfirmInPause(slot)),
+    (_, names) => ({
+      code: 'PG_SLOT_UNCONFIRMED',
+      message: `these slots on ${serverLabel(source)} do not use pgoutput, so writes stay paused until their consumers have confirmed the last change: ${listed(names)}`,
+      remedy:
+        "Set cutover.maxWritePause to more than twice the interval between each consumer's confirmations, and acknowledge the longer pause with --accept consumer-wait. Alternatively, switch the consumers to pgoutput.",
+      acceptAs: 'consumer-wait',
+    }),
+  );
+
+/** Counts the free slots and WAL senders that `server` needs in order to move the slots of `source`. */
+export async function consumerDemand(
+  server: Inspected,
+  source: Inspected,
+): Promise<{ slots: number; senders: number }> {
+  const slots = await readUserSlots(source.client, 'server');
+  const arriving = server === source ? 0 : slots.length;
+  // Each database copies one slot at a time, to decode or rename it.
+  return { slots: arriving + databasesOf(slots).length, senders: arriving };
+}
 
 export const targetSlotCheck = (target: Inspected): UpgradeCheck =>
   checkFrom(

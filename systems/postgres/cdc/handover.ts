@@ -19,10 +19,16 @@ import { dropFacts, readFact, writeFact } from '../major/bookkeeping.js';
 import { lockInactive, permitFact, readSideState } from '../major/cutover/side-state.js';
 import { dropSlot } from '../major/stream/publication.js';
 import { locatePrimary, type Server } from '../server/primary.js';
-import { majorVersion, pollUntilEmpty, queryValues, transaction } from '../server/query.js';
-import { wasSent } from './drain.js';
-import { archiveKeptSlots, releaseDrainedSlots, slotsFact, slowStatements } from './inactive.js';
-import { keptName, readKeptSlots, renameSlot } from './kept-slots.js';
+import { majorVersion, queryValues, transaction } from '../server/query.js';
+import {
+  awaitLastChange,
+  idleFact,
+  type Limits,
+  type Primaries,
+  requireReadyConsumers,
+} from './await-consumers.js';
+import { archiveKeptSlots, slotsFact, slowStatements } from './inactive.js';
+import { keptName, readKeptSlots, renameSlot, restoreKeptSlot } from './kept-slots.js';
 import { copyPublications } from './publications.js';
 import {
   createSlotSql,
@@ -30,16 +36,12 @@ import {
   isUserSlot,
   namesOf,
   readUserSlots,
+  type SlotDefinition,
   type UserSlot,
   usesPublications,
 } from './slots.js';
 
 /* Moves the slots of users in a blue/green cutover or failback. See README.md. */
-
-interface Primaries {
-  readonly sender: Server;
-  readonly receiver: Server;
-}
 
 const onBoth = <T>(
   { sender, receiver }: Primaries,
@@ -63,9 +65,6 @@ async function inEachDatabase(
     ),
   );
 }
-
-/** Lists the `pgoutput` slots that had no consumer when the run started, which the operator has acknowledged. */
-const idleFact = 'cdc/idle';
 
 /**
  * Prepares a source database once DDL is blocked. `substituteAllTables` must also run before rollgate writes its first
@@ -108,7 +107,7 @@ export async function prepareHandover(
   sessions: Sessions,
   pair: Pair,
   direction: Direction,
-  timeoutMs: number,
+  limits: Limits,
   ctx: EffectContext,
 ): Promise<void> {
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
@@ -119,14 +118,14 @@ export async function prepareHandover(
   );
   if (isNeeded)
     await inEachDatabase(sessions, { sender, receiver }, (database) =>
-      prepareDatabase(database, direction, timeoutMs, ctx),
+      prepareDatabase(database, direction, limits, ctx),
     );
 }
 
 async function prepareDatabase(
   primaries: Primaries,
   direction: Direction,
-  timeoutMs: number,
+  limits: Limits,
   ctx: EffectContext,
 ): Promise<void> {
   const { sender, receiver } = primaries;
@@ -137,49 +136,12 @@ async function prepareDatabase(
   await handOverPublications(primaries, direction);
   await onBoth(primaries, async (onSender, onReceiver) => {
     await writeFact(onSender, slotsFact, slots);
-    const late = await awaitConsumers(primaries, onSender, direction, timeoutMs, ctx);
-    if (late.length > 0)
-      throw new RollgateError(
-        'GATE_HELD',
-        `the consumers of these replication slots on ${sender.node} are disconnected or lagging: ${listed(late)}`,
-        `Writes were not paused. Connect each consumer to ${sender.node}, let it catch up, then retry. A consumer that still reads from ${receiver.node} must be moved first. For a failback, it is enough to stop a pgoutput consumer.`,
-      );
+    await requireReadyConsumers(primaries, onSender, direction, limits, ctx);
     await archiveKeptSlots(onReceiver, receiverOf(direction), ctx);
     // Creating every slot tests its plugin and the slot limit. Only those with muted publications may remain.
     await createSlots(onReceiver, slots);
     await dropUnmutedSlots(onReceiver, slots, direction, ctx);
   });
-}
-
-/** Returns the slots whose consumers have not caught up at the timeout. */
-async function awaitConsumers(
-  { sender, receiver }: Primaries,
-  onSender: ClientBase,
-  direction: Direction,
-  timeoutMs: number,
-  ctx: EffectContext,
-): Promise<string[]> {
-  const idle = (await readFact<string[]>(onSender, idleFact)) ?? [];
-  const unmoved = namesOf(
-    (await receiver.withClient(readUserSlots)).filter(({ consumer }) => consumer !== null),
-  );
-  let lsn = await flushedLsn(onSender);
-  const findLate = async (): Promise<UserSlot[]> => {
-    // The periodic audit, which disconnects drained consumers, does not run during a cutover.
-    if (unmoved.length > 0) await releaseDrainedSlots(receiver, sender, receiverOf(direction), ctx);
-    // A stopped `pgoutput` consumer can catch up later, so it must not prevent a failback. One that still reads from
-    // the receiver would get newer changes before those of the sender.
-    const mayWait = (slot: UserSlot): boolean =>
-      usesPublications(slot) &&
-      !unmoved.includes(slot.name) &&
-      (direction === 'back' || idle.includes(slot.name));
-    const late = (await readUserSlots(onSender)).filter(
-      (slot) => !mayWait(slot) && (slot.consumer === null || !wasSent(slot, lsn)),
-    );
-    lsn = await flushedLsn(onSender);
-    return late;
-  };
-  return namesOf(await pollUntilEmpty(findLate, { timeoutMs, pollMs: 250 }, ctx));
 }
 
 async function createSlots(client: ClientBase, slots: readonly UserSlot[]): Promise<void> {
@@ -215,7 +177,7 @@ const dropUnmutedSlots = (
  * Creates one database's slots on the receiver, and renames the sender's slots that ignore publications. Both clusters must be fenced,
  * with the last change applied. Idempotent.
  * @param oldLsn the sender's final LSN
- * @throws FENCE_VOID if a consumer does not receive the last change in time
+ * @throws FENCE_VOID if a consumer does not confirm the last change in time
  */
 export const handOverSlots = (
   { sender, receiver }: Primaries,
@@ -223,32 +185,34 @@ export const handOverSlots = (
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<MovedSlot[]> =>
-  sender.withClient(async (onSender) => {
-    const slots = await readUserSlots(onSender);
-    const names = new Set([...namesOf(slots), ...(await readKeptSlots(onSender))]);
-    if (names.size === 0) return [];
-    const newLsn = await receiver.withClient(async (client) => {
-      await client.query(`SET statement_timeout = ${timeoutMs}`);
-      await createSlots(client, slots).catch((error: unknown) => {
-        // A retryable error would keep writes paused.
-        throw error instanceof DatabaseError
-          ? handoverError(`could not create a replication slot on ${receiver.node}: ${error.message}`)
-          : error;
+  sender
+    .withClient(async (onSender) => {
+      const slots = await readUserSlots(onSender);
+      const names = new Set([...namesOf(slots), ...(await readKeptSlots(onSender))]);
+      if (names.size === 0) return [];
+      const newLsn = await receiver.withClient(async (client) => {
+        await client.query(`SET statement_timeout = ${timeoutMs}`);
+        await createSlots(client, slots);
+        await client.query('RESET statement_timeout');
+        return flushedLsn(client);
       });
-      await client.query('RESET statement_timeout');
-      return flushedLsn(client);
+      const late = await awaitLastChange(onSender, oldLsn, timeoutMs, ctx);
+      if (late.length > 0)
+        throw handoverError(
+          `the consumers of ${listed(late)} on ${sender.node} did not confirm LSN ${oldLsn} within ${timeoutMs} ms`,
+        );
+      for (const slot of slots)
+        if (!usesPublications(slot)) await renameSlot(onSender, slot.name, keptName(slot.name), ctx);
+      return [...names].map((name) => ({ name, oldLsn, newLsn }));
+    })
+    .catch((error: unknown) => {
+      // A retryable error would keep writes paused.
+      throw error instanceof DatabaseError
+        ? handoverError(
+            `could not move a replication slot from ${sender.node} to ${receiver.node}: ${error.message}`,
+          )
+        : error;
     });
-    const findLate = async () =>
-      (await readUserSlots(onSender)).filter((slot) => !usesPublications(slot) && !wasSent(slot, oldLsn));
-    const late = await pollUntilEmpty(findLate, { timeoutMs, pollMs: 2 }, ctx);
-    if (late.length > 0)
-      throw handoverError(
-        `the consumers of ${listed(namesOf(late))} on ${sender.node} did not receive LSN ${oldLsn} within ${timeoutMs} ms`,
-      );
-    for (const slot of slots)
-      if (!usesPublications(slot)) await renameSlot(onSender, slot.name, keptName(slot.name), ctx);
-    return [...names].map((name) => ({ name, oldLsn, newLsn }));
-  });
 
 const handoverError = (reason: string): RollgateError =>
   new RollgateError(
@@ -267,7 +231,8 @@ export const revertHandover = (
 
 const revertDatabase = (primaries: Primaries, direction: Direction, ctx: EffectContext): Promise<void> =>
   onBoth(primaries, async (onSender, onReceiver) => {
-    for (const name of await readKeptSlots(onSender)) await renameSlot(onSender, keptName(name), name, ctx);
+    const definitions = (await readFact<SlotDefinition[]>(onSender, slotsFact)) ?? [];
+    for (const name of await readKeptSlots(onSender)) await restoreKeptSlot(onSender, name, definitions, ctx);
     const slots = await readUserSlots(onSender);
     if (slots.length > 0) await dropUnmutedSlots(onReceiver, slots, direction, ctx);
   });

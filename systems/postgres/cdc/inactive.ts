@@ -13,7 +13,14 @@ import { majorVersion, transaction, yieldsRows } from '../server/query.js';
 import { awaitDrained, bytesBetween, confirmTimeoutMs, isDrained, skipTo } from './drain.js';
 import { archiveKeptSlot, readKeptSlots } from './kept-slots.js';
 import { unmuteUserPublications } from './publications.js';
-import { createSlotSql, flushedLsn, readUserSlots, type SlotDefinition, usesPublications } from './slots.js';
+import {
+  createSlotSql,
+  databasesOf,
+  flushedLsn,
+  readUserSlots,
+  type SlotDefinition,
+  usesPublications,
+} from './slots.js';
 
 /* Maintains the slots of one database on the inactive cluster of a blue/green upgrade, until the upgrade ends. */
 
@@ -26,25 +33,30 @@ export const slowStatements = { statementTimeoutMs: 120_000 };
 /** A connected consumer that confirms nothing is disconnected when its drained slot retains this much WAL. */
 const maxIdleBytes = 256 * 2 ** 20;
 
-/** Keeps the slots of the inactive cluster `side` from retaining WAL after their consumers have finished. */
+/**
+ * Keeps the slots of the inactive cluster `side` from retaining WAL after their consumers have finished.
+ * @returns the drained `pgoutput` slots, or none if the cluster has never accepted writes
+ */
 export const releaseDrainedSlots = (
   inactive: Server,
   active: Server,
   side: Side,
   ctx: EffectContext,
-): Promise<void> =>
+): Promise<string[]> =>
   inactive.withClient(async (client) => {
     // Read the LSN first. If the cluster is inactive afterward, it published nothing between its fence and this LSN.
     const lsn = await flushedLsn(client);
     const [slots, kept] = [await readUserSlots(client), await readKeptSlots(client)];
-    if (slots.length + kept.length === 0 || !(await hasBookkeeping(client))) return;
+    if (slots.length + kept.length === 0 || !(await hasBookkeeping(client))) return [];
     const { open, fence } = await readSideState(client, side);
     const peer = await active.withClient((other) => readSideState(other, otherSide(side)));
     const end = fence ? fence.muted : '0/0';
-    if (open || !peer.open || end === undefined) return;
+    if (open || !peer.open || end === undefined) return [];
 
+    const drained: string[] = [];
     for (const slot of slots.filter(usesPublications)) {
       if (!(await isDrained(client, slot, end))) continue;
+      if (fence) drained.push(slot.name);
       // A consumer from before the cutover is disconnected, so that it can find the active cluster.
       const isDue =
         slot.consumer === null ||
@@ -57,8 +69,9 @@ export const releaseDrainedSlots = (
       const start = peer.opened?.slots?.find((slot) => slot.name === name)?.newLsn;
       // The consumer has confirmed changes that follow those in the kept slot.
       if (kept.includes(name) && start !== undefined && bytesBetween(start, confirmed) > 0)
-        await archiveKeptSlot(client, name, end, ctx);
+        await archiveKeptSlot(client, name, fence?.position?.text ?? end, ctx);
     }
+    return drained;
   }, slowStatements);
 
 const wasConnectedBefore = (client: ClientBase, slot: string, epochSeconds: number): Promise<boolean> =>
@@ -71,8 +84,9 @@ const wasConnectedBefore = (client: ClientBase, slot: string, epochSeconds: numb
 
 export async function archiveKeptSlots(client: ClientBase, side: Side, ctx: EffectContext): Promise<void> {
   const { fence } = await readSideState(client, side);
-  if (fence?.muted === undefined) return;
-  for (const name of await readKeptSlots(client)) await archiveKeptSlot(client, name, fence.muted, ctx);
+  if (fence?.position === undefined) return;
+  for (const name of await readKeptSlots(client))
+    await archiveKeptSlot(client, name, fence.position.text, ctx);
 }
 
 /** Recreates the source's renamed slots after the target was lost. Replication must have stopped. */
@@ -128,9 +142,8 @@ export async function finishSourceSlots(
   ctx: EffectContext,
 ): Promise<FollowUp[]> {
   const slots = await source.withClient((client) => readUserSlots(client, 'server'));
-  const databases = [...new Set(slots.map(({ database }) => database))];
   return (
-    await Promise.all(databases.map((name) => finishDatabase(serverIn(sessions, source, name), ctx)))
+    await Promise.all(databasesOf(slots).map((name) => finishDatabase(serverIn(sessions, source, name), ctx)))
   ).flat();
 }
 

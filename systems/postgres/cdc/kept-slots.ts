@@ -1,7 +1,8 @@
 import { type ClientBase, escapeLiteral } from 'pg';
-import type { EffectContext } from '../../../core/index.js';
+import { type EffectContext, messageOf } from '../../../core/index.js';
 import { dropSlot } from '../major/stream/publication.js';
-import { queryValues, scalar } from '../server/query.js';
+import { majorVersion, queryValues, scalar } from '../server/query.js';
+import { createSlotSql, flushedLsn, type SlotDefinition } from './slots.js';
 
 /*
  * A plugin that ignores publications would decode the rows that rollgate replicates to the inactive cluster. The
@@ -58,4 +59,25 @@ export async function archiveKeptSlot(
          TO ${escapeLiteral(path)} (FORMAT csv, HEADER)`,
     );
   await dropSlot(client, slot, ctx);
+}
+
+/**
+ * Reverts the renaming while the cluster is still fenced. A slot with options that a copy lacks is recreated instead.
+ * Its consumer reached the last change before the renaming, as for a completed cutover.
+ */
+export async function restoreKeptSlot(
+  client: ClientBase,
+  name: string,
+  definitions: readonly SlotDefinition[],
+  ctx: EffectContext,
+): Promise<void> {
+  const withOptions = definitions.find((slot) => slot.name === name && (slot.twoPhase || slot.failover));
+  if (!withOptions) return renameSlot(client, keptName(name), name, ctx);
+  await client.query(createSlotSql(withOptions, await majorVersion(client)));
+  await archiveKeptSlot(client, name, await flushedLsn(client), ctx).catch((error: unknown) =>
+    // No cluster accepts writes, so this must not prevent the unfencing.
+    ctx.warn?.(
+      `could not release replication slot ${keptName(name)}, which retains WAL: ${messageOf(error)}`,
+    ),
+  );
 }

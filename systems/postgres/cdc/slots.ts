@@ -47,6 +47,10 @@ export const readUserSlots = (
 export const namesOf = (slots: readonly { readonly name: string }[]): string[] =>
   slots.map(({ name }) => name);
 
+export const databasesOf = (slots: readonly SlotDefinition[]): string[] => [
+  ...new Set(slots.map(({ database }) => database)),
+];
+
 /** Whether publications decide what the slot delivers. */
 export const usesPublications = ({ plugin }: SlotDefinition): boolean => plugin === 'pgoutput';
 
@@ -55,6 +59,10 @@ export const usesPublications = ({ plugin }: SlotDefinition): boolean => plugin 
  * consumers may discard a queue of received changes when they are disconnected.
  */
 export const writesOnReceipt = ({ consumer }: UserSlot): boolean => consumer === 'pg_recvlogical';
+
+/** Whether the write pause of a blue/green cutover lasts until the consumer has confirmed the last change. */
+export const mustConfirmInPause = (slot: UserSlot): boolean =>
+  !usesPublications(slot) && !writesOnReceipt(slot);
 
 /** Returns a statement that creates a slot unless it exists, with the options that version `major` supports. */
 export function createSlotSql({ name, plugin, twoPhase, failover }: SlotDefinition, major: number): string {

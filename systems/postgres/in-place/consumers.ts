@@ -6,6 +6,7 @@ import { sleep } from '../../../util/poll.js';
 import { awaitDrained, confirmTimeoutMs, skipTo, wasSent } from '../cdc/drain.js';
 import {
   createSlotSql,
+  databasesOf,
   flushedLsn,
   isUserSlot,
   namesOf,
@@ -18,7 +19,7 @@ import { changeHost } from '../clone/host-context.js';
 import { relationName, userTables } from '../major/bookkeeping.js';
 import { blocksShareLock } from '../major/cutover/clients.js';
 import { type Server, serverOf } from '../server/primary.js';
-import { hasSqlState, queryValues, scalar } from '../server/query.js';
+import { hasSqlState, majorVersion, queryValues, scalar } from '../server/query.js';
 import {
   applicationName,
   type DedicatedSession,
@@ -47,12 +48,8 @@ interface DrainRecord {
 const recordOf = ({ slots }: NodeState): DrainRecord =>
   slots === undefined ? { lsn: '', slots: [] } : (JSON.parse(slots) as DrainRecord);
 
-const databasesOf = (slots: readonly SlotDefinition[]): string[] => [
-  ...new Set(slots.map(({ database }) => database)),
-];
-
-const serverIn = ({ deps, job }: Upgrade, database: string, node = job.layout.primary): Server =>
-  serverOf(deps.sessions, inDatabase(job.cluster, database), node);
+const serverIn = ({ deps, job }: Upgrade, database: string): Server =>
+  serverOf(deps.sessions, inDatabase(job.cluster, database), job.layout.primary);
 
 async function slotsToMove({ deps, job }: Upgrade): Promise<UserSlot[]> {
   const slots = await deps.sessions.withClient(job.cluster, job.layout.primary, (client) =>
@@ -179,15 +176,18 @@ async function recordSlots(upgrade: Upgrade, record: DrainRecord): Promise<void>
         [namesOf(record.slots), job.accept?.includes('logical-slots-lost') === true],
       ),
     )) ?? [];
-  const statements = record.slots.flatMap((slot) => [
-    slot.database,
-    createSlotSql(slot, parseInt(job.to, 10)),
-  ]);
+  const from = await deps.sessions.withClient(job.cluster, primary, majorVersion);
+  const statementsFor = (major: number): string =>
+    record.slots
+      .flatMap((slot) => [slot.database, createSlotSql(slot, major)])
+      .map(quoted)
+      .join(' ');
   const variables = Object.entries({
     drained_lsn: record.lsn,
     known_slots: known,
     slot_databases: databases,
-    slot_statements: statements.map(quoted).join(' '),
+    slot_statements: statementsFor(parseInt(job.to, 10)),
+    spare_slot_statements: statementsFor(from),
   }).map(([name, value]) => `${name}=${quoted(value)}`);
   const script = { script: recordScript, args: [JSON.stringify(record), variables.join('\n')] };
   await allFinished(
@@ -195,14 +195,6 @@ async function recordSlots(upgrade: Upgrade, record: DrainRecord): Promise<void>
       changeHost(hostOf(upgrade, id), 'record the logical replication slots', script),
     ),
   );
-}
-
-/** Creates the drained slots on a spare that a rollback has promoted. */
-export async function createSlotsOnSpare(upgrade: Upgrade, spare: NodeState): Promise<void> {
-  for (const slot of recordOf(spare).slots)
-    await serverIn(upgrade, slot.database, spare.id).withClient((client) =>
-      client.query(createSlotSql(slot, parseInt(spare.record.from, 10))),
-    );
 }
 
 export async function movedSlots(upgrade: Upgrade): Promise<MovedSlot[]> {

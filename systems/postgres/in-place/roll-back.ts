@@ -1,5 +1,4 @@
 import type { NodeId } from '../../../core/index.js';
-import { createSlotsOnSpare } from './consumers.js';
 import type { InPlaceFacet } from '../../../core/ports/in-place.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { changeHost } from '../clone/host-context.js';
@@ -169,7 +168,8 @@ async function selectSurvivor(upgrade: Upgrade, primary: NodeState | undefined):
 }
 
 async function unfence({ id, hostCtx }: NodeState): Promise<NodeId> {
-  await changeHost(hostCtx, 'move the old data back', { script: unfenceScript, args: [] });
+  const warnings = await changeHost(hostCtx, 'move the old data back', { script: unfenceScript, args: [] });
+  if (warnings.trim() !== '') hostCtx.ctx.warn?.(`${id}: ${warnings.trim()}`);
   return id;
 }
 
@@ -188,7 +188,6 @@ async function startOldVersion(
   // A supervisor that logs in connects the replicas itself.
   const connectsReplicas = !supervisor.logsInAtStart;
   await start(connectsReplicas ? [] : replicas);
-  if (promoted) await createSlotsOnSpare(upgrade, survivor);
   if (promoted && connectsReplicas)
     await recreateSlots(upgrade, record, { id: primary, systemId, owner: layout.primary }, []);
 

@@ -75,6 +75,12 @@ export const copySnapshotFunction = `${bookkeeping}.received()`;
 export const ownerComment = 'rollgate migration';
 
 /**
+ * The `COMMENT` of a new bookkeeping schema. Release 0.1 would ignore additional databases, users' slots and the DDL
+ * journal. It accepts only {@link ownerComment}, so its workers fail instead.
+ */
+const formatComment = `${ownerComment}, format 2`;
+
+/**
  * Creates the bookkeeping schema and its tables on a cluster. Idempotent.
  * @param legacy whether the other cluster has the {@link legacyMarkerTable}
  * @throws SYSTEM_REFUSED if a user schema has the same name
@@ -92,7 +98,7 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
       // access from default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
-        COMMENT ON SCHEMA ${bookkeeping} IS '${ownerComment}';
+        COMMENT ON SCHEMA ${bookkeeping} IS '${formatComment}';
         ${markers.join(' ')}
         CREATE TABLE ${factTable} (name text PRIMARY KEY, value jsonb NOT NULL);
         CREATE TABLE ${copiedTable} (
@@ -128,7 +134,7 @@ export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
   hasRollgateSchema(
     client,
     bookkeeping,
-    ownerComment,
+    [ownerComment, formatComment],
     `Rename the schema ${bookkeeping}. rollgate needs this name for its own tables during a major upgrade.`,
   );
 

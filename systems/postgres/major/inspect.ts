@@ -7,7 +7,13 @@ import {
   type Side,
   type TableSize,
 } from '../../../core/index.js';
-import { idleSlotChecks, movableSlotChecks, pluginCheck, targetSlotCheck } from '../cdc/checks.js';
+import {
+  confirmationCheck,
+  idleSlotChecks,
+  movableSlotChecks,
+  pluginCheck,
+  targetSlotCheck,
+} from '../cdc/checks.js';
 import { primaryOrError } from '../server/primary.js';
 import { queryRow } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
@@ -166,7 +172,7 @@ export const sourceChecks = (
   source: Inspected,
   destination: Inspected,
 ): UpgradeCheck[] => [
-  ...serverChecks(source),
+  ...serverChecks(source, source),
   lockTableCheck(source, source),
   streamSettingsCheck(source, source),
   ...tableChecks(source, destination),
@@ -176,6 +182,7 @@ export const sourceChecks = (
   ...objectChecks(source),
   ...movableSlotChecks(sessions, source),
   ...idleSlotChecks(source),
+  confirmationCheck(source),
   otherDatabasesCheck(sessions, source),
   ...synchronousChecks(source),
   ...probeChecks(sessions, source, source),
@@ -193,7 +200,7 @@ async function findObstacles(
   const onSource = [...sourceChecks(sessions, source, destination), ...localeChecks(source, destination)];
   const onTarget: UpgradeCheck[] = [
     identityCheck(source, destination),
-    ...serverChecks(destination),
+    ...serverChecks(destination, source),
     targetSlotCheck(destination),
     pluginCheck(source, destination),
     lockTableCheck(destination, source),

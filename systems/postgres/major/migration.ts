@@ -202,13 +202,14 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         await synchronizeRoles(pair, ctx).catch((error: unknown) => {
           if (!isUnreachable(error)) ctx.warn?.(`could not synchronize the roles: ${messageOf(error)}`);
         });
-      await pairPrimaries(sessions, pair)
+      const drainedSlots = await pairPrimaries(sessions, pair)
         .then((servers) => releaseDrainedSlots(servers[side], servers[otherSide(side)], side, ctx))
         .catch((error: unknown) => {
           if (!isUnreachable(error))
             ctx.warn?.(`could not check the logical slots of ${pair[side].name}: ${messageOf(error)}`);
+          return [];
         });
-      return audit;
+      return audit && drainedSlots.length > 0 ? { ...audit, drainedSlots } : audit;
     },
     followUps: async (pair, ctx) => [
       ...(await durabilityFollowUps(sessions, pair)),

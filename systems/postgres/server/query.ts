@@ -136,13 +136,13 @@ export const hasSqlState = (error: unknown, ...conditions: readonly (keyof typeo
 export const invalidAuthorization = '28000';
 
 /**
- * Whether rollgate's schema exists. It must be owned by a superuser and have `marker` as its comment.
+ * Whether rollgate's schema exists. It must be owned by a superuser and have one of `markers` as its comment.
  * @throws SYSTEM_REFUSED if a different schema has the same name.
  */
 export async function hasRollgateSchema(
   client: ClientBase,
   schema: string,
-  marker: string,
+  markers: string | readonly string[],
   remedy: string,
 ): Promise<boolean> {
   const comments = await queryValues<string | null>(
@@ -152,7 +152,7 @@ export async function hasRollgateSchema(
     [schema],
   );
   if (comments.length === 0) return false;
-  if (comments[0] === marker) return true;
+  if ([markers].flat().some((marker) => marker === comments[0])) return true;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `schema ${schema} already exists and was not created by rollgate`,

@@ -1,4 +1,5 @@
 import { listed, type Obstacle, type Pair } from '../../../core/index.js';
+import { pluginFileObstacles } from '../cdc/plugin-files.js';
 import { loginObstacles } from '../clone/login.js';
 import {
   filterFailing,
@@ -67,6 +68,7 @@ export async function targetHostObstacles(
       ),
     () => softwareObstacles(hostCtx, source, primary, { bin: newBin, settings: primary.settings }),
     () => extensionObstacles(primary, target),
+    () => pluginFileObstacles(primary, hostCtx, newBin),
     () => releaseObstacles(primary, target),
     () => loginObstacles(deps.sessions, hostCtx, login, [primary]),
     () => subscriberObstacles(deps, primary, target),

@@ -1,12 +1,6 @@
 import { Client, type ClientConfig } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
-import {
-  awaitedApproval,
-  currentFailure,
-  migrationIn,
-  outcomeOf,
-  type RunState,
-} from '../../../core/index.js';
+import { awaitedApproval, currentFailure, outcomeOf, type RunState } from '../../../core/index.js';
 import { InPlaceUpgradeSpec } from '../../../core/spec.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
@@ -59,10 +53,11 @@ async function startCapture(first: Address, ...others: Address[]) {
   ])
     await sql(first, `SELECT pg_create_logical_replication_slot(${slot})`);
   const login = { servers, database: 'postgres', user: 'cdc', password: 'cdc' };
+  const periodic = startPeriodicConsumer({ ...login, slot: 'periodic', publication: 'inserts' }, 12_000);
   const consumers = [
     await startRecvlogical({ ...login, slot: 'decoded' }),
     await startRecvlogical({ ...login, slot: 'published', publication: 'everything' }),
-    startPeriodicConsumer({ ...login, slot: 'periodic', publication: 'inserts' }, 12_000),
+    periodic,
   ];
   for (const consumer of consumers) onTestFinished(() => consumer.stop());
   const sink = await createSampleCluster({ nodes: 1, synchronous: null, version: '18.4', artifacts: [] });
@@ -93,10 +88,9 @@ async function startCapture(first: Address, ...others: Address[]) {
   };
   const writing = write();
   return {
+    periodic,
     /** Follows the manual. */
-    async moveSubscription(from: Address, to: Address, oldLsn = '') {
-      const isDrained = `SELECT confirmed_flush_lsn >= '${oldLsn}' FROM pg_replication_slots WHERE slot_name = 'native'`;
-      await expect.poll(() => sql(from, isDrained)).toEqual([true]);
+    async moveSubscription(to: Address) {
       await sql(subscriber, 'ALTER SUBSCRIPTION native DISABLE');
       const reset = "SELECT pg_replication_origin_advance('pg_' || oid, '0/1') FROM pg_subscription";
       await expect.poll(() => sql(subscriber, reset)).toHaveLength(1);
@@ -147,14 +141,17 @@ test.each([
       async before({ pair, cluster }) {
         [active, inactive] = [pair.source.connection('pg-1'), pair.destination.connection('new-1')];
         capture = await startCapture(active, inactive);
+        capture.periodic.confirmations.arePaused = true;
         return cluster;
       },
       async during(context) {
         for (let move = 1; move <= moves; move++) {
-          const state = await awaitApproval(context, (s) => eventsOf(s, 'native').length === move);
-          const last = migrationIn(state)?.switches.at(-1);
-          expect(last?.writeGapMs).toBeLessThan(5000);
-          await capture.moveSubscription(active, inactive, last?.position?.text);
+          // Each move reports the slot twice: when it is moved, and when it is drained.
+          const state = await awaitApproval(context, (s) => eventsOf(s, 'native').length === 2 * move);
+          // The first cutover has finished although this consumer has confirmed nothing.
+          if (move === 1) expect(eventsOf(state, 'periodic')).toHaveLength(1);
+          capture.periodic.confirmations.arePaused = false;
+          await capture.moveSubscription(inactive);
           [active, inactive] = [inactive, active];
           if (move === moves ? outcome === 'completed' : move === 2)
             await context.handle.approve({ by: 'the test', planHash: state.plan?.hash });

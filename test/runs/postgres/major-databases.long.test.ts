@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type ClientConfig } from 'pg';
 import { expect, it } from 'vitest';
 import { awaitedApproval, currentFailure, messageOf, migrationIn, outcomeOf } from '../../../core/index.js';
+import type { PlannedFault } from '../../../lab/faults.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { sleepUnlessAborted } from '../../../util/poll.js';
@@ -70,8 +71,19 @@ async function rotatePassword(servers: readonly ClientConfig[], signal: AbortSig
   }
 }
 
-it.each([['rows', '14.23']] as const)(
-  'R-PROOF-1: moves three databases, copied from %s of PostgreSQL %s, during DDL and change data capture',
+/** The worker is killed at these points of the first cutover, the failback, the second cutover and the finalization. */
+const faults: PlannedFault[] = [
+  { activity: 'fenceSide', nth: 1, at: 'after' },
+  { activity: 'openSide', nth: 2, at: 'during' },
+  { activity: 'openSide', nth: 3, at: 'after' },
+  { activity: 'acceptMigration', nth: 1, at: 'during' },
+];
+
+it.each([
+  ['rows', '14.23'],
+  ['standby', '17.10'],
+] as const)(
+  'R-PROOF-1: moves three databases, copied from %s of PostgreSQL %s, during DDL, change data capture and worker crashes',
   async (from, version) => {
     const stopped = new AbortController();
     const result = await runMigrationScenario({
@@ -85,6 +97,7 @@ it.each([['rows', '14.23']] as const)(
         },
       },
       rows: 100,
+      faults,
       migration: {
         cutover: { approval: true, maxWritePause: '10s' },
         observe: { for: '1s', acceptance: true },
@@ -136,7 +149,14 @@ it.each([['rows', '14.23']] as const)(
           await reach('accept');
           // At least one partition and one password originate on the target.
           await sleep(15_000);
+          // A new database permits the failback, but blocks the run before the target can be emptied.
+          await query(pair.destination.connection('new-1'), 'CREATE DATABASE late');
           await handle.rollback({ by: 'the test' });
+          const blocked = await until('the run is blocked', (s) => s.status.kind === 'blocked');
+          expect(currentFailure(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
+          await query(pair.destination.connection('new-1'), 'DROP DATABASE late');
+          await handle.retry({ by: 'the test' });
+          await until('the run continues', (s) => currentFailure(s) === undefined);
           await handle.approve(await reach('cutover/2'));
           await handle.approve(await reach('accept'));
           await until('the run ends', (s) => s.status.kind === 'ended' || s.status.kind === 'blocked');
@@ -164,7 +184,8 @@ it.each([['rows', '14.23']] as const)(
     expect(outcomeOf(result.state)).toBe('completed');
     expect(result.state.plan?.databases).toEqual(['billing', 'wiki']);
     expect(migrationIn(result.state)?.switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
+    expect(result.fired).toHaveLength(faults.length);
     expect(result.state.writes?.lost).toBe(0);
   },
-  420_000,
+  600_000,
 );

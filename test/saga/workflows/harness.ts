@@ -231,17 +231,16 @@ interface Task {
   notAfter?: number;
 }
 
-const withTaskHook = (
-  onTask: (name: string, input: Task) => void | Promise<void>,
-  all: Activities,
-): Activities =>
+const withTaskHook = (modelOf: (input: Task) => Model | undefined, all: Activities): Activities =>
   Object.fromEntries(
     Object.entries(all as unknown as Record<string, (input: Task) => Promise<unknown>>).map(
       ([name, activity]) => [
         name,
         async (input: Task) => {
-          await onTask(name, input);
-          return activity(input);
+          const model = modelOf(input);
+          await model?.onTask(name, input);
+          const result = await activity(input);
+          return model?.activityWithoutResult === name ? undefined : result;
         },
       ],
     ),
@@ -257,12 +256,10 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
   const byRun = (runId: string): ActivityDependencies => of({ name: runOf.get(runId) ?? '' });
   const runOf = new Map<string, string>();
   const names = new Map<Model, string>();
-  const onTask = (name: string, input: Task): void | Promise<void> =>
-    [...names]
-      .find(([, its]) => its === (input.cluster ?? input.pair?.source)?.name)?.[0]
-      .onTask(name, input);
+  const modelOf = (input: Task): Model | undefined =>
+    [...names].find(([, its]) => its === (input.cluster ?? input.pair?.source)?.name)?.[0];
   const engine = await begin(
-    withTaskHook(onTask, {
+    withTaskHook(modelOf, {
       ...createHookActivities({ secrets: createSecretResolver() }),
       ...createActivities({
         system: (cluster) => of(cluster).system(cluster),

@@ -340,3 +340,12 @@ it.concurrent.each([
   expectAccepted(model, await run.result());
   expect(model.preparedDatabases).toEqual(expected);
 });
+
+it.concurrent('blocks if a worker of an earlier release has prepared the clusters', async () => {
+  const model = new MigrationModel();
+  model.clusters.source.activityWithoutResult = 'prepareMigration';
+  const run = await harness.migrate(model);
+  expect(currentFailure(await blocked(run))).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'prepare' });
+  await run.update('rollback');
+  expectDiscarded(model, await run.result());
+});

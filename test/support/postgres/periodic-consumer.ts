@@ -13,6 +13,7 @@ export function startPeriodicConsumer(
 ) {
   const stopped = new AbortController();
   const received = { output: '', errors: '' };
+  const confirmations = { arePaused: false };
 
   async function stream(client: Client): Promise<void> {
     await client.connect();
@@ -34,6 +35,7 @@ export function startPeriodicConsumer(
       [open, committed, commitLsn] = ['', committed + open, chunk.readBigUInt64BE(35)];
     });
     const timer = setInterval(() => {
+      if (confirmations.arePaused) return;
       received.output += committed;
       [committed, confirmedLsn] = ['', commitLsn];
       sendStatus();
@@ -60,6 +62,7 @@ export function startPeriodicConsumer(
   const running = run();
   return {
     received,
+    confirmations,
     tokens: (): number[] => tokensIn(received.output),
     async stop(): Promise<void> {
       stopped.abort();

@@ -19,18 +19,18 @@ export interface ConsumerOptions {
 export const tokensIn = (text: string): number[] =>
   [...text.matchAll(/<token (\d+)>/g)].map(([, n]) => Number(n));
 
-/** Runs `pg_recvlogical` with its default intervals, and restarts it whenever it is disconnected. */
-export async function startRecvlogical({
-  servers,
-  database,
-  user,
-  password,
-  slot,
-  publication,
-}: ConsumerOptions) {
+/**
+ * Runs `pg_recvlogical`, and restarts it whenever it is disconnected.
+ * @param confirmSeconds replaces the default intervals and application name, so that a cutover waits for a confirmation
+ */
+export async function startRecvlogical(
+  { servers, database, user, password, slot, publication }: ConsumerOptions,
+  confirmSeconds?: number,
+) {
   const binary = join(dirname(await samplePgDump()), 'pg_recvlogical');
   const options =
     publication === undefined ? [] : ['-o', 'proto_version=1', '-o', `publication_names=${publication}`];
+  if (confirmSeconds !== undefined) options.push('-F', String(confirmSeconds), '-s', String(confirmSeconds));
   const stopped = new AbortController();
   const received = { output: '', errors: '' };
   const run = async (): Promise<void> => {
@@ -40,7 +40,11 @@ export async function startRecvlogical({
         if (stopped.signal.aborted) return;
         const args = ['-h', host, '-p', String(port), '-d', database, '-U', user, '-S', slot, ...options];
         const child = spawn(binary, [...args, '--start', '--no-loop', '-w', '-f', '-'], {
-          env: { PGPASSWORD: password, PGTARGETSESSIONATTRS: 'read-write' },
+          env: {
+            PGPASSWORD: password,
+            ...(confirmSeconds !== undefined && { PGAPPNAME: 'consumer' }),
+            PGTARGETSESSIONATTRS: 'read-write',
+          },
         });
         const kill = () => child.kill('SIGKILL');
         stopped.signal.addEventListener('abort', kill);

@@ -27,6 +27,7 @@ import { archiverOf, checkArchive, checkPgBackRest } from './archive.js';
 import { inspectDisks, totalDataBytes } from './disks.js';
 import { type LayoutNode, selectLayout } from './layout.js';
 import { removedExtensions, serverObstacles } from './server.js';
+import { slotObstacles } from './slots.js';
 import { supervisorMs } from './trial.js';
 
 /** The blockers of `observe` that concern only a switchover, or that server.ts reports in terms of `pg_upgrade`. */
@@ -106,6 +107,7 @@ export async function inspectInPlace(
       ...selected.obstacles,
       ...synchronousRisks(primary, layout),
       ...(rebuildsNodes ? await sourceObstacles(primary, primaryNode.old, { begun: [] }, {}) : []),
+      ...(await slotObstacles(members, layout, primaryNode)),
       ...(await spareRisks(deps, primary, layout)),
     );
     const restore = obstacles.some(isBlocker)

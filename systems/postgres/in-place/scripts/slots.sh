@@ -47,3 +47,18 @@ create_slots() {
   fi
   record first-lsn "$(control_value "$new_bin" "$build_dir" 'Latest checkpoint location')"
 }
+
+# Creates the slots in the spare's fenced data, so that they precede the first write after its promotion. A standby
+# cannot create them, so the data runs in single-user mode and then becomes a standby again. A failure is only printed,
+# because no node accepts writes.
+create_slots_on_spare() {
+  if [ -z "$spare_slot_statements" ]; then return; fi
+  rm -f "$fenced_dir/standby.signal"; eval "set -- $spare_slot_statements"
+  while [ $# -gt 0 ]; do
+    printf '%s\n' "$2" | "$old_bin/postgres" --single -j -D "$fenced_dir" -c config_file="$work_dir/old.conf" -c exit_on_error=on \
+      -c search_path=pg_catalog -c archive_mode=off -c wal_keep_size=1TB -- "$1" >"$work_dir/log" 2>&1 ||
+      echo "could not create a logical replication slot in database $1, so its consumer must be resynchronized: $(grep FATAL "$work_dir/log")"
+    shift 2
+  done
+  : >"$fenced_dir/standby.signal" && flush "$fenced_dir" || exit
+}

@@ -97,7 +97,7 @@ export async function fence(
   ctx: EffectContext,
 ): Promise<SideFence> {
   const pairs = await migratedPairs(sessions, pair, senderOf(direction));
-  await prepareHandover(sessions, pairs[0], direction, requested.timeoutMs, ctx);
+  await prepareHandover(sessions, pairs[0], direction, requested, ctx);
   const limits = await concurrently(pairs, (one) =>
     catchUpUnreplicated(sessions, one, direction, requested, ctx),
   );

@@ -24,7 +24,7 @@ export async function namingDatabase<T>(item: Scoped, operation: Promise<T>): Pr
   }
 }
 
-/** The results are nonempty if the items are. */
+/** The results are nonempty if the items are. TypeScript cannot infer this from a loop or `map`, hence the casts. */
 type Results<Items, T> = Items extends PerDatabase<unknown> ? PerDatabase<T> : readonly T[];
 
 export async function sequentially<Items extends readonly Scoped[], T>(

@@ -24,7 +24,7 @@ import {
   missingDatabases,
   recordedDatabases,
 } from './record.js';
-import { databaseOf, pairsFor, partOf, type PerDatabase, withParts } from './scope.js';
+import { databaseOf, pairsFor, partOf, type PerDatabase, sameReleaseRemedy, withParts } from './scope.js';
 import { createDatabases } from './target.js';
 
 /**
@@ -43,6 +43,13 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
     body: (database: Pair, part: C, table: string) => Promise<T>,
   ): Promise<T> {
     const { database, table } = splitTable(name);
+    // Release 0.1 lists only the tables of the main database.
+    if (database === undefined && cut.additional)
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `table ${name} was listed without its database`,
+        sameReleaseRemedy,
+      );
     if (database === undefined) return body(pair, cut, name);
     for (const [index, candidate] of (await migratedPairs(sessions, pair)).entries()) {
       if (databaseOf(candidate.source) === database)
@@ -183,7 +190,9 @@ export function forAllDatabases(sessions: Sessions, one: MigrationFacet): Migrat
         return { ...audit, message, tables: audit.tables.map((table) => qualifiedTable(p, table)) };
       });
       const first = (kind: string) => audits.find((audit) => audit?.kind === kind);
-      return audits[0] && (first('bypassed') ?? first('unverified') ?? audits[0]);
+      const worst = audits[0] && (first('bypassed') ?? first('unverified') ?? audits[0]);
+      const drainedSlots = audits.flatMap((audit) => audit?.drainedSlots ?? []);
+      return worst && drainedSlots.length > 0 ? { ...worst, drainedSlots } : worst;
     },
   };
 }

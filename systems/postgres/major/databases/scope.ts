@@ -74,9 +74,7 @@ export const withParts = <T>([main, ...additional]: PerDatabase<T>): T =>
 export function partOf<T extends { readonly additional?: readonly T[] }>(whole: T, index: number): T {
   const part = index === 0 ? whole : whole.additional?.[index - 1];
   if (part) return part;
-  throw new RollgateError(
-    'CUT_LOST',
-    'the snapshots do not cover all migrated databases',
-    'Make sure that all workers run the same release of rollgate, then retry.',
-  );
+  throw new RollgateError('CUT_LOST', 'the snapshots do not cover all migrated databases', sameReleaseRemedy);
 }
+
+export const sameReleaseRemedy = 'Make sure that all workers run the same release of rollgate, then retry.';

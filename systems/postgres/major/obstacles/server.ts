@@ -11,6 +11,7 @@ import type {
 } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
+import { consumerDemand } from '../../cdc/checks.js';
 import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import {
@@ -52,8 +53,9 @@ import { isAdditional, migratedDatabases, slotNames } from '../databases/scope.j
 /**
  * Returns the checks that apply to both clusters, since each publishes in one direction and subscribes in the
  * other.
+ * @param source the cluster whose logical slots need capacity too. Only the plan counts them.
  */
-export function serverChecks(server: Inspected): UpgradeCheck[] {
+export function serverChecks(server: Inspected, source?: Inspected): UpgradeCheck[] {
   const label = serverLabel(server);
   return [
     nameCheck(
@@ -109,7 +111,7 @@ export function serverChecks(server: Inspected): UpgradeCheck[] {
         remedy: `In database ${first.database}, run COMMIT PREPARED ${first.name}; or ROLLBACK PREPARED ${first.name};`,
       }),
     ),
-    { what: 'the replication limits', run: () => checkCapacity(server) },
+    { what: 'the replication limits', run: () => checkCapacity(server, source) },
     { what: 'the WAL retention limits', run: () => checkSlotLimits(server) },
   ];
 }
@@ -167,7 +169,7 @@ export const streamSettingsCheck = (server: Inspected, source: Inspected): Upgra
  * one more WAL sender creates the slots. As a subscriber, each database needs an origin and an apply worker.
  * https://www.postgresql.org/docs/18/logical-replication-config.html
  */
-async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
+async function checkCapacity(server: Inspected, source?: Inspected): Promise<Obstacle[]> {
   if (isAdditional(server.cluster)) return [];
   const databases = migratedDatabases(server.cluster).length;
   const usage = await queryRow<{ limits: Record<string, string>; [column: string]: unknown }>(
@@ -186,6 +188,7 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
   );
   // The second slot audits the fence. An upgrade that an earlier release started does not have it.
   const slots = (await isLegacyUpgrade(server.client)) ? 1 : 2 * databases;
+  const consumers = source ? await consumerDemand(server, source) : { slots: 0, senders: 0 };
   // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
   const originLimit = majorOf(server) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
   const requirements: [setting: string, usageColumn: string, needed: number, purpose: string][] = [
@@ -193,10 +196,15 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
     [
       'max_replication_slots',
       'usedSlots',
-      slots,
-      'replication and for detecting writes that bypass the fence',
+      slots + consumers.slots,
+      'logical replication and for detecting writes that bypass the fence',
     ],
-    ['max_wal_senders', 'usedSenders', databases + 1, 'replication and for creating its slot'],
+    [
+      'max_wal_senders',
+      'usedSenders',
+      databases + 1 + consumers.senders,
+      'logical replication and for creating its slot',
+    ],
     [originLimit, 'usedOrigins', databases, "the subscription's replication origin"],
     ['max_logical_replication_workers', 'usedWorkers', databases, 'the apply worker'],
     ['max_worker_processes', 'reservedProcesses', 1, 'the logical replication launcher'],

@@ -139,6 +139,18 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(stub.calls('psql')).toEqual([expect.stringContaining('-c create')]);
   });
 
+  it('unfences the spare as a standby even if it cannot create a logical slot', () => {
+    prepare('replica');
+    run('replica', 'record-slots', ['{}', "spare_slot_statements='app create'"]);
+    run('replica', 'fence');
+    run('replica', 'status', ['decision', 'rollback']);
+    run('replica', 'withdraw');
+    run('replica', 'status', ['promoted', 'yes']);
+    stub.stand('postgres', 'echo "FATAL: $(cat)"; exit 1');
+    expect(run('replica', 'unfence')).toContain('FATAL: create');
+    expect(readdirSync(at('replica/14'))).toContain('standby.signal');
+  });
+
   it('rejects a path that is already in use, and leaves it unchanged', () => {
     stub.write('primary/18.rollgate-build/file', 'foreign');
     expect(fails('primary', 'reserve')).toBe(true);

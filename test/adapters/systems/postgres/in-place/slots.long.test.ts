@@ -1,7 +1,14 @@
+import { relative } from 'node:path';
 import { expect, test } from 'vitest';
+import { nodeSpec } from '../../../../../core/index.js';
+import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { pluginFileObstacles } from '../../../../../systems/postgres/cdc/plugin-files.js';
+import { createHostContext } from '../../../../../systems/postgres/clone/host-context.js';
+import { queryPrimary } from '../../../../../systems/postgres/clone/members.js';
+import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { conversionFixture } from './conversion-fixture.js';
 
-test('a missing plugin or a write after the drain stops the conversion, and a promoted spare gets the slots', async () => {
+test('a missing plugin or a write after the drain stops the conversion, and the spare has the slots before it starts', async () => {
   const f = await conversionFixture({ mode: 'link', replicas: ['pg-2'], spare: 'pg-3' }, { logical: true });
   const { real, facet, job, ctx } = f;
   const consume = (id: string) =>
@@ -31,7 +38,37 @@ test('a missing plugin or a write after the drain stops the conversion, and a pr
   expect(await consume('pg-1')).toBe(1);
 
   await f.run('discard', 'prepare', 'convert');
-  expect(await facet.rollBack(job, ctx)).toMatchObject({ primary: 'pg-3' });
-  await f.write('pg-3');
+  let slotsAtStart: string | undefined;
+  const observing = f.intercepted(async (id, call, proceed) => {
+    if (id === 'pg-3' && call === 'start')
+      slotsAtStart ??= await f.shell(id, `ls ${f.dataOf(id)}/pg_replslot`);
+    return proceed();
+  });
+  expect(await observing.rollBack(job, ctx)).toMatchObject({ primary: 'pg-3' });
+  expect(slotsAtStart).toContain('feed');
+  await f.run('discard');
+  await f.expectServing(14, 'pg-3');
   expect(await consume('pg-3')).toBe(1);
 }, 300_000);
+
+test('the plan reports a plugin that the new version lacks, and a server without a free slot', async () => {
+  const f = await conversionFixture(
+    { mode: 'copy', replicas: [] },
+    { logical: true, nodes: 1, synchronous: null },
+  );
+  const { real, job, ctx } = f;
+  await f.configure('pg-1', { max_replication_slots: '1' });
+  await real.sql('pg-1', "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')");
+  const codes = (await f.facet.inspect(job, ctx)).obstacles.map(({ code }) => code);
+  expect(codes).toContain('PG_NO_ROOM');
+  expect(codes).not.toContain('PG_OUTPUT_PLUGIN');
+
+  const primary = await queryPrimary(createSessions(createSecretResolver()), job.cluster);
+  const libraries = relative(primary.bin, primary.libraries);
+  const bin = await f.shell(
+    'pg-1',
+    `mkdir -p bare/bin; cd bare/bin; mkdir -p ${libraries}; touch ${libraries}/pgoutput.so; pwd`,
+  );
+  const host = createHostContext(real.host(nodeSpec(job.cluster, 'pg-1')), ctx);
+  expect(await pluginFileObstacles(primary, host, bin)).toMatchObject([{ code: 'PG_OUTPUT_PLUGIN' }]);
+});

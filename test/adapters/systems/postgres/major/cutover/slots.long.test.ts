@@ -41,7 +41,7 @@ test('a test_decoding slot that is created during the run survives a reverted cu
 
   await sql(
     'source',
-    "SELECT pg_create_logical_replication_slot('feed', 'test_decoding', false, false, true)",
+    "SELECT pg_create_logical_replication_slot('feed', 'test_decoding', false, true, true)",
   );
   await expect(fence('forward', 500)).rejects.toMatchObject({ code: 'GATE_HELD' });
   const config = { ...sample.source.connection('pg-1'), replication: 'database' };
@@ -49,8 +49,10 @@ test('a test_decoding slot that is created during the run survives a reverted cu
   await custom.connect();
   const streaming = expect(custom.query('START_REPLICATION SLOT feed LOGICAL 0/0')).rejects.toThrow();
   await expect
-    .poll(() => change.obstacles(pair, 'forward', ctx))
-    .toMatchObject([{ code: 'PG_SLOT_UNCONFIRMED' }]);
+    .poll(async () => (await change.inspect(pair, ctx)).obstacles.map(({ code }) => code))
+    .toContain('PG_SLOT_UNCONFIRMED');
+  // This consumer receives every change, and confirms none.
+  await expect(fence('forward', 2000)).rejects.toMatchObject({ code: 'GATE_HELD' });
   await custom.end();
   await streaming;
 
@@ -72,6 +74,7 @@ test('a test_decoding slot that is created during the run survives a reverted cu
   expect(await values('destination', `${slots} AND failover`)).toEqual(['feed']);
   await change.unfence(pair, 'forward', ctx);
   expect([await values('source', slots), await values('destination', slots)]).toEqual([['feed'], []]);
+  expect(await values('source', `${slots} AND failover AND two_phase`)).toEqual(['feed']);
 
   await write('source', 1);
   expect(await move('forward')).toMatchObject({ slots: [{ name: 'feed' }] });
@@ -83,8 +86,26 @@ test('a test_decoding slot that is created during the run survives a reverted cu
   await write('source', 3);
   await expect.poll(consumer.tokens).toEqual([1, 3]);
   expect(await values('source', slots)).toEqual(['feed']);
-  const saved = readdirSync(data).find((name) => name.startsWith('rollgate_kept_feed')) ?? '';
-  expect(readFileSync(`${data}/${saved}`, 'utf8')).not.toContain('<token 2>');
+  const saved = readdirSync(data).filter((name) => name.startsWith('rollgate_kept_feed'));
+  expect(saved).not.toEqual([]);
+  for (const name of saved) expect(readFileSync(`${data}/${name}`, 'utf8')).not.toContain('<token 2>');
+});
+
+test('the cutover waits until a test_decoding consumer has confirmed the last change', async () => {
+  const { sample, values, write, move } = await replicatingPair(
+    "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')",
+  );
+  const servers = [sample.source.connection('pg-1')];
+  const consumer = await startRecvlogical(
+    { servers, database: 'postgres', user: 'cdc', password: 'cdc', slot: 'feed' },
+    2,
+  );
+  onTestFinished(() => consumer.stop());
+  await write('source', 1);
+  const lsn = (await move('forward')).slots?.[0]?.oldLsn ?? '';
+  const unconfirmed = `SELECT data FROM pg_logical_slot_peek_changes('rollgate_kept_feed', '${lsn}', NULL) WHERE lsn < '${lsn}' AND data ~ '^table'`;
+  expect(await values('source', unconfirmed)).toEqual([]);
+  expect(consumer.tokens()).toEqual([1]);
 });
 
 test("a stopped pgoutput consumer finds each cluster's own writes, and the target is kept until it has", async () => {
@@ -104,7 +125,7 @@ test("a stopped pgoutput consumer finds each cluster's own writes, and the targe
   await write('source', 1);
   await move('forward');
   for (const n of [-1, 2]) await write('destination', n);
-  await change.auditFence?.(pair, 'source', ctx);
+  expect(await change.auditFence?.(pair, 'source', ctx)).not.toHaveProperty('drainedSlots');
   await move('back');
   await write('source', 3);
   await expect(change.discard(pair, ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });

@@ -2,7 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { escapeIdentifier } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Direction, opposite, receiverOf, senderOf, type Side } from '../../../../../../core/index.js';
+import { prepareRelease } from '../../../../../../lab/released.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
+import type { createMigration } from '../../../../../../systems/postgres/major/migration.js';
+import type { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../../registry/secrets.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { fence } from '../../../../../../systems/postgres/major/cutover/fence.js';
 import { resolveForeignWrites } from '../../../../../support/postgres/foreign-writes.js';
@@ -53,6 +57,49 @@ describe('the plan and rollback of several databases', () => {
     await f.migration.releaseCut(f.pair, { name: 'export' }, ctx);
     await f.migration.discard(f.pair, ctx);
     expect(await names('destination')).toEqual(['gone', 'postgres']);
+  });
+
+  it("counts the source's logical slots toward the capacity of both clusters", async () => {
+    await admin(
+      'source',
+      "SELECT pg_create_logical_replication_slot('feed_' || n, 'pgoutput') FROM generate_series(5, current_setting('max_replication_slots')::int) n",
+    );
+    const { obstacles } = await f.plan();
+    await admin('source', 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
+    expect(obstacles.filter(({ code }) => code === 'PG_NO_ROOM')).toMatchObject([
+      { node: 'pg-1' },
+      { node: 'new-1' },
+    ]);
+  });
+
+  it('makes the operations of release 0.1 fail', async () => {
+    const directory = `${await prepareRelease('7f9897c1', console.error)}/dist/systems/postgres`;
+    const modules = {
+      ...(await import(`${directory}/migration/migration.js`)),
+      ...(await import(`${directory}/server/sessions.js`)),
+    } as { createMigration: typeof createMigration; createSessions: typeof createSessions };
+    const released = modules.createMigration(modules.createSessions(createSecretResolver()));
+    await f.migration.prepare(f.pair, ctx, [oddName]);
+    const cut = await f.migration.exportAt(f.pair, ctx);
+    // That release cannot log in to a fenced database, but a fence of triggers would admit it.
+    await admin('destination', 'SET default_transaction_read_only = off; ALTER DATABASE postgres RESET ALL');
+    for (const operation of [
+      () => released.prepare(f.pair, ctx),
+      () => released.exportAt(f.pair, ctx),
+      () => released.tables(f.pair, 'source', undefined, ctx),
+      () => released.createSchema(f.pair, ctx),
+      () => released.finishSchema(f.pair, ctx),
+      () => released.startStream(f.pair, 'back', { synchronous: false }, ctx),
+      () => released.fence(f.pair, 'forward', limits, ctx),
+      () => released.unfence(f.pair, 'forward', ctx),
+      () => released.accept(f.pair, {}, ctx),
+      () => released.discard(f.pair, ctx),
+    ])
+      await expect.soft(operation(), String(operation)).rejects.toThrow('rollgate_migration');
+    await expect(
+      f.migration.copyRange(f.pair, cut, { table: '"public"."note"', from: 0 }, ctx),
+    ).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+    await f.migration.discard(f.pair, ctx);
   });
 
   it('empties a database that the target already had', async () => {
