@@ -10,3 +10,7 @@ export interface MovedSlot {
 
 export const describeMovedSlot = ({ name, oldLsn, newLsn }: MovedSlot, from: string, to: string): string =>
   `Replication slot ${name} ends at LSN ${oldLsn} on ${from} and continues at LSN ${newLsn} on ${to}`;
+
+/** The manual step after each cutover or failback between two clusters. */
+export const storedLsnWarning =
+  'A consumer that stores an LSN, such as Debezium or a subscription, must drain its old slot and have that LSN reset before it connects to the other cluster. Otherwise, it can silently skip changes (see docs/systems/postgres-major-cdc.md)';

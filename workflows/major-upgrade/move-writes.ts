@@ -1,6 +1,6 @@
 import { patched } from '@temporalio/workflow';
 import { replicaGates } from '../../core/gates/step-gates.js';
-import { describeMovedSlot } from '../../core/slots.js';
+import { describeMovedSlot, storedLsnWarning } from '../../core/slots.js';
 import {
   type Direction,
   type CutoverResult,
@@ -186,6 +186,7 @@ async function fenceAndEnable(
     recordClientRouting(run, opening);
     for (const slot of opening.slots ?? [])
       addEvent(run, 'migration', describeMovedSlot(slot, pair[senderOf(direction)].name, receiver));
+    if (opening.slots?.length) addEvent(run, 'migration', storedLsnWarning);
   } catch (error) {
     // The activity may have succeeded with its response lost. Check first, because failing the step would
     // unfence the sender.

@@ -1,5 +1,6 @@
 import { DatabaseError, escapeLiteral } from 'pg';
 import { listed } from '../../../core/index.js';
+import { storedLsnWarning } from '../../../core/slots.js';
 import { isLegacyUpgrade } from '../major/bookkeeping.js';
 import { isAdditional, migratedDatabases } from '../major/databases/scope.js';
 import {
@@ -9,6 +10,7 @@ import {
   serverLabel,
   type UpgradeCheck,
 } from '../major/obstacles/check.js';
+import { queryValues } from '../server/query.js';
 import { ifReachable } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { maxNameLength } from './kept-slots.js';
@@ -153,3 +155,22 @@ export const pluginCheck = (source: Inspected, target: Inspected): UpgradeCheck 
       remedy: "Install each plugin for the target's version on every target host.",
     }),
   );
+
+/** Returns the plan's notes on what the run changes for consumers, and what the operator must do. */
+export async function consumerNotes({ client }: Inspected): Promise<string[]> {
+  const slots = namesOf(await readUserSlots(client));
+  const publications = await queryValues<string>(
+    client,
+    'SELECT pubname FROM pg_publication WHERE puballtables ORDER BY 1',
+  );
+  const notes: string[] = [];
+  if (slots.length > 0)
+    notes.push(
+      `these logical replication slots continue on the target at unrelated LSNs: ${listed(slots)}. ${storedLsnWarning}`,
+    );
+  if (publications.length > 0)
+    notes.push(
+      `during the run, these FOR ALL TABLES publications are replaced by publications that list your tables: ${listed(publications)}`,
+    );
+  return notes;
+}

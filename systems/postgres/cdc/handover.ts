@@ -16,6 +16,7 @@ import { concurrently } from '../major/databases/each.js';
 import { substituteAllTables } from './all-tables.js';
 import type { MovedSlot } from '../../../core/slots.js';
 import { dropFacts, readFact, writeFact } from '../major/bookkeeping.js';
+import { canWrite, sessionKey, sparedFact } from '../major/cutover/clients.js';
 import { lockInactive, permitFact, readSideState } from '../major/cutover/side-state.js';
 import { dropSlot } from '../major/stream/publication.js';
 import { locatePrimary, type Server } from '../server/primary.js';
@@ -116,11 +117,24 @@ export async function prepareHandover(
       (await readUserSlots(client, 'server')).length > 0 &&
       (await readSideState(client, senderOf(direction))).open,
   );
-  if (isNeeded)
-    await inEachDatabase(sessions, { sender, receiver }, (database) =>
-      prepareDatabase(database, direction, limits, ctx),
-    );
+  if (!isNeeded) return;
+  const spared: string[] = [];
+  await inEachDatabase(sessions, { sender, receiver }, async (database) => {
+    await prepareDatabase(database, direction, limits, ctx);
+    spared.push(...(await database.sender.withClient(readOnlyConsumerSessions)));
+  });
+  await sender.withClient((client) => writeFact(client, sparedFact, spared));
 }
+
+/** Debezium reads the catalogs in a second session. If that session is terminated, it restarts and repeats events. */
+const readOnlyConsumerSessions = (client: ClientBase): Promise<string[]> =>
+  queryValues(
+    client,
+    `SELECT ${sessionKey} FROM pg_replication_slots s JOIN pg_stat_replication w ON w.pid = s.active_pid
+       JOIN pg_roles r ON r.oid = w.usesysid JOIN pg_stat_activity a ON a.usesysid = r.oid AND a.datid = s.datoid
+      WHERE ${isUserSlot} AND s.plugin = 'pgoutput' AND s.database = current_database() AND a.backend_type = 'client backend'
+        AND NOT r.rolsuper AND NOT ${canWrite}`,
+  );
 
 async function prepareDatabase(
   primaries: Primaries,

@@ -9,6 +9,7 @@ import {
 } from '../../../core/index.js';
 import {
   confirmationCheck,
+  consumerNotes,
   idleSlotChecks,
   movableSlotChecks,
   pluginCheck,
@@ -96,6 +97,7 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
           ...(await superuserNotes(source, destination)),
           ...unreplicated.notes,
           ...(await receiverNotes(source)),
+          ...(await consumerNotes(source)),
           ...(await identityNotes(source.client)),
           ...(await synchronousNotes(source, destination)),
         ],

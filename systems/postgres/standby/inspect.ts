@@ -8,6 +8,7 @@ import {
   type Pair,
 } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
+import { consumerNotes } from '../cdc/checks.js';
 import { createHostContext } from '../clone/host-context.js';
 import { queryPrimary, type Member } from '../clone/members.js';
 import { errorToObstacle, sourceObstacles } from '../clone/prerequisites.js';
@@ -174,7 +175,12 @@ async function inspectDatabase(
     sequences,
     shortestWritePauseMs: unreplicated.pauseMs + (await shortestWritePauseMs(source.client)),
     obstacles: [...obstacles, ...(await runChecks(source, checks))],
-    notes: [...unreplicated.notes, ...(await receiverNotes(source)), ...(await identityNotes(source.client))],
+    notes: [
+      ...unreplicated.notes,
+      ...(await receiverNotes(source)),
+      ...(await consumerNotes(source)),
+      ...(await identityNotes(source.client)),
+    ],
     routineNotes: await fenceNotes(source, destination),
     observedAt: new Date().toISOString(),
   };

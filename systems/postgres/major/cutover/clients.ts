@@ -9,6 +9,7 @@ import {
   yieldsRows,
 } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
+import { factTable } from '../bookkeeping.js';
 import type { FenceFact } from './side-state.js';
 import { shareLockSql } from '../ddl/journal.js';
 import { applyRole } from '../../server/objects.js';
@@ -48,6 +49,12 @@ export const isClientSession = `
  */
 const loggingIn = "SELECT pid FROM pg_locks WHERE locktype = 'object' AND classid = 'pg_database'::regclass";
 
+/** The fact in the main database that lists the {@link sessionKey} of each session that survives the fence. */
+export const sparedFact = 'cdc/spared-sessions';
+export const sessionKey = "concat(a.pid, ' ', extract(epoch FROM a.backend_start))";
+export const isSparedSession = `EXISTS (SELECT FROM ${factTable} f, pg_roles login
+  WHERE f.name = '${sparedFact}' AND f.value ? ${sessionKey} AND login.oid = a.usesysid AND login.rolcanlogin)`;
+
 const describeSession = `format('%s (pid %s, %s)', coalesce(a.usename, 'an unknown role'), a.pid,
   coalesce(nullif(a.application_name, ''), a.backend_type))`;
 
@@ -71,6 +78,7 @@ export async function endEarlierClients(
   const terminate = `
     SELECT ${describeSession}, pg_terminate_backend(a.pid) FROM pg_stat_activity a
      WHERE ${isClientSession} AND a.backend_start <= $1 AND ($3 OR a.datname = current_database())
+       ${scope === 'server' ? `AND NOT ${isSparedSession}` : ''}
     UNION ALL
     SELECT format('a login in progress (pid %s)', l.pid), false FROM (${loggingIn}) l
      WHERE cardinality($2::int[]) > 0 AND l.pid = ANY ($2)
@@ -122,6 +130,15 @@ export const isRewindRole = `(NOT r.rolsuper AND EXISTS (
    WHERE d.refclassid = 'pg_authid'::regclass AND d.refobjid = r.oid AND d.deptype = 'a' AND d.classid = 'pg_proc'::regclass
      AND d.objid = 'pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean)'::regprocedure))`;
 
+/** An SQL condition: role `r` can write to a relation of this database, directly or through a membership. */
+export const canWrite = `EXISTS (
+  SELECT FROM pg_roles g JOIN pg_class c ON pg_has_role(r.oid, g.oid, 'MEMBER') JOIN pg_namespace n ON n.oid = c.relnamespace
+   WHERE c.relkind IN ('r', 'p', 'v', 'f', 'S') AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+     AND n.nspname NOT LIKE 'pg\\_toast%' AND n.nspname NOT LIKE 'pg\\_temp%'
+     AND CASE c.relkind WHEN 'S' THEN has_sequence_privilege(g.oid, c.oid, 'USAGE, UPDATE')
+              ELSE has_table_privilege(g.oid, c.oid, 'DELETE, TRUNCATE')
+                   OR has_any_column_privilege(g.oid, c.oid, 'INSERT, UPDATE') END)`;
+
 /**
  * Returns the roles that keep `LOGIN` on a fenced cluster because physical standbys use them. Otherwise, a
  * restarted standby could not reconnect and synchronous commits would hang. A standby may be disconnected
@@ -134,13 +151,7 @@ export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<
     `SELECT r.rolname::text AS role FROM pg_roles r
       WHERE NOT r.rolsuper
         AND (r.rolreplication ${isManaged(cluster) ? `OR ${isRewindRole}` : ''})
-        AND NOT EXISTS (
-          SELECT FROM pg_roles g JOIN pg_class c ON pg_has_role(r.oid, g.oid, 'MEMBER') JOIN pg_namespace n ON n.oid = c.relnamespace
-           WHERE c.relkind IN ('r', 'p', 'v', 'f', 'S') AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-             AND n.nspname NOT LIKE 'pg\\_toast%' AND n.nspname NOT LIKE 'pg\\_temp%'
-             AND CASE c.relkind WHEN 'S' THEN has_sequence_privilege(g.oid, c.oid, 'USAGE, UPDATE')
-                      ELSE has_table_privilege(g.oid, c.oid, 'DELETE, TRUNCATE')
-                           OR has_any_column_privilege(g.oid, c.oid, 'INSERT, UPDATE') END)`,
+        AND NOT ${canWrite}`,
   );
 
 /** Returns the roles that have `LOGIN`, other than rollgate's role and those in `except`. */

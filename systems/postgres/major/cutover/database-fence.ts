@@ -5,7 +5,7 @@ import { fencedSetting } from '../../server/objects.js';
 import { currentDatabaseOid, yieldsRows, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact } from '../bookkeeping.js';
-import { isClientSession, isPatroniSession } from './clients.js';
+import { isClientSession, isPatroniSession, isSparedSession } from './clients.js';
 import {
   createTriggersStatement,
   databaseSettings,
@@ -164,7 +164,8 @@ export const endReadOnlySessionsBlock = `
   IF FOUND THEN
     PERFORM pg_sleep(0.02);
     PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid
-      WHERE ${isClientSession} AND a.datname IN (${selectMigrated}) AND a.backend_start < now() AND (r.rolsuper OR r.rolreplication);
+      WHERE ${isClientSession} AND a.datname IN (${selectMigrated}) AND a.backend_start < now() AND (r.rolsuper OR r.rolreplication)
+        AND NOT ${isSparedSession};
   END IF;`;
 
 /** Lifts the fence in the caller's transaction. Call {@link endReadOnlySessions} after the commit. */

@@ -5,10 +5,8 @@ import { ctx } from '../../standby/standby-fixture.js';
 import { addNote, createDatabasesFixture, oddName } from './fixture.js';
 
 it('R-MIG-1: moves two databases and their logical slots in one cutover and one failback, and drops the created one', async () => {
-  const { clusters, pair, migration, plan, seed, move, asApp, sql, dispose } = await createDatabasesFixture(
-    'rows',
-    '17.10',
-  );
+  const { clusters, connect, pair, migration, plan, seed, move, asApp, sql, dispose } =
+    await createDatabasesFixture('rows', '17.10');
   onTestFinished(dispose);
   await sql(
     'source',
@@ -43,8 +41,10 @@ it('R-MIG-1: moves two databases and their logical slots in one cutover and one 
 
   const view = await plan();
   expect(view).toMatchObject({ databases: [oddName], obstacles: [] });
+  expect(view.notes).toContainEqual(expect.stringContaining('pgoutput, test_decoding'));
   await seed(view.databases);
 
+  const metadata = await connect('source', 'postgres', { user: 'cdc', password: 'cdc', options: '' });
   await move('forward');
   await expect(sql('source', oddName, addNote, { options: '' })).rejects.toThrow('fenced by rollgate');
   await asApp('destination', oddName, addNote);
@@ -54,6 +54,9 @@ it('R-MIG-1: moves two databases and their logical slots in one cutover and one 
   await expectDrained('destination');
   await expectCaptured('source');
   expect(await asApp('source', oddName, `${addNote}; SELECT count(*)::int FROM note`)).toEqual([3]);
+  // Neither the fence nor its removal has terminated the consumer's second session.
+  await metadata.query('SELECT');
+  await metadata.end();
 
   await migration.discard(pair, ctx);
   expect(await sql('destination', 'postgres', 'SELECT datname FROM pg_database')).not.toContain(oddName);
