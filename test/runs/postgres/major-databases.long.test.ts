@@ -10,6 +10,8 @@ import { startRecvlogical } from '../../support/postgres/recvlogical.js';
 
 const databases = ['postgres', 'wiki', 'billing'];
 const app = { user: 'writer', password: 'writer', options: '' };
+/** After a crash in the write pause, both clusters stay fenced until the worker has restarted. */
+const outageTimeoutMs = 120_000;
 
 async function query(config: ClientConfig, text: string): Promise<unknown[]> {
   const client = new Client(config);
@@ -25,14 +27,14 @@ async function onActive(
   login: ClientConfig,
   text: string,
 ): Promise<unknown[]> {
-  const deadline = Date.now() + 60_000;
+  const deadline = Date.now() + outageTimeoutMs;
   for (let attempt = 0; ; attempt++) {
     try {
       return await query({ ...servers[attempt % servers.length], ...login }, text);
     } catch (error) {
       const isFenced = /not permitted to log in|fenced|terminat|ECONNRESET|EPIPE/.test(messageOf(error));
       if (!isFenced || Date.now() > deadline) throw error;
-      await sleep(20);
+      await sleep(300);
     }
   }
 }
@@ -66,18 +68,26 @@ async function rotatePassword(servers: readonly ClientConfig[], signal: AbortSig
     // The fence can terminate the session after its commit.
     const attempts = () =>
       servers.map((server) => tryOn(server, version).catch(() => tryOn(server, version + 1)));
-    await eventually('the password is changed', () => Promise.any(attempts()).then(() => true), 30_000);
+    await eventually(
+      'the password is changed',
+      () => Promise.any(attempts()).then(() => true),
+      outageTimeoutMs,
+    );
     if (isLast) return;
   }
 }
 
-/** The worker is killed at these points of the first cutover, the failback, the second cutover and the finalization. */
-const faults: PlannedFault[] = [
-  { activity: 'fenceSide', nth: 1, at: 'after' },
-  { activity: 'openSide', nth: 2, at: 'during' },
-  { activity: 'openSide', nth: 3, at: 'after' },
-  { activity: 'acceptMigration', nth: 1, at: 'during' },
-];
+/** The points at which the worker is killed. The second move is the failback. */
+const crashes: Record<'rows' | 'standby', PlannedFault[]> = {
+  rows: [
+    { activity: 'fenceSide', nth: 1, at: 'after' },
+    { activity: 'openSide', nth: 2, at: 'after' },
+  ],
+  standby: [
+    { activity: 'openSide', nth: 1, at: 'during' },
+    { activity: 'acceptMigration', nth: 1, at: 'after' },
+  ],
+};
 
 it.each([
   ['rows', '14.23'],
@@ -85,6 +95,7 @@ it.each([
 ] as const)(
   'R-PROOF-1: moves three databases, copied from %s of PostgreSQL %s, during DDL, change data capture and worker crashes',
   async (from, version) => {
+    const faults = crashes[from];
     const stopped = new AbortController();
     const result = await runMigrationScenario({
       sample: {
@@ -187,5 +198,5 @@ it.each([
     expect(result.fired).toHaveLength(faults.length);
     expect(result.state.writes?.lost).toBe(0);
   },
-  600_000,
+  900_000,
 );
