@@ -53,7 +53,7 @@ async function writeEvents(
     do {
       await run(`INSERT INTO event VALUES (${part}, '<token ${written.length}>') ON CONFLICT DO NOTHING`);
       written.push(written.length);
-    } while (Date.now() < next && (await sleepUnlessAborted(200, signal)));
+    } while (Date.now() < next && (await sleepUnlessAborted(1000, signal)));
   }
   return written;
 }
@@ -110,6 +110,7 @@ it.each([
       rows: 100,
       faults,
       migration: {
+        probe: { writers: 1, interval: '250ms' },
         cutover: { approval: true, maxWritePause: '10s' },
         observe: { for: '1s', acceptance: true },
       },
@@ -165,7 +166,7 @@ it.each([
           await handle.rollback({ by: 'the test' });
           const blocked = await until('the run is blocked', (s) => s.status.kind === 'blocked');
           expect(currentFailure(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
-          await query(pair.destination.connection('new-1'), 'DROP DATABASE late');
+          await query(pair.destination.connection('new-1', 'template1'), 'DROP DATABASE late');
           await handle.retry({ by: 'the test' });
           await until('the run continues', (s) => currentFailure(s) === undefined);
           await handle.approve(await reach('cutover/2'));

@@ -99,6 +99,6 @@ export async function newDatabaseObstacles(client: ClientBase, node: string): Pr
     code: 'PG_NOT_CARRIED',
     message: `databases that were created on ${node} during the upgrade are not replicated to the other cluster: ${listed(names)}`,
     remedy:
-      'Save these databases with pg_dump, drop them, and restore them after the upgrade. Before the cutover, you can instead roll back and start the upgrade again, so that they are included.',
+      'Save these databases with pg_dump, drop them, and restore them after the upgrade. On a fenced cluster, run DROP DATABASE as settings.user from an unfenced database, such as template1. Before the cutover, you can instead roll back and start the upgrade again, so that they are included.',
   }));
 }
