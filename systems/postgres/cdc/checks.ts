@@ -97,7 +97,7 @@ export const idleSlotChecks = (source: Inspected): UpgradeCheck[] =>
     ),
   );
 
-/** The limit cannot be raised during a run, so the plan points out the requirement. */
+/** The plan only points out the longer pause. The fence measures how quickly the consumers confirm. */
 export const confirmationCheck = (source: Inspected): UpgradeCheck =>
   checkFrom(
     source,

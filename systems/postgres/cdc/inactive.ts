@@ -56,7 +56,7 @@ export const releaseDrainedSlots = (
     const drained: string[] = [];
     for (const slot of slots.filter(usesPublications)) {
       if (!(await isDrained(client, slot, end))) continue;
-      if (fence) drained.push(slot.name);
+      drained.push(slot.name);
       // A consumer from before the cutover is disconnected, so that it can find the active cluster.
       const isDue =
         slot.consumer === null ||
@@ -66,12 +66,12 @@ export const releaseDrainedSlots = (
       if (isDue) await skipTo(client, slot.name, lsn);
     }
     for (const { name, confirmed } of await active.withClient(readUserSlots)) {
-      const start = peer.opened?.slots?.find((slot) => slot.name === name)?.newLsn;
+      const moved = peer.opened?.slots?.find((slot) => slot.name === name);
       // The consumer has confirmed changes that follow those in the kept slot.
-      if (kept.includes(name) && start !== undefined && bytesBetween(start, confirmed) > 0)
-        await archiveKeptSlot(client, name, fence?.position?.text ?? end, ctx);
+      if (kept.includes(name) && moved && bytesBetween(moved.newLsn, confirmed) > 0)
+        await archiveKeptSlot(client, name, moved.oldLsn, ctx);
     }
-    return drained;
+    return fence ? drained : [];
   }, slowStatements);
 
 const wasConnectedBefore = (client: ClientBase, slot: string, epochSeconds: number): Promise<boolean> =>

@@ -1,5 +1,5 @@
 import { listed, type Obstacle, type Pair } from '../../../core/index.js';
-import { pluginFileObstacles } from '../cdc/plugin-files.js';
+import { pluginFileObstacles } from './plugin-files.js';
 import { loginObstacles } from '../clone/login.js';
 import {
   filterFailing,

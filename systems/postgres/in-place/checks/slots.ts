@@ -1,6 +1,6 @@
 import type { Obstacle } from '../../../../core/index.js';
 import type { InPlaceLayout } from '../../../../core/ports/in-place.js';
-import { pluginFileObstacles } from '../../cdc/plugin-files.js';
+import { pluginFileObstacles } from '../../standby/plugin-files.js';
 import { databasesOf, readUserSlots } from '../../cdc/slots.js';
 import type { Member, Members } from '../../clone/members.js';
 import type { UpgradeNode } from '../host/index.js';

@@ -2,7 +2,7 @@ import { relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeSpec } from '../../../../../core/index.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { pluginFileObstacles } from '../../../../../systems/postgres/cdc/plugin-files.js';
+import { pluginFileObstacles } from '../../../../../systems/postgres/standby/plugin-files.js';
 import { createHostContext } from '../../../../../systems/postgres/clone/host-context.js';
 import { queryPrimary } from '../../../../../systems/postgres/clone/members.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';

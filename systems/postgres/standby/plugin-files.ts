@@ -3,7 +3,7 @@ import { listed, type Obstacle } from '../../../core/index.js';
 import { filterFailing, type HostContext } from '../clone/host-context.js';
 import type { Member } from '../clone/members.js';
 import { queryValues } from '../server/query.js';
-import { isUserSlot } from './slots.js';
+import { isUserSlot } from '../cdc/slots.js';
 
 /**
  * Checks that an installation without a running server has the output plugins of the primary's slots. A plugin outside
