@@ -38,6 +38,8 @@ export const benchManyTables = (signal: AbortSignal): Promise<void> =>
       );
       console.log(`  cutover write gap    ${formatDurations(pauses.cutovers)}`);
       console.log(`  rollback write gap   ${formatDurations(pauses.cutBacks)}`);
+      // The probe's table is locked last, so writers of other tables can be blocked earlier.
+      console.log(`  from the first lock  ${formatDurations(pauses.reportedGaps)}`);
       return pauses;
     };
     const [few, many] = [await measure('few', fewTables), await measure('many', tables)];

@@ -19,6 +19,8 @@ import { createSessions } from '../../../systems/postgres/server/sessions.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { sql } from '../../support/postgres/lag.js';
+import { createJournal } from '../../../systems/postgres/major/ddl/install.js';
+import { locatePrimary } from '../../../systems/postgres/server/primary.js';
 
 /** Fencing takes longer than usual, because several migrations run concurrently on few cores. */
 const longPause = { maxWritePause: '10s' };
@@ -99,13 +101,9 @@ async function inDualWrite({
 }: ScenarioContext<MigrationSample>): Promise<() => Promise<void>> {
   const { plan } = await reached('the stream waits', (s) => awaitedApproval(s)?.step === 'dual-write');
   // The step creates the audit's publication first, which would wait for the lock below.
-  await ensurePublications(
-    createSessions(createSecretResolver()),
-    sample.destination,
-    'back',
-    sampleContext,
-    'rollgate_back_look',
-  );
+  const sessions = createSessions(createSecretResolver());
+  await createJournal(await locatePrimary(sessions, sample.destination));
+  await ensurePublications(sessions, sample.destination, 'back', sampleContext, 'rollgate_back_look');
   const release = await blockApply(sample.pair.destination, 'new-1');
   // Build up the lag before replication starts, because the gate passes as soon as it observes less.
   await until('B is behind', async () => {
