@@ -80,16 +80,31 @@ export const ownerComment = 'rollgate migration';
  */
 const formatComment = `${ownerComment}, format 2`;
 
+const readFormat = async (client: ClientBase) => ({
+  legacy: await isLegacyUpgrade(client),
+  comment: await scalar<string | null>(
+    client,
+    `SELECT obj_description(to_regnamespace('${bookkeeping}'), 'pg_namespace')`,
+  ),
+});
+
 /**
  * Creates the bookkeeping schema and its tables on a cluster. Idempotent.
- * @param legacy whether the other cluster has the {@link legacyMarkerTable}
+ * @param source for a target, its source. Both use the format of the release that started the upgrade.
  * @throws SYSTEM_REFUSED if a user schema has the same name
  */
-export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy = false): Promise<void> =>
-  onPrimary(sessions, cluster, (client) =>
+export async function createBookkeeping(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  source?: ClusterSpec,
+): Promise<void> {
+  const format = source && (await onPrimary(sessions, source, readFormat));
+  await onPrimary(sessions, cluster, (client) =>
     exclusiveTransaction(client, async () => {
       if (await hasBookkeeping(client)) return;
-      const markers = (legacy ? [legacyMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
+      const markers = (
+        format?.legacy ? [legacyMarkerTable] : [markerTable('forward'), markerTable('back')]
+      ).map(
         (table) =>
           `CREATE TABLE ${table} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());`,
       );
@@ -98,7 +113,7 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
       // access from default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
-        COMMENT ON SCHEMA ${bookkeeping} IS '${formatComment}';
+        COMMENT ON SCHEMA ${bookkeeping} IS '${format?.comment === ownerComment ? ownerComment : formatComment}';
         ${markers.join(' ')}
         CREATE TABLE ${factTable} (name text PRIMARY KEY, value jsonb NOT NULL);
         CREATE TABLE ${copiedTable} (
@@ -117,6 +132,7 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
         REVOKE ALL ON ALL TABLES IN SCHEMA ${bookkeeping} FROM PUBLIC`);
     }),
   );
+}
 
 /**
  * Drops the bookkeeping schema. Idempotent.

@@ -230,7 +230,7 @@ export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: Effec
   await substituteAllTables(await locatePrimary(sessions, pair.source), ctx);
   await createBookkeeping(sessions, pair.source);
   const isLegacy = await onPrimary(sessions, pair.source, isLegacyUpgrade);
-  await createBookkeeping(sessions, pair.destination, isLegacy);
+  await createBookkeeping(sessions, pair.destination, pair.source);
   await recordSuperusers(sessions, pair.destination);
   if (!isLegacy) await createJournal(await locatePrimary(sessions, pair.source));
   await setDdlGuard(sessions, pair.source, ctx);

@@ -272,7 +272,7 @@ export const createStart =
         `Check the server log on ${node}, fix the cause and retry. Alternatively, roll back.`,
       );
     }
-    await createBookkeeping(sessions, destination);
+    await createBookkeeping(sessions, destination, pair.source);
     if (databases)
       await recordDatabases(await locatePrimary(sessions, destination), 'destination', databases);
     await sequentially(pairs, (database) =>
@@ -286,7 +286,7 @@ async function prepareTargetDatabase(
   { logins, promotionLsn }: { logins: string; promotionLsn: string | undefined },
   ctx: EffectContext,
 ): Promise<void> {
-  await createBookkeeping(sessions, destination);
+  await createBookkeeping(sessions, destination, source);
   const extensions = await onPrimary(sessions, source, readExtensionOwners);
   // Record the roles that the fence set to NOLOGIN in the bookkeeping table. A retry finds the entry and stops.
   await onPrimary(sessions, destination, (client) =>

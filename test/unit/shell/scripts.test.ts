@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { armWatchdog } from '../../../shell/watchdog.js';
 import { createScripts } from '../../../shell/scripts.js';
 import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
+import { adminScripts } from '../../../shell/admin-scripts.js';
 
 const ctx = { signal: new AbortController().signal };
 let stub: StubHost;
@@ -97,4 +98,16 @@ test.each([
   } finally {
     vi.unstubAllEnvs();
   }
+});
+
+test.each([
+  { uid: 0, sudo: 'exit 1' },
+  { uid: 1000, sudo: 'shift 4; exec "$@"' },
+  { uid: 1000, sudo: 'read -r password; [ "$password" = "echo secret" ] && shift 4 && exec "$@"' },
+])("an administrator's script runs without executing the password (%o)", async ({ uid, sudo }) => {
+  stub.stand('id', `echo ${uid}`);
+  stub.stand('sudo', sudo);
+  const asRoot = adminScripts(createScripts()(stub.machine).asLogin(), 'echo secret').asLogin();
+  const { code, stdout } = await asRoot('echo "$1"', ['two words'], ctx);
+  expect([code, stdout.toString()]).toEqual([0, 'two words\n']);
 });

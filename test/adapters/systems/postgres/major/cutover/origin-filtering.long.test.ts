@@ -14,6 +14,7 @@ import { waitForDrain, switchUnderLoad } from './under-load.js';
 let two: CutoverPair;
 let released: MigrationFacet;
 let releasedBookkeeping: { makeBookkeeping: typeof createBookkeeping };
+let releasedSessions: ReturnType<typeof createSessions>;
 let current: MigrationFacet;
 beforeAll(async () => {
   const directory = await prepareRelease('4537821', (line) => console.error(line));
@@ -23,7 +24,8 @@ beforeAll(async () => {
     createMigration: typeof createMigration;
   };
   const server = (await importReleased('sessions.js')) as { createSessions: typeof createSessions };
-  released = migration.createMigration(server.createSessions(createSecretResolver()));
+  releasedSessions = server.createSessions(createSecretResolver());
+  released = migration.createMigration(releasedSessions);
   releasedBookkeeping = (await importReleased('migration/bookkeeping.js')) as typeof releasedBookkeeping;
   two = await createCutoverPair();
   current = createMigration(two.sessions);
@@ -39,7 +41,7 @@ describe('R-KEEP-2: a migration started by release 4537821 keeps origin filterin
   it('resumes after a worker crash that left bookkeeping only on the source', async () => {
     const { pair, ctx } = two;
     // This is the first step of that release's `prepare`.
-    await releasedBookkeeping.makeBookkeeping(two.sessions, pair.source);
+    await releasedBookkeeping.makeBookkeeping(releasedSessions, pair.source);
     await two.exported();
     // The release does not fence the destination's database, and cannot connect to a fenced one.
     await two.sessions.withClient(pair.destination, 'new-1', unfenceDatabase);
