@@ -67,7 +67,7 @@ const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
 /** Applies a validated request and returns a description of when it takes effect. */
 function apply(run: Run, action: ControlAction, input: ControlInput): string {
   const { state } = run;
-  const { withinMs, maxWritePauseMs } = input;
+  const { withinMs } = input;
   const isWaiting = waitingPhases.includes(phaseOf(state));
   const safePoint = isWaiting
     ? 'at once'
@@ -98,10 +98,7 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       return 'at once';
     case 'retry':
       run.unblock = action;
-      if (typeof maxWritePauseMs !== 'number' || !('migration' in state)) return 'at once';
-      state.migration.maxWritePauseMs = maxWritePauseMs;
-      addEvent(run, 'decision', `Changed cutover.maxWritePause to ${duration(maxWritePauseMs)}`);
-      return `immediately, and allows write pauses of ${duration(maxWritePauseMs)}`;
+      return applyWritePauseLimit(run, input);
     case 'skip':
       run.unblock = action;
       return 'at once';
@@ -125,6 +122,14 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       // A critical section, such as a switchover, is canceled only if client writes are stalled.
       return cancelIfStalled(run) || isWaiting || run.interruptibleWait ? 'at once' : safePoint;
   }
+}
+
+function applyWritePauseLimit(run: Run, { maxWritePauseMs }: ControlInput): string {
+  const { state } = run;
+  if (typeof maxWritePauseMs !== 'number' || !('migration' in state)) return 'at once';
+  state.migration.maxWritePauseMs = maxWritePauseMs;
+  addEvent(run, 'decision', `Changed cutover.maxWritePause to ${duration(maxWritePauseMs)}`);
+  return `immediately, and allows write pauses of ${duration(maxWritePauseMs)}`;
 }
 
 function setPauses(state: RunState, pauses: readonly Pause[]): void {
