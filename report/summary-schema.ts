@@ -363,7 +363,7 @@ const Switchover = z.strictObject({
   to: z.string().optional(),
   result: z.enum(['in-progress', 'done', 'restored', 'failed']),
   how: z
-    .enum(['fence', 'transfer', 'handover'])
+    .enum(['fence', 'transfer', 'handover', 'election'])
     .optional()
     .describe(
       'The switchover method: the old primary was stopped first (`fence`), leadership was transferred in one committed operation (`transfer`), or the cluster manager performed the switchover without fencing by rollgate (`handover`). Omitted if the plan does not record the method.',

@@ -5,8 +5,9 @@ export interface Capabilities {
    * - `fence`: rollgate stops the old primary and then promotes a replica.
    * - `transfer`: One committed operation moves the leadership and fences the old leader.
    * - `handover`: A cluster manager switches over. rollgate cannot verify that the candidate has every write.
+   * - `election`: rollgate stops the leader, waits for the other voters to elect one, and starts the node again.
    */
-  readonly switchover?: 'fence' | 'transfer' | 'handover';
+  readonly switchover?: 'fence' | 'transfer' | 'handover' | 'election';
   /**
    * Whether the system can take a backup. `unrestored` means that the backup is not verified by a restore.
    */
@@ -36,6 +37,12 @@ export interface Capabilities {
   readonly attaches?: true;
   /** Set if a drained node transfers the leadership of its additional consensus groups. */
   readonly handsOver?: true;
+  /** Set if replicas serve no reads, so that replication is verified by their applied position. */
+  readonly noReplicaReads?: true;
+  /** Set if a new member votes as soon as it is added, before it has any data. */
+  readonly noLearners?: true;
+  /** Set if the members must restart before a membership change takes effect. */
+  readonly restartsAfterMembershipChange?: true;
 }
 
 type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
@@ -43,6 +50,7 @@ type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 /** Selects the capabilities that are stored in a plan (`Plan.means`) and covered by its hash. */
 export function storedCapabilities(capabilities: Capabilities): Capabilities {
   const { switchover, backup, compare, attaches, handsOver, probedGroups } = capabilities;
+  const { noReplicaReads, noLearners, restartsAfterMembershipChange } = capabilities;
   return {
     switchover,
     backup,
@@ -50,6 +58,9 @@ export function storedCapabilities(capabilities: Capabilities): Capabilities {
     ...(probedGroups !== undefined && { probedGroups }),
     ...(attaches && { attaches }),
     ...(handsOver && { handsOver }),
+    ...(noReplicaReads && { noReplicaReads }),
+    ...(noLearners && { noLearners }),
+    ...(restartsAfterMembershipChange && { restartsAfterMembershipChange }),
   };
 }
 
@@ -58,6 +69,14 @@ export function storedCapabilities(capabilities: Capabilities): Capabilities {
  */
 export const reconcilesPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
   support?.switchover === 'fence' || support?.switchover === 'handover';
+
+/** Whether rollgate can make a specific node the primary. Otherwise, no step may depend on the winner. */
+export const choosesPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
+  support?.switchover !== 'election';
+
+/** Whether a switchover stops the previous primary and starts it again as a replica. */
+export const switchoverRestartsPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
+  support?.switchover === 'fence' || support?.switchover === 'election';
 
 /** Whether the run compares the data of all nodes before it changes anything. */
 export const comparesCopies = (support: BackupSupport | undefined): boolean =>

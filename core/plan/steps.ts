@@ -172,6 +172,12 @@ function switchoverEffects(
           : `transfers leadership from ${from} to a node that has caught up and runs ${change.to} (candidates: ${candidates})`,
         'verifies that every node reports the new leader',
       ];
+    case 'election':
+      return [
+        `stops ${from}, because the service cannot transfer leadership; writes fail from here`,
+        `waits for the other voters to elect a leader (candidates: ${candidates}); writes resume here`,
+        `starts ${from} again and verifies that every node reports the new leader`,
+      ];
     case 'handover':
       return [
         `requests a switchover from the cluster manager, which stops ${from} and promotes a replica that runs ${change.to} (candidates: ${candidates}); rollgate cannot verify beforehand that the replica has every write`,

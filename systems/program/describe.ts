@@ -8,6 +8,12 @@ import type { ProgramSettings } from './settings.js';
 export type Description = AdapterResponse<'describe'>;
 export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description>;
 
+/** Whether the adapter declares that its service does not have a feature. */
+export const lacks = (
+  description: Description,
+  feature: NonNullable<Description['lacks']>[number],
+): boolean => description.lacks?.includes(feature) === true;
+
 /**
  * Returns a function that calls an adapter's `describe` operation once per cluster and caches the result.
  * Workers must be restarted to notice a changed executable.
@@ -111,5 +117,8 @@ export function offeredCapabilities(
     // stops.
     ...(has('attach') && { attaches: true }),
     ...(has('drain') && { handsOver: true }),
+    ...(lacks(description, 'replica-reads') && { noReplicaReads: true }),
+    ...(lacks(description, 'learners') && { noLearners: true }),
+    ...(lacks(description, 'live-membership') && { restartsAfterMembershipChange: true }),
   };
 }

@@ -68,6 +68,12 @@ export const responses = {
         .boolean()
         .default(false)
         .describe('Whether a write of several key-value pairs is atomic.'),
+      lacks: z
+        .array(z.enum(['leadership-transfer', 'replica-reads', 'learners', 'live-membership']))
+        .optional()
+        .describe(
+          'Features that the service does not have, for which rollgate uses an alternative: leadership-transfer (the leader is stopped to force an election), replica-reads (replication is verified by applied position), learners (a new member votes as soon as it is added), and live-membership (members must restart after a membership change).',
+        ),
       releases: z
         .strictObject({
           series: z
