@@ -6,16 +6,11 @@ import {
   VersionSwitchSpec,
 } from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
-import { createShelfCluster, type ShelfCluster, type ShelfVersion } from '../shelf/cluster.js';
+import { createShelfCluster, type ShelfCluster } from '../shelf/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
 export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
-  readonly sample?: {
-    readonly version?: ShelfVersion;
-    readonly nodes?: number;
-    readonly shards?: number;
-    readonly spares?: number;
-  };
+  readonly sample?: Parameters<typeof createShelfCluster>[0];
   /** Overrides fields of the RollingUpgrade spec. */
   readonly upgrade?: Record<string, unknown>;
   /** If set, the scenario runs a VersionSwitch with these fields. */

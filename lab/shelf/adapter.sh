@@ -28,7 +28,11 @@ list() { # "a,b" as JSON: ["a","b"]
 
 observe() {
   local status
-  status=$(admin status) || { echo "$status" >&2; exit 3; }
+  if ! status=$(admin status); then
+    [[ $status = *'waits to be filled'* ]] || { echo "$status" >&2; exit 3; }
+    echo '{"refused":"the node is running but has no data"}'
+    return
+  fi
   local members pid cluster version levels level level_index role leader term commit_index applied_index snapshot_index voters
   while IFS='=' read -r name value; do printf -v "$name" %s "$value"; done <<<"$status"
   case $role in leader) role=primary ;; follower) role=replica ;; learner) ;; *) role=none ;; esac
@@ -45,10 +49,13 @@ JSON
 
 case $verb in
   describe)
-    cat <<'JSON'
-{ "protocol": 1, "system": "shelf", "acknowledges": "quorum", "atomicWrites": true,
-  "verbs": ["observe", "write", "read", "erase", "transfer", "raise", "lower", "compare", "backup",
-             "add", "promote", "remove", "storages", "wire", "export", "import", "digest", "feed", "cutover", "drop"],
+    lacks=$(parameter lacks) transfer='"transfer", ' join=promote # The features that `shelf serve --lacks` disables.
+    [[ $lacks = *leadership-transfer* ]] && transfer=''
+    [[ $lacks = *learners* ]] && join=fill
+    cat <<JSON
+{ "protocol": 1, "system": "shelf", "acknowledges": "quorum", "atomicWrites": true,${lacks:+ \"lacks\": $(list "$lacks"),}
+  "verbs": ["observe", "write", "read", "erase", $transfer"raise", "lower", "compare", "backup", "inspect", "seed",
+             "add", "$join", "remove", "storages", "wire", "export", "import", "digest", "feed", "cutover", "drop"],
   "storage": { "engines": ["bolt", "journal"], "cutover": "stopped" },
   "releases": { "series": 1, "understands": { "1": ["1"], "2": ["1", "2"], "3": ["2"] } } }
 JSON
@@ -67,6 +74,13 @@ JSON
     respond '{}' admin add "$ROLLGATE_MEMBER" "$(parameter "$ROLLGATE_MEMBER")"
     ;;
   promote | remove) respond '{}' admin "$verb" "$ROLLGATE_MEMBER" ;;
+  fill) respond '{}' admin --at "$ROLLGATE_AT" --timeout "${ROLLGATE_WITHIN_MS}ms" fill "$ROLLGATE_ADDRESS" ;;
+  inspect)
+    output=$("$shelf" inspect --quick="$ROLLGATE_QUICK" "$ROLLGATE_DIRECTORY") || exit 3
+    if [ "$ROLLGATE_QUICK" = true ]; then printf '{"format":"%s"}\n' "$output"
+    else printf '{"format":"%s","digest":"%s","content":"%s keys"}\n' $output; fi
+    ;;
+  seed) "$shelf" seed "$ROLLGATE_DIRECTORY" "$ROLLGATE_NODE" "$(parameter "$ROLLGATE_NODE")" && echo '{}' ;;
   compare) # If the request has no log index, the leader chooses one.
     at=${ROLLGATE_AT:-$(admin cut)} || { echo "$at" >&2; exit 3; }
     digest=$(admin digest "$at") || { echo "$digest" >&2; exit 3; }

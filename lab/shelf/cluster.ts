@@ -14,6 +14,14 @@ import { until } from '../postgres/sample-cluster.js';
 const versions = ['1.0.0', '2.0.0', '3.0.0'] as const;
 export type ShelfVersion = (typeof versions)[number];
 
+/** The features that shelf can run without, as named in the adapter's `lacks` declaration. */
+export const optionalFeatures = [
+  'leadership-transfer',
+  'replica-reads',
+  'learners',
+  'live-membership',
+] as const;
+
 const run = promisify(execFile);
 const nodeScript = inCheckout('lab/shelf/node.sh');
 
@@ -46,6 +54,8 @@ export async function createShelfCluster({
   shards = 1,
   spares = 0,
   version = '1.0.0',
+  lacks = [],
+  standalone = false,
   directory: given,
   onProgress,
 }: {
@@ -57,6 +67,10 @@ export async function createShelfCluster({
   /** The number of additional nodes for the last shard that are installed but have not joined. */
   readonly spares?: number;
   readonly version?: ShelfVersion;
+  /** The features that the servers disable and the adapter declares as missing. */
+  readonly lacks?: readonly (typeof optionalFeatures)[number][];
+  /** Starts n1 as a standalone server. Use it with `nodes: 1`. */
+  readonly standalone?: boolean;
   /** The directory must not exist. Defaults to a new temporary directory. */
   readonly directory?: string;
   readonly onProgress?: (line: string) => void;
@@ -113,15 +127,18 @@ export async function createShelfCluster({
       process: 'shelf',
       // The default of 2s is too short on a busy test host.
       answerWithin: '5s',
-      parameters: Object.fromEntries(
-        layouts.flatMap(
-          ({ id, peer }) =>
-            [
-              [id, peer],
-              [`${id}-data`, join(directory, id, 'data')],
-            ] as const,
+      parameters: {
+        ...(lacks.length > 0 && { lacks: lacks.join(',') }),
+        ...Object.fromEntries(
+          layouts.flatMap(
+            ({ id, peer }) =>
+              [
+                [id, peer],
+                [`${id}-data`, join(directory, id, 'data')],
+              ] as const,
+          ),
         ),
-      ),
+      },
     },
     nodes: layouts.map(({ id, group, client }) => ({ id, group, address: client, host: host(id) })),
   });
@@ -144,7 +161,8 @@ export async function createShelfCluster({
       DATA: join(nodeDir, 'data'),
       CLIENT: client,
       PEER: peer,
-      BOOTSTRAP: ids.includes(id) ? bootstrap : '',
+      BOOTSTRAP: ids.includes(id) && !standalone ? bootstrap : '',
+      LACKS: lacks.join(','),
     };
     const lines = Object.entries({ ...settings, RELEASES: releases }).map(([k, v]) => `SHELF_${k}='${v}'\n`);
     await writeFile(join(nodeDir, 'settings'), lines.join(''));
@@ -179,7 +197,12 @@ export async function createShelfCluster({
     },
   };
   try {
+    if (standalone) await writeFile(join(directory, 'n1/data/standalone.json'), '{}');
     await Promise.all(ids.map((id) => sample.node(id, 'start')));
+    if (standalone) {
+      await until('n1 responds', async () => (await sample.admin('n1', 'list', '')) === '');
+      return sample;
+    }
     for (const group of groupsIn(cluster)) {
       await until(`all nodes of ${group} agree on a leader`, async () => {
         const leaders = await Promise.all(

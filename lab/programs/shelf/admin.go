@@ -20,7 +20,7 @@ import (
 const adminUsage = `usage: shelf admin --at HOST:PORT [--timeout 5s] VERB
   status [--json] | wire | digest [INDEX] | export | get --stale KEY | list --stale PREFIX       what this node holds
   get KEY | list PREFIX | put KEY VALUE [KEY VALUE ...] | delete PREFIX
-  cut | transfer ID | level N | add ID PEER | promote ID | remove ID`
+  cut | transfer ID | level N | add ID PEER | promote ID | remove ID | fill FROM`
 
 // errUnknown marks a request that was sent but may or may not take effect. It results in exit code 3.
 var errUnknown = errors.New("outcome unknown")
@@ -72,7 +72,7 @@ func admin(args []string, out io.Writer) error {
 		method, path, body = "PUT", "/kv/"+url.PathEscape(flags.Arg(0)), flags.Arg(1)
 	case "add2":
 		path += "?peer=" + url.QueryEscape(flags.Arg(1))
-	case "transfer1", "level1", "promote1", "remove1":
+	case "transfer1", "level1", "promote1", "remove1", "fill1":
 	default:
 		return errors.New(adminUsage)
 	}

@@ -58,6 +58,8 @@ func (n *node) handler() http.Handler {
 	handle("GET /digest", n.digest)
 	handle("GET /export", n.export)
 	handle("GET /wire", n.wire)
+	handle("GET /image", n.image)
+	handle("POST /fill/{from}", func(http.ResponseWriter, *http.Request) (any, error) { return "", nil }) // already filled
 	handle("POST /storage", n.storage)
 	handle("POST /cut", n.makeCut)
 	handle("POST /level/{to}", n.level)
@@ -134,6 +136,9 @@ func (n *node) list(_ http.ResponseWriter, r *http.Request) (text any, err error
 
 // mayRead returns an error if the client requests a linearizable read and leadership cannot be confirmed.
 func (n *node) mayRead(r *http.Request) error {
+	if r.URL.Query().Has("stale") && n.lacks("replica-reads") && n.raft.State() != raft.Leader {
+		return rejection{409, "followers serve no reads"}
+	}
 	if r.URL.Query().Has("stale") || n.confirm() == nil {
 		return nil
 	}

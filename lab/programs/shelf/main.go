@@ -18,7 +18,7 @@ import (
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("shelf: ")
-	err := errors.New("usage: shelf serve | admin | storage | replay | version")
+	err := errors.New("usage: shelf serve | admin | storage | replay | inspect | seed | version")
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
 		case "serve":
@@ -29,6 +29,10 @@ func main() {
 			err = storage(args, os.Stdout)
 		case "replay":
 			err = replay(args, os.Stdout)
+		case "inspect":
+			err = inspect(args, os.Stdout)
+		case "seed":
+			err = seed(args)
 		case "version":
 			_, err = fmt.Println(release)
 		}
@@ -51,11 +55,20 @@ func serve(args []string) error {
 	flags.StringVar(&o.peer, "peer", os.Getenv("SHELF_PEER"), "HOST:PORT for other nodes ($SHELF_PEER)")
 	flags.StringVar(&o.bootstrap, "bootstrap", os.Getenv("SHELF_BOOTSTRAP"),
 		"ID=PEER,... of all first members, ignored if the data directory was used before ($SHELF_BOOTSTRAP)")
+	flags.StringVar(&o.lacking, "lacks", os.Getenv("SHELF_LACKS"), "FEATURE,... to disable ($SHELF_LACKS)")
 	flags.Parse(args)
 	if o.id == "" || o.data == "" || o.client == "" || o.peer == "" {
 		return errors.New("serve needs --id, --data, --client and --peer")
 	}
 	log.SetPrefix("shelf " + o.id + ": ")
+	if exists(o.data, standaloneFile) {
+		return serveStandalone(o)
+	}
+	if o.lacks("learners") && o.bootstrap == "" && !isMember(o.data) {
+		if err := awaitFill(o); err != nil {
+			return err
+		}
+	}
 
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)

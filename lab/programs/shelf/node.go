@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-type options struct{ id, data, client, peer, bootstrap string }
+type options struct{ id, data, client, peer, bootstrap, lacking string }
 
 // node is one member of the cluster.
 type node struct {
@@ -24,6 +24,8 @@ type node struct {
 	raft    *raft.Raft
 	machine *machine
 	store   *store
+	// storedCluster identifies the cluster while a node without a quorum cannot apply its log.
+	storedCluster string
 }
 
 func startNode(o options) (*node, error) {
@@ -56,18 +58,26 @@ func startNode(o options) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := store.checkReplay(); err != nil {
+	stored, peers, err := store.checkReplay()
+	if err != nil {
 		return nil, fmt.Errorf("release %s cannot start on this data: %w. Run a release here that knows that level; "+
 			"one that does not can follow when `status` shows a level it knows and snapshot_index >= level_index",
 			release, err)
 	}
 	// Connection pooling is disabled. After a peer restarts, the first request on each pooled connection would
 	// fail, and so would the first election that needs that peer's vote.
-	transport, err := raft.NewTCPTransportWithLogger(o.peer, nil, 0, 2*time.Second, logger)
+	network := &raft.NetworkTransportConfig{MaxPool: 0, Timeout: 2 * time.Second, Logger: logger}
+	if o.lacks("live-membership") {
+		network.ServerAddressProvider = startupPeers(peers)
+	}
+	transport, err := raft.NewTCPTransportWithConfig(o.peer, nil, network)
 	if err != nil {
 		return nil, err
 	}
 	n := &node{options: o, machine: &machine{state: newState()}, store: store}
+	if o.lacking != "" {
+		n.storedCluster = stored.Cluster
+	}
 	n.raft, err = raft.NewRaft(config, n.machine, store, store, store, transport)
 	if err != nil {
 		return nil, err
@@ -157,7 +167,7 @@ func (n *node) confirm() error {
 
 // handOver transfers leadership, so that the other nodes need not wait for an election timeout.
 func (n *node) handOver() {
-	if n.raft.State() == raft.Leader {
+	if n.raft.State() == raft.Leader && !n.lacks("leadership-transfer") {
 		if err := n.raft.LeadershipTransfer().Error(); err != nil {
 			log.Printf("could not hand over leadership: %v", err)
 		}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -40,6 +41,10 @@ func (n *node) member(_ http.ResponseWriter, r *http.Request) (any, error) {
 	switch {
 	case !slices.Contains([]string{"transfer", "add", "promote", "remove"}, verb), verb == "add" && peer == "":
 		return nil, rejection{400, "not a change of the members"}
+	case verb == "transfer" && n.lacks("leadership-transfer"), verb == "promote" && n.lacks("learners"):
+		return nil, rejection{409, verb + " is not supported"}
+	case verb == "add" && n.lacks("learners") && !known:
+		change = n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(peer), 0, 0)
 	case verb == "transfer" && !votes, verb == "promote" && !known:
 		return nil, rejection{409, fmt.Sprintf("cannot %s %s: it is not a voter, or not a member at all", verb, id)}
 	case verb == "transfer" && id != n.id:
@@ -96,7 +101,7 @@ func (n *node) status(_ http.ResponseWriter, r *http.Request) (any, error) {
 	}{
 		{"id", n.id},
 		{"pid", os.Getpid()},
-		{"cluster", now.Cluster},
+		{"cluster", cmp.Or(now.Cluster, n.storedCluster)},
 		{"version", release},
 		{"levels", levels()}, // supported by this release
 		{"level", now.Level}, // currently active

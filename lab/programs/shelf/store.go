@@ -230,10 +230,10 @@ func (s *store) end() (newest raft.SnapshotMeta, last uint64, err error) {
 
 // checkReplay replays the stored data into a temporary state. This detects unsupported entries before the
 // node rejoins and the cluster depends on it.
-func (s *store) checkReplay() error {
+func (s *store) checkReplay() (*state, raft.Configuration, error) {
 	newest, last, err := s.end()
-	if err == nil {
-		_, _, err = restore(s.serving, max(newest.Index, last))
+	if err != nil {
+		return nil, raft.Configuration{}, err
 	}
-	return err
+	return restore(s.serving, max(newest.Index, last))
 }
