@@ -9,6 +9,7 @@ import { createReadingActivities } from './reading.js';
 import { createStorageActivities } from './storage.js';
 import { createWindowActivities } from './windows.js';
 import { createInPlaceActivities } from './in-place/index.js';
+import { createMaintenanceActivities } from './maintenance/index.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
@@ -25,6 +26,7 @@ export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createFormationChanging(deps),
   ...createGrowthActivities(deps),
   ...createStorageActivities(deps),
+  ...createMaintenanceActivities(deps),
   ...createInPlaceActivities(deps),
   ...createMigrationReading(deps),
   ...createMigrationChanging(deps),

@@ -25,7 +25,12 @@ export function buildDowngrade(state: RunState): {
         'the latest run on this cluster (in-place major upgrade) has already finished',
       'To recover an unfinished upgrade, start it again with the original cluster file. See docs/systems/postgres-in-place.md.',
     );
-  if (state.kind === 'StorageChange' || state.kind === 'ClusterGrowth' || state.kind === 'StorageMigration') {
+  if (
+    state.kind === 'Maintenance' ||
+    state.kind === 'StorageChange' ||
+    state.kind === 'ClusterGrowth' ||
+    state.kind === 'StorageMigration'
+  ) {
     throw cannotRollBack(
       `the latest run on this cluster (${kindOf(state).title}) has already finished`,
       `${finishedRunRemedies[state.kind]}${state.kind === 'StorageMigration' ? '' : ' To downgrade to an earlier version, run: rollgate upgrade FILE --to VERSION --downgrade'}`,
@@ -73,6 +78,8 @@ const finishedRunRemedies = {
     'A major upgrade can be rolled back only while its run is in progress. After finalization, the source cluster does not receive new writes. To clean up an upgrade that was not finalized, run "rollgate major discard".',
   StorageChange:
     'To undo a storage change that was not finalized, start it again and roll back the new run. To undo a finalized change, run "rollgate change-storage" with the previous storage settings.',
+  Maintenance:
+    'To undo a setting, restore its previous value and run "rollgate restart FILE --if-pending". A task cannot be undone.',
   ClusterGrowth: "To remove nodes that were added, use the database's own administration tools.",
 };
 

@@ -13,6 +13,7 @@ export type {
   StartPipelineInput,
   StartInPlaceUpgradeInput,
   StartStorageChangeInput,
+  StartMaintenanceInput,
   StartSwitchInput,
 } from './run-start.js';
 export type { StartDrainInput } from '../temporal/runs.js';
@@ -34,6 +35,7 @@ export {
   checkMigration,
   checkPipeline,
   checkStorageChange,
+  checkMaintenance,
   checkSwitch,
   checkTarget,
   checkTrain,
@@ -68,6 +70,7 @@ export {
   ReleaseTrainSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   RollingUpgradeSpec,
   VersionSwitchSpec,

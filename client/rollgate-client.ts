@@ -46,6 +46,7 @@ import {
   type StartPipelineInput,
   type StartInPlaceUpgradeInput,
   type StartStorageChangeInput,
+  type StartMaintenanceInput,
   type StartSwitchInput,
   submitRun,
 } from './run-start.js';
@@ -158,6 +159,18 @@ export interface RollgateClient {
    * as {@link RollgateClient.start}.
    */
   startStorageChange(input: StartStorageChangeInput): Promise<RunHandle>;
+  /** Plans a rolling restart or maintenance task without changing the cluster. */
+  planMaintenance(input: StartMaintenanceInput): Promise<Plan>;
+  /**
+   * Starts a rolling restart or maintenance task. This method throws the same errors as {@link RollgateClient.start}.
+   *
+   * @example
+   * ```ts
+   * const maintenance = MaintenanceSpec.parse({ name: 'settings', cluster: 'orders', ifPending: true });
+   * const run = await client.startMaintenance({ cluster, maintenance });
+   * ```
+   */
+  startMaintenance(input: StartMaintenanceInput): Promise<RunHandle>;
   /** Plans an in-place major upgrade without changing the cluster. */
   planInPlaceUpgrade(input: StartInPlaceUpgradeInput): Promise<Plan>;
   /**
@@ -412,11 +425,13 @@ export function createClientWith(
     startMigration: (input) => start(runStartOf(input)),
     startGrowth: (input) => start(runStartOf(input)),
     startStorageChange: (input) => start(runStartOf(input)),
+    startMaintenance: (input) => start(runStartOf(input)),
     startInPlaceUpgrade: (input) => start(runStartOf(input)),
     planInPlaceUpgrade: (input) =>
       request('planInPlaceUpgrade', `plan the in-place upgrade to ${input.inPlace.to}`, input),
     planGrowth: (input) => request('planGrowth', 'plan adding or rebuilding nodes', input),
     planStorageChange: (input) => request('planStorageChange', 'plan the storage change', input),
+    planMaintenance: (input) => request('planMaintenance', 'plan the maintenance', input),
 
     planSwitch: (input) =>
       request(

@@ -10,7 +10,7 @@ import {
   type UpgradeRunSpec,
   workflowIdOf,
 } from '../core/index.js';
-import type { GrowthRunSpec, InPlaceRunSpec, StorageRunSpec } from '../core/run/specs.js';
+import type { GrowthRunSpec, InPlaceRunSpec, MaintenanceRunSpec, StorageRunSpec } from '../core/run/specs.js';
 import { lacksSearchAttribute, rethrowFor } from '../temporal/errors.js';
 import { type RunStart, startRun } from '../temporal/runs.js';
 import type { RunKey } from './run-handle.js';
@@ -55,6 +55,9 @@ export interface StartGrowthInput extends GrowthRunSpec, ExpectedPlan {}
 
 /** The input for a storage change. Use {@link checkStorageChange} to build it from configuration files. */
 export interface StartStorageChangeInput extends StorageRunSpec, ExpectedPlan {}
+
+/** The input for a rolling restart or maintenance task. Use {@link checkMaintenance} to build it from configuration files. */
+export interface StartMaintenanceInput extends MaintenanceRunSpec, ExpectedPlan {}
 
 /** The input for an in-place major upgrade. Use {@link checkInPlaceUpgrade} to build it from configuration files. */
 export interface StartInPlaceUpgradeInput extends InPlaceRunSpec, ExpectedPlan {}

@@ -73,6 +73,7 @@ export const errorCatalogue = {
   WRITES_LOST: { exit: 1, retryable: false },
   NOT_LINEARIZABLE: { exit: 1, retryable: false },
   COPIES_DIFFER: { exit: 1, retryable: false },
+  RESTART_PENDING: { exit: 1, retryable: false },
   WIRE_CHANGED: { exit: 1, retryable: false },
   MIGRATION_RESTART: { exit: 1, retryable: false },
   CUT_REFUSED: { exit: 1, retryable: true },

@@ -6,6 +6,7 @@ import {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from './spec.js';
@@ -22,6 +23,7 @@ export const kinds = {
   ClusterFormation: ClusterFormationSpec,
   ClusterGrowth: ClusterGrowthSpec,
   StorageChange: StorageChangeSpec,
+  Maintenance: MaintenanceSpec,
   StorageMigration: StorageMigrationSpec,
   InPlaceUpgrade: InPlaceUpgradeSpec,
   Pipeline: PipelineSpec,

@@ -3,6 +3,7 @@ import { hookFields } from './hooks/spec.js';
 import { policyFields } from './policy/spec.js';
 import { absoluteTime, dayNames, timePatterns } from './schedule/syntax.js';
 import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
+import { taskFields } from './kinds/maintenance/task-spec.js';
 
 /**
  * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an
@@ -250,6 +251,7 @@ export const ClusterSpec = z.strictObject({
     ),
   ...calendarFields,
   ...hookFields,
+  ...taskFields,
   ...policyFields,
 });
 /** A parsed Cluster document, which describes the nodes and how to connect to them. */
@@ -569,6 +571,32 @@ export const StorageChangeSpec = z.strictObject({
  * bytes.
  */
 export type StorageChangeSpec = z.infer<typeof StorageChangeSpec>;
+
+/**
+ * The Zod schema for a rolling restart or maintenance task. The input is one object with `name` and the keys
+ * from the `spec` section of the document.
+ */
+export const MaintenanceSpec = z.strictObject({
+  name: Name,
+  cluster: Name.describe('The `metadata.name` of the Cluster document.'),
+  task: Name.optional().describe(
+    'The task to run on each node, from `tasks` in the Cluster document. Default: only restart the nodes.',
+  ),
+  nodes: z.array(NodeName).min(1).optional().describe('The nodes to include. Default: all nodes.'),
+  ifPending: z
+    .boolean()
+    .default(false)
+    .describe('Whether to include only the nodes with settings that await a restart. Default: false.'),
+  switchBack: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Whether to return the primary role to its original node at the end, which requires a second switchover. Default: false.',
+    ),
+  ...runFields,
+});
+/** A parsed Maintenance document. Defaults are applied, durations are in milliseconds, and sizes are in bytes. */
+export type MaintenanceSpec = z.infer<typeof MaintenanceSpec>;
 
 /**
  * The Zod schema for a pipeline. The input is one object with `name` and the keys from the `spec` section of

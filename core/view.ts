@@ -183,6 +183,8 @@ export interface Obstacle {
   readonly subject?: string;
   /** Set if the blocker does not apply to a cluster growth without a switchover. */
   readonly switchoverOnly?: true;
+  /** Set if a rolling restart resolves the blocker, so that it does not apply to a maintenance run. */
+  readonly resolvedByRestart?: true;
   /** Unless acknowledged, this risk also blocks a switchover if it appears after the plan. */
   readonly blocksSwitchover?: true;
   /**

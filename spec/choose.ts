@@ -8,6 +8,7 @@ import type {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../core/index.js';
@@ -224,6 +225,21 @@ export function checkStorageChange(
 ): { cluster: ClusterSpec; storageChange: StorageChangeSpec } {
   const { cluster, document } = selectRun(specs, 'StorageChange', specs.storageChanges, name);
   return { cluster, storageChange: document };
+}
+
+/**
+ * Selects a Maintenance document and its cluster. You can omit `name` if there is only one document of
+ * this kind.
+ *
+ * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
+ * ambiguous.
+ */
+export function checkMaintenance(
+  specs: Specs,
+  name?: string,
+): { cluster: ClusterSpec; maintenance: MaintenanceSpec } {
+  const { cluster, document } = selectRun(specs, 'Maintenance', specs.maintenances, name);
+  return { cluster, maintenance: document };
 }
 
 /**

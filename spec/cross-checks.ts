@@ -7,12 +7,14 @@ import type {
   PipelineSpec,
   RollingUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../core/spec.js';
 import { hostSettings } from '../registry/settings.js';
 import type { Path } from './document-schemas.js';
 import { didYouMean } from './problems.js';
+import { unknownTask } from '../core/kinds/maintenance/plan.js';
 
 // These checks compare several values or documents, which a schema cannot do. The configuration parser runs
 // them after schema validation. A Cluster document lists the nodes, and the other documents describe
@@ -117,6 +119,11 @@ export function* growthMistakes({ add, rebuild }: ClusterGrowthSpec): Iterable<M
   for (const [i, { path, id }] of references.entries())
     if (references.findIndex((other) => other.id === id) < i)
       yield { path, message: `node "${id}" is listed more than once`, remedy: 'Remove the duplicate entry.' };
+}
+
+export function* taskMistakes({ task }: MaintenanceSpec, cluster: ClusterSpec): Iterable<Mistake> {
+  if (task !== undefined && !Object.hasOwn(cluster.tasks ?? {}, task))
+    yield { path: ['task'], ...unknownTask(cluster, task) };
 }
 
 export function* storageMistakes({ to }: StorageChangeSpec): Iterable<Mistake> {

@@ -10,6 +10,7 @@ import type {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../core/index.js';
@@ -22,6 +23,7 @@ import {
   type Mistake,
   replacementReferences,
   stageMistakes,
+  taskMistakes,
   storageMistakes,
   unknownNodes,
   upgradeMistakes,
@@ -51,6 +53,8 @@ export interface Specs {
   readonly migrations: Map<string, StorageMigrationSpec>;
   /** The MajorUpgrade documents with `method: pg-upgrade`, which `migrations` does not include. */
   readonly inPlaceUpgrades: Map<string, InPlaceUpgradeSpec>;
+  /** The Maintenance documents. */
+  readonly maintenances: Map<string, MaintenanceSpec>;
   /** The Pipeline documents. */
   readonly pipelines: Map<string, PipelineSpec>;
   /** The ReleaseTrain documents. */
@@ -117,6 +121,16 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     example: 'postgres/storage-change.yaml',
     check: storageMistakes,
     checkAgainst: ({ nodes = [] }, cluster) => unknownNodes(nodeReferences({ nodes }), cluster),
+  },
+  Maintenance: {
+    collection: 'maintenances',
+    clusters: ['cluster'],
+    option: '--maintenance',
+    example: 'postgres/maintenance.yaml',
+    checkAgainst: (document, cluster) => [
+      ...taskMistakes(document, cluster),
+      ...unknownNodes(nodeReferences({ nodes: document.nodes ?? [] }), cluster),
+    ],
   },
   StorageMigration: {
     collection: 'migrations',

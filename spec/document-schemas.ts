@@ -15,6 +15,7 @@ import {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../core/index.js';
@@ -119,6 +120,11 @@ const runSchemas = {
     'StorageChange',
     'Moves a running cluster to new storage, one node at a time.',
     StorageChangeSpec.omit({ name: true }),
+  ),
+  Maintenance: documentSchema(
+    'Maintenance',
+    'Restarts a running cluster or runs a maintenance task on its hosts, one node at a time.',
+    MaintenanceSpec.omit({ name: true }),
   ),
   StorageMigration: documentSchema(
     'StorageMigration',

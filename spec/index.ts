@@ -9,6 +9,7 @@ export {
   checkMigration,
   checkPipeline,
   checkStorageChange,
+  checkMaintenance,
   checkSwitch,
   checkTarget,
   checkTrain,

@@ -78,6 +78,7 @@ function collectSpecs(
     switches: new Map(),
     growths: new Map(),
     storageChanges: new Map(),
+    maintenances: new Map(),
     formations: new Map(),
     migrations: new Map(),
     inPlaceUpgrades: new Map(),

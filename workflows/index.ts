@@ -8,6 +8,7 @@ import { pipeline as runStages } from './pipeline.js';
 import { releaseTrain as train } from './release-train/release-train.js';
 import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js';
 import { storageChange as changeStorage } from './storage-change/storage-change.js';
+import { maintenance as maintain } from './maintenance/maintenance.js';
 import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
 import * as migration from './major-upgrade/procedure.js';
@@ -29,6 +30,7 @@ export const pipeline = runEntry('Pipeline', runStages);
 export const releaseTrain = runEntry('ReleaseTrain', train);
 export const rollingUpgrade = runEntry('RollingUpgrade', upgrade);
 export const storageChange = runEntry('StorageChange', changeStorage);
+export const maintenance = runEntry('Maintenance', maintain);
 /** The run of a major upgrade has this type, even if it was started as `majorUpgrade`. */
 export const storageMigration = runEntry('StorageMigration', migrate);
 export const versionSwitch = runEntry('VersionSwitch', switchLevel);
@@ -41,6 +43,7 @@ export const planMigration = planEntry('StorageMigration', plans.planMajorUpgrad
 export const planPipeline = planEntry('Pipeline', plans.planPipeline);
 export const planRollingUpgrade = planEntry('RollingUpgrade', plans.planRollingUpgrade);
 export const planStorageChange = planEntry('StorageChange', plans.planStorageChange);
+export const planMaintenance = planEntry('Maintenance', plans.planMaintenance);
 export const planVersionSwitch = planEntry('VersionSwitch', plans.planVersionSwitch);
 
 export const discardMigration = internalEntry('discardMigration', migration.discardMigration);

@@ -7,6 +7,7 @@ import type {
   RunInput,
   InPlaceInput,
   StorageInput,
+  MaintenanceInput,
   SwitchInput,
 } from '../core/run/input.js';
 import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';
@@ -52,6 +53,13 @@ export const planStorageChange = ({ cluster, storageChange }: StorageInput) =>
   actToPlan('makeStoragePlan', `Plan the storage change for ${cluster.name}`, {
     cluster,
     storageChange,
+    ...runIdentity(),
+  });
+
+export const planMaintenance = ({ cluster, maintenance }: MaintenanceInput) =>
+  actToPlan('makeMaintenancePlan', `Plan the maintenance for ${cluster.name}`, {
+    cluster,
+    maintenance,
     ...runIdentity(),
   });
 

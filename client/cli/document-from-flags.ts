@@ -31,3 +31,18 @@ export function documentFromFlags<D>(
   if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
   return parsed.data;
 }
+
+export function requireNodes(
+  { name, nodes }: ClusterSpec,
+  requested: readonly string[],
+  remedy: string,
+): void {
+  const ids = nodes.map((n) => n.id);
+  const unknown = requested.filter((id) => !ids.includes(id));
+  if (unknown.length > 0)
+    throw new RollgateError(
+      'USAGE',
+      `cluster ${name} has no node named ${unknown.join(' or ')} (nodes: ${ids.join(', ')})`,
+      unknown.some((id) => id.includes(',')) ? 'Separate node IDs with spaces, not commas.' : remedy,
+    );
+}

@@ -32,6 +32,8 @@ export const examples: Readonly<Record<string, string>> = {
   reschedule: 'rollgate reschedule orders -f cluster.yaml -f upgrade.yaml',
   train: 'rollgate train status postgres-17.10',
   grow: 'rollgate grow cluster.yaml --add pg-2 pg-3',
+  restart: 'rollgate restart cluster.yaml --if-pending --switch-back',
+  maintain: 'rollgate maintain cluster.yaml --task patch',
   'change-storage': 'rollgate change-storage cluster.yaml --directory /srv/fast/orders --checksums',
   drain: 'rollgate drain -f cluster.yaml pg-2',
   rejoin: 'rollgate rejoin orders pg-2',

@@ -76,6 +76,7 @@ export function requestPlan(client: RollgateClient, input: Operation): Promise<P
   if ('migration' in input) return client.planMigration(input);
   if ('growth' in input) return client.planGrowth(input);
   if ('storageChange' in input) return client.planStorageChange(input);
+  if ('maintenance' in input) return client.planMaintenance(input);
   if ('inPlace' in input) return client.planInPlaceUpgrade(input);
   return client.planSwitch(input);
 }
@@ -87,6 +88,7 @@ function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
   if ('migration' in input) return client.startMigration(input);
   if ('growth' in input) return client.startGrowth(input);
   if ('storageChange' in input) return client.startStorageChange(input);
+  if ('maintenance' in input) return client.startMaintenance(input);
   if ('inPlace' in input) return client.startInPlaceUpgrade(input);
   return client.startSwitch(input);
 }

@@ -31,6 +31,7 @@ import { doctorCommand, workerCommand } from './commands/worker.js';
 import { examples } from './examples.js';
 import { pluginOption } from './options.js';
 import { exitCodes, printError } from './print-error.js';
+import { maintainCommand, restartCommand } from './commands/maintain.js';
 
 /* Assembles the commands, global options and help of the `rollgate` CLI. */
 
@@ -102,6 +103,8 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
     'Monitoring:': [watchCommand(cli), statusCommand(cli), listCommand(cli), reportCommand(cli)],
     'Run control:': [...plainControls.map((action) => controlCommand(cli, action)), rescheduleCommand(cli)],
     'Cluster maintenance:': [
+      restartCommand(cli),
+      maintainCommand(cli),
       growCommand(cli),
       changeStorageCommand(cli),
       drainCommand(cli),

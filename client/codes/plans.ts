@@ -71,6 +71,16 @@ export const planCodes: Codes = {
     help: 'Omit `--method` to use a rolling upgrade.',
     see: 'docs/systems/postgres-in-place.md',
   },
+  TASK_UNKNOWN: {
+    means: 'The Cluster document does not define the requested maintenance task.',
+    help: 'Define the task under `spec.tasks` in the Cluster document.',
+    see: 'docs/maintenance.md',
+  },
+  PENDING_UNSUPPORTED: {
+    means: 'The database or service does not report settings that await a restart.',
+    help: 'Omit `--if-pending` to restart all nodes, or select nodes with `--nodes`.',
+    see: 'docs/maintenance.md',
+  },
   VERSIONS_MIXED: {
     means:
       'The nodes run different versions, and this operation would require a switchover between those versions.',

@@ -324,6 +324,12 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
       'The data differs between nodes or clusters that should be identical, or the comparison could not be completed ("inconclusive"). For a major upgrade, `rollgate report` lists the rows and columns that differ.',
     help: 'If the data differs, determine which copy is correct before you make any other change. If the schemas differ, apply the missing changes so that both clusters match. If the comparison was inconclusive, run `rollgate retry CLUSTER`.',
   },
+  RESTART_PENDING: {
+    means:
+      'A node has settings that await a restart. Either the run does not include the node, or the settings were still pending after its restart.',
+    help: 'Run `rollgate restart FILE --if-pending`. If a restart never clears the pending state, check the setting, or pass `--accept pending-restart` to omit the final check.',
+    see: 'docs/maintenance.md',
+  },
   WIRE_CHANGED: {
     means:
       'After switching to its new storage, a node presents a different identity, protocol or data format to its peers.',

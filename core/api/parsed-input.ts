@@ -114,6 +114,11 @@ const inputs = {
     cutover: object({ approval: flag, maxWritePause: number }),
     approveFinalize: flag,
   }),
+  Maintenance: run('Maintenance', {
+    task: optional(text),
+    nodes: optional(list(text)),
+    ...all(flag, 'ifPending', 'switchBack'),
+  }),
   NodeDrain: run('NodeDrain', { node: text }),
   Pipeline: object({
     cluster,

@@ -55,6 +55,8 @@ export interface Workflows {
   readonly clusterGrowth: (input: InputOf<'ClusterGrowth'>) => Promise<RunSummary>;
   /** Moves a cluster to new storage. */
   readonly storageChange: (input: InputOf<'StorageChange'>) => Promise<RunSummary>;
+  /** Restarts the nodes or runs a maintenance task on them. */
+  readonly maintenance: (input: InputOf<'Maintenance'>) => Promise<RunSummary>;
   /** Converts a standalone node to a cluster. */
   readonly clusterFormation: (input: InputOf<'ClusterFormation'>) => Promise<RunSummary>;
   /** Runs several upgrades of a cluster in sequence. */
@@ -69,6 +71,7 @@ export interface Workflows {
   readonly planVersionSwitch: (input: InputOf<'VersionSwitch'>) => Promise<Plan>;
   readonly planGrowth: (input: InputOf<'ClusterGrowth'>) => Promise<Plan>;
   readonly planStorageChange: (input: InputOf<'StorageChange'>) => Promise<Plan>;
+  readonly planMaintenance: (input: InputOf<'Maintenance'>) => Promise<Plan>;
   readonly planFormation: (input: InputOf<'ClusterFormation'>) => Promise<Plan>;
   readonly planPipeline: (input: InputOf<'Pipeline'>) => Promise<PipelinePlan>;
 }

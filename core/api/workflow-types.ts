@@ -10,6 +10,7 @@ export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
   versionSwitch: 'VersionSwitch',
   clusterGrowth: 'ClusterGrowth',
   storageChange: 'StorageChange',
+  maintenance: 'Maintenance',
   clusterFormation: 'ClusterFormation',
   pipeline: 'Pipeline',
   nodeDrain: 'NodeDrain',
@@ -20,6 +21,7 @@ export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
   planVersionSwitch: 'VersionSwitch',
   planGrowth: 'ClusterGrowth',
   planStorageChange: 'StorageChange',
+  planMaintenance: 'Maintenance',
   planFormation: 'ClusterFormation',
   planPipeline: 'Pipeline',
 };

@@ -184,12 +184,12 @@ const slowWarnings = (nodes: readonly NodeView[]): string =>
 function checkNoObstacles(
   group: GroupView,
   view: ClusterView,
-  { accepted, primaryStays }: Extract<Gate, { gate: 'no-obstacles' }>,
+  { accepted, primaryStays, appliesSettings }: Extract<Gate, { gate: 'no-obstacles' }>,
 ): Finding {
   // `primaryStays` means that the run has no switchover, so blockers of a switchover do not apply.
   const blockers = view.obstacles
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
-    .filter((o) => !(primaryStays && o.switchoverOnly));
+    .filter((o) => !(primaryStays && o.switchoverOnly) && !(appliesSettings && o.resolvedByRestart));
   if (blockers.length > 0) return hold(blockers.map((o) => `${o.code}: ${o.message}`).join('; '));
   return everyNode(
     group,

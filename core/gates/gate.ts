@@ -26,6 +26,8 @@ export type Gate =
       readonly accepted: readonly string[];
       /** Set if the run has no switchover, so that blockers marked `switchoverOnly` are ignored. */
       readonly primaryStays?: true | undefined;
+      /** Set in a maintenance run, which ignores the blockers that its restarts resolve. */
+      readonly appliesSettings?: true;
     }
   /** Stopping the node preserves quorum and redundancy, or `acceptedWindows` acknowledges the risk. */
   | {

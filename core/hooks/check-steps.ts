@@ -92,7 +92,8 @@ function afterCutover(state: RunState): Trigger[] {
 }
 
 /** Matches the steps of all kinds of run that finish a change to one node, and captures the node. */
-const nodeStep = /^(?:replace|add|rebuild|remove|restart|change|rejoin|serve|expand|remove-member)\/(.+)$/;
+const nodeStep =
+  /^(?:replace|add|rebuild|remove|restart|restart-first|maintain|change|rejoin|serve|expand|remove-member)\/(.+)$/;
 
 const afterNodes = ({ steps }: RunState): Trigger[] =>
   steps.flatMap(({ id, result, endedAt }) => {

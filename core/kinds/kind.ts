@@ -63,6 +63,8 @@ export interface PlanLayout {
   readonly heading: readonly [string, string];
   /** The reason why an empty plan has nothing to do. */
   readonly done: string;
+  /** Replaces the statement that every step can be rolled back. */
+  readonly rollback?: string;
   readonly columns: readonly (readonly [head: string, cell: (node: PlanNode) => string])[];
   /**
    * Recognizes a plan of this kind by its nodes. A plan that no kind recognizes is shown as a rolling

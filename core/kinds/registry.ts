@@ -5,6 +5,7 @@ import type { RunKind } from './kind.js';
 import { nodeDrain } from './node-drain/kind.js';
 import { rollingUpgrade } from './rolling-upgrade/kind.js';
 import { storageChange } from './storage-change/kind.js';
+import { maintenance } from './maintenance/kind.js';
 import { storageMigration } from './major-upgrade/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
 import { inPlaceUpgrade } from './in-place-upgrade/kind.js';
@@ -18,6 +19,7 @@ export const runKinds = {
   NodeDrain: nodeDrain,
   ClusterGrowth: clusterGrowth,
   StorageChange: storageChange,
+  Maintenance: maintenance,
   InPlaceUpgrade: inPlaceUpgrade,
 } as const satisfies { [S in RunState as S['kind']]: RunKind<S> };
 

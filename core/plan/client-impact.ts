@@ -16,6 +16,9 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
   const routers = routersOf(input.cluster);
   return [
     ...(switchovers > 0 ? [writePause(input, switchovers)] : []),
+    ...steps.flatMap(({ action }) =>
+      action.kind === 'restart-primary' ? `Writes pause while primary ${action.node} restarts.` : [],
+    ),
     ...(stopsNodes ? ['Connections to a node are closed when it stops.'] : []),
     routers.length > 0
       ? `rollgate updates the routing in ${routers.join(' and ')}.`
@@ -28,7 +31,8 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
  * recognized by step ID, because they share their action kinds with steps that only add a node.
  */
 const stopsNode = ({ id, action }: PlanStep): boolean =>
-  ['replace', 'drain', 'change', 'restart'].includes(action.kind) || /^(rebuild|remove)\//.test(id);
+  ['replace', 'drain', 'change', 'restart', 'restart-primary'].includes(action.kind) ||
+  /^(rebuild|remove)\//.test(id);
 
 function writePause({ capabilities, change }: PlanInput, count: number): string {
   const name = capabilities.switchover === 'transfer' ? 'leadership transfer' : 'switchover';

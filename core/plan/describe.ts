@@ -156,7 +156,7 @@ function pointOfNoReturn(plan: Plan): string {
   if (plan.pointOfNoReturn !== undefined) return stepName(plan.pointOfNoReturn);
   return plan.rollback === 'unknown'
     ? 'unknown, because the adapter does not declare releases.reversible. Treat the upgrade as irreversible.'
-    : 'none; every step can be rolled back';
+    : (inferLayout(plan).rollback ?? 'none; every step can be rolled back');
 }
 
 const field = (label: string, values: readonly string[]): string[] =>

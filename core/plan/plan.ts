@@ -49,6 +49,8 @@ export type StepAction =
   | { readonly kind: 'form'; readonly stage: FormationStage; readonly node: NodeId }
   | { readonly kind: 'migrate'; readonly step: StepId }
   | { readonly kind: 'drain' | 'rejoin' | 'join' | 'change' | 'restart' | 'return'; readonly node: NodeId }
+  /** The primary is restarted in place, without a switchover. */
+  | { readonly kind: 'restart-primary'; readonly group: GroupId; readonly node: NodeId }
   | { readonly kind: 'accept' }
   | { readonly kind: 'finish' };
 
@@ -104,6 +106,8 @@ export interface PlanNode {
   readonly joins?: 'add' | 'rebuild' | 'no';
   /** In a storage change, the node's current storage. */
   readonly storage?: string;
+  /** In a maintenance run, the settings that await a restart, for display. */
+  readonly pendingSettings?: string;
   /** In an in-place major upgrade, how the node reaches the new version. */
   readonly conversion?: string;
   /** Set for a special-purpose replica, which is never promoted. */

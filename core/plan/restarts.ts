@@ -37,20 +37,25 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
     const destination = ids.includes(primary) ? `, back to ${primary}` : '';
     return [...restarts(ids), switchover([`performs a second switchover${destination}`], 'above')];
   }
-  const failback: Draft = {
-    id: `return/${group.id}`,
-    title: `Switch back to ${primary}`,
-    gates,
-    reversibility: 'free',
-    action: { kind: 'return', node: primary },
-    effects: [`switches over to ${primary}, the original primary, without requiring another approval`],
-  };
   return [
     ...restarts(ids.filter((id) => id !== primary)),
     switchover(effects, 'below'),
     ...restarts(switchoverRestartsPrimary ? [] : [primary]),
-    failback,
+    switchBackStep(input, group),
   ];
+}
+
+/** Returns the step that returns the primary role to the group's current primary. */
+export function switchBackStep(input: PlanInput, group: GroupView): Draft {
+  const [primary = ''] = group.primaries;
+  return {
+    id: `return/${group.id}`,
+    title: `Switch back to ${primary}`,
+    gates: draftSwitchover(input, group, primary).gates,
+    reversibility: 'free',
+    action: { kind: 'return', node: primary },
+    effects: [`switches over to ${primary}, the original primary, without requiring another approval`],
+  };
 }
 
 /**

@@ -30,7 +30,7 @@ export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanSt
     approval:
       requested.includes(step.id) ||
       (i === 0 && requested.includes('start')) ||
-      (step.action.kind === 'switchover' && requested.includes('switchover')) ||
+      (['switchover', 'restart-primary'].includes(step.action.kind) && requested.includes('switchover')) ||
       (step.action.kind === 'switch' && (input.change.switch.approval || requested.includes('switch'))),
   }));
 }

@@ -26,6 +26,7 @@ import type { InPlaceFacet } from './in-place.js';
 import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
 import type { ConsumersFacet } from './consumers.js';
+import type { RestartFacet } from './restart.js';
 
 /**
  * The interface through which rollgate observes and controls a database or service. Related methods are
@@ -147,6 +148,8 @@ export interface DataSystem {
   readonly standbyStart?: StandbyStart;
   /** Performs a major upgrade on the existing hosts. */
   readonly inPlace?: InPlaceFacet;
+  /** Reports the settings that await a restart. If omitted, `rollgate restart --if-pending` is unavailable. */
+  readonly restarts?: RestartFacet;
   /** Adds nodes and rebuilds replicas. */
   readonly growth?: GrowthFacet;
   /** Moves a node's data to new storage. */

@@ -7,6 +7,7 @@ import type {
   MigrationRunSpec,
   InPlaceRunSpec,
   StorageRunSpec,
+  MaintenanceRunSpec,
   SwitchRunSpec,
   UpgradeRunSpec,
 } from './specs.js';
@@ -20,6 +21,7 @@ import type {
   StageSpec,
   InPlaceRunState,
   StorageRunState,
+  MaintenanceRunState,
   SwitchRunState,
   UpgradeRunState,
 } from './state.js';
@@ -63,6 +65,7 @@ export type DrainInput = DrainRunSpec & CommonInput<DrainRunState>;
 export type GrowthInput = GrowthRunSpec & CommonInput<GrowthRunState>;
 
 export type StorageInput = StorageRunSpec & CommonInput<StorageRunState>;
+export type MaintenanceInput = MaintenanceRunSpec & CommonInput<MaintenanceRunState>;
 
 export type InPlaceInput = InPlaceRunSpec & CommonInput<InPlaceRunState>;
 

@@ -2,11 +2,12 @@ import type { StorageViews } from '../kinds/storage-change/run.js';
 import type { Plan } from '../plan/plan.js';
 import type { Joining, GrowthRequest } from '../ports/growth.js';
 import type { ChangingNode, StorageComparison, WhichStorage } from '../ports/storage.js';
-import type { ClusterGrowthSpec, ClusterSpec, StorageChangeSpec } from '../spec.js';
+import type { ClusterGrowthSpec, ClusterSpec, MaintenanceSpec, StorageChangeSpec } from '../spec.js';
 import type { NodeId, Position } from '../view.js';
+import type { PendingRestarts } from '../ports/restart.js';
 
 /*
- * The signatures of the Temporal activities for two kinds of run. The names are stored in workflow histories
+ * The signatures of the Temporal activities for growth, storage changes and maintenance. The names are stored in workflow histories
  * and cannot change.
  *
  * A cluster growth adds nodes or rebuilds replicas. Each node is cleared, filled with data, started, and
@@ -45,6 +46,11 @@ type StorageTarget = RunTarget & { readonly of: ChangingNode };
 export interface NodeReadingActivities {
   makeGrowthPlan(input: RunTarget & { growth: ClusterGrowthSpec }): Promise<Plan>;
   makeStoragePlan(input: RunTarget & { storageChange: StorageChangeSpec }): Promise<Plan>;
+  /** Returns `undefined` if the system cannot report pending restarts. */
+  inspectRestarts(input: RunTarget): Promise<PendingRestarts | undefined>;
+  /** Waits until none of the nodes in `on` has a pending restart. */
+  verifySettingsApplied(input: RunTarget & { on: readonly NodeId[]; timeoutMs: number }): Promise<void>;
+  makeMaintenancePlan(input: RunTarget & { maintenance: MaintenanceSpec }): Promise<Plan>;
   /**
    * The three `rehearse…` activities repeat the preflight checks immediately before a step, and throw on a
    * blocker.

@@ -7,6 +7,7 @@ import type {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../spec.js';
@@ -67,4 +68,10 @@ export interface InPlaceRunSpec {
   readonly cluster: ClusterSpec;
   /** The parsed MajorUpgrade document. */
   readonly inPlace: InPlaceUpgradeSpec;
+}
+
+/** A rolling restart or a maintenance task. */
+export interface MaintenanceRunSpec {
+  readonly cluster: ClusterSpec;
+  readonly maintenance: MaintenanceSpec;
 }

@@ -17,6 +17,7 @@ import type {
   MigrationRunSpec,
   InPlaceRunSpec,
   StorageRunSpec,
+  MaintenanceRunSpec,
   SwitchRunSpec,
   UpgradeRunSpec,
 } from './specs.js';
@@ -26,6 +27,7 @@ import type { HookState } from '../hooks/state.js';
 import type { PolicyState, Verification } from '../policy/state.js';
 import type { DataProgress } from './progress.js';
 import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
+import type { NodeWork } from '../kinds/maintenance/next-step.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -451,6 +453,18 @@ export interface GrowthRunState extends RunRecord {
   inherited?: readonly NodeId[];
 }
 
+/** The state of a rolling restart or maintenance task. */
+export interface MaintenanceRunState extends RunRecord {
+  readonly kind: 'Maintenance';
+  readonly spec: MaintenanceRunSpec;
+  /** The nodes that still need the restart or task. */
+  remaining: NodeId[];
+  /** The nodes that were restarted ahead of the ordinary sequence. */
+  readonly restartedFirst: NodeId[];
+  /** The most recent work on a replica, and the stage at which a retry continues. */
+  current?: NodeWork & { stage: 'draining' | 'task' | 'starting' };
+}
+
 /** The state of a run that moves nodes to new storage. */
 export interface StorageRunState extends RunRecord {
   readonly kind: 'StorageChange';
@@ -481,6 +495,7 @@ export type RunState =
   | MigrationRunState
   | DrainRunState
   | GrowthRunState
+  | MaintenanceRunState
   | InPlaceRunState
   | StorageRunState;
 

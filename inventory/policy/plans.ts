@@ -27,6 +27,7 @@ const documentKeys: Readonly<Record<string, string>> = {
   makeFormationPlan: 'formation',
   makeGrowthPlan: 'growth',
   makeStoragePlan: 'storageChange',
+  makeMaintenancePlan: 'maintenance',
   makeMigrationPlan: 'migration',
   makeInPlacePlan: 'inPlace',
 } satisfies Record<Planner, string>;
@@ -55,6 +56,7 @@ const isAt: Readonly<Record<ApprovalPoint, (step: PlanStep, index: number) => bo
   // A formation transfers leadership before it removes the leader.
   switchover: ({ action }) =>
     action.kind === 'switchover' ||
+    action.kind === 'restart-primary' ||
     (action.kind === 'form' && ['transfer-leader', 'remove-member'].includes(action.stage)),
   switch: ({ action }) => action.kind === 'switch',
   cutover: ({ id }) => id === 'cutover',
@@ -66,7 +68,7 @@ const gatedSteps = ({ steps }: Plan, policies: readonly Policy[]): GatedStep[] =
     steps.filter(isAt[point]).map(({ id, action }) => ({
       id,
       point,
-      group: action.kind === 'switchover' ? action.group : undefined,
+      group: action.kind === 'switchover' || action.kind === 'restart-primary' ? action.group : undefined,
     })),
   );
 

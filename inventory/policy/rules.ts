@@ -38,7 +38,7 @@ const membership: Requirements = { kinds: ['ClusterFormation', 'MembershipUpgrad
 const storage: Requirements = { kinds: ['StorageChange'] };
 const major: Requirements = { kinds: ['StorageMigration'] };
 const cutover: Requirements = { ...major, approval: 'cutover' };
-const restarting = [...upgrade.kinds, 'ClusterGrowth', 'StorageChange'] as const;
+const restarting = [...upgrade.kinds, 'ClusterGrowth', 'StorageChange', 'Maintenance'] as const;
 const draining = [...restarting, 'ClusterFormation', 'NodeDrain'] as const;
 
 const plannedNode = (grant: Grant | undefined, node: string) => grant?.nodes.find(({ id }) => id === node);

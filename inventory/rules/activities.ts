@@ -31,6 +31,7 @@ export const planActivities = [
   'makeFormationPlan',
   'makeGrowthPlan',
   'makeStoragePlan',
+  'makeMaintenancePlan',
   'makeMigrationPlan',
   'makeInPlacePlan',
 ] as const;
@@ -46,6 +47,8 @@ const runActivities = [
   'compareCopies',
   'compareDefinitions',
   'findAbandonedConsumers',
+  'inspectRestarts',
+  'verifySettingsApplied',
   'findObstacles',
   'findStalledConsumers',
   'findStandBys',

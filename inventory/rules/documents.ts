@@ -52,6 +52,7 @@ export const document = fields<DocumentIn<RunSpec>>({
   source: word,
   destination: word,
   node: word,
+  task: word,
   seed: word,
   leader: word,
   version: word,
@@ -88,6 +89,8 @@ export const document = fields<DocumentIn<RunSpec>>({
   approval: flag,
   acceptance: flag,
   approveFinalize: flag,
+  ifPending: flag,
+  switchBack: flag,
   downgrade: flag,
   restart: flag,
   synchronous: flag,
@@ -115,5 +118,6 @@ export const runSpecRules: Readonly<Record<KeysOf<RunSpec> | 'pair', Rule>> = {
   drain: document,
   growth: document,
   storageChange: document,
+  maintenance: document,
   inPlace: document,
 };

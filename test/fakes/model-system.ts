@@ -92,6 +92,7 @@ export function modelSystem(model: Model): DataSystem {
       : { switchover: model.transfers ? modelTransferFacet(model) : fencing(model) }),
     ...roleFacets(model),
     inPlace: model.inPlace,
+    restarts: model.restarts,
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),
     ...(model.disks.areFixed ? {} : { growth: modelGrowthFacet(model), storage: modelStorageFacet(model) }),

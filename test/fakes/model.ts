@@ -43,6 +43,7 @@ import { isDetached, type ModelAttaching, type ModelLeading, newLeading } from '
 import { modelSystem } from './model-system.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { InPlaceFacet } from '../../core/ports/in-place.js';
+import type { RestartFacet } from '../../core/ports/restart.js';
 
 export interface ModelNode {
   id: string;
@@ -143,6 +144,7 @@ export class Model {
   linearizability: Linearizability | undefined;
   readonly modes = new Map<string, ModeRecord>();
   readonly disks: ModelDisks = newDisks();
+  restarts: RestartFacet | undefined;
   inPlace: InPlaceFacet | undefined;
   /** The `routing` section of the cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };

@@ -82,6 +82,7 @@ export const buildGateInput = (
           accepted: [...gate.accepted, ...expectedBlockers(run)],
           // Set if the run adds nodes without a switchover.
           primaryStays: run.state.plan?.growth?.primaryStays,
+          ...(run.state.kind === 'Maintenance' && { appliesSettings: true as const }),
         }
       : gate,
   ),

@@ -1,10 +1,9 @@
 import { Command } from 'commander';
-import { RollgateError } from '../../../core/errors.js';
-import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
+import { ClusterGrowthSpec, StorageChangeSpec } from '../../../core/spec.js';
 import { growthMistakes, storageMistakes } from '../../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
 import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
-import { documentFromFlags } from '../document-from-flags.js';
+import { documentFromFlags, requireNodes } from '../document-from-flags.js';
 
 /*
  * Implements `rollgate grow` and `rollgate change-storage`. Each builds the document for its run from flags,
@@ -83,15 +82,4 @@ export function changeStorageCommand(cli: Cli): Command {
       return confirmAndLaunch(invocation, { cluster, storageChange }, 'Start this storage change?', options);
     }),
   );
-}
-
-function requireNodes({ name, nodes }: ClusterSpec, requested: readonly string[], remedy: string): void {
-  const ids = nodes.map((n) => n.id);
-  const unknown = requested.filter((id) => !ids.includes(id));
-  if (unknown.length > 0)
-    throw new RollgateError(
-      'USAGE',
-      `cluster ${name} has no node named ${unknown.join(' or ')} (nodes: ${ids.join(', ')})`,
-      unknown.some((id) => id.includes(',')) ? 'Separate node IDs with spaces, not commas.' : remedy,
-    );
 }

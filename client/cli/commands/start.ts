@@ -12,6 +12,7 @@ import {
   checkMajorUpgrade,
   checkPipeline,
   checkStorageChange,
+  checkMaintenance,
   checkSwitch,
   checkTarget,
   checkTrain,
@@ -89,6 +90,7 @@ export function planCommand(cli: Cli): Command {
     'switch',
     'growth',
     'storageChange',
+    'maintenance',
     'pipeline',
     'train',
   ];
@@ -145,6 +147,7 @@ interface DocumentSelection extends MajorUpgradeSelection {
   readonly switch?: string;
   readonly growth?: string;
   readonly storageChange?: string;
+  readonly maintenance?: string;
   readonly train?: string;
 }
 
@@ -154,7 +157,7 @@ const addDocumentOptions = (command: Command): Command =>
       .argument('[file...]', 'Files or directories, as for --file')
       .addOption(
         fileOption(
-          'the Cluster documents and a RollingUpgrade, MajorUpgrade, VersionSwitch, ClusterGrowth, StorageChange, Pipeline or ReleaseTrain document',
+          'the Cluster documents and a RollingUpgrade, MajorUpgrade, VersionSwitch, ClusterGrowth, StorageChange, Maintenance, Pipeline or ReleaseTrain document',
         ),
       )
       .option('--upgrade <name>', 'Select a RollingUpgrade document by name'),
@@ -162,6 +165,7 @@ const addDocumentOptions = (command: Command): Command =>
     .option('--switch <name>', 'Select a VersionSwitch document by name')
     .option('--growth <name>', 'Select a ClusterGrowth document by name')
     .option('--storage-change <name>', 'Select a StorageChange document by name')
+    .option('--maintenance <name>', 'Select a Maintenance document by name')
     .option('--pipeline <name>', 'Select a Pipeline document by name')
     .option('--train <name>', 'Select a ReleaseTrain document by name');
 
@@ -186,12 +190,15 @@ async function selectInput(
   if (flags.upgrade !== undefined) return checkTarget(specs, flags.upgrade);
   if (flags.growth !== undefined) return checkGrowth(specs, flags.growth);
   if (flags.storageChange !== undefined) return checkStorageChange(specs, flags.storageChange);
+  if (flags.maintenance !== undefined) return checkMaintenance(specs, flags.maintenance);
   if (flags.train !== undefined) return checkTrain(specs, flags.train);
   // These kinds cannot be pipeline stages, so no other document takes precedence over them.
-  if (specs.growths.size + specs.storageChanges.size + specs.trains.size > 0) requireSingleKind(specs);
+  if (specs.growths.size + specs.storageChanges.size + specs.maintenances.size + specs.trains.size > 0)
+    requireSingleKind(specs);
   if (specs.trains.size > 0) return checkTrain(specs);
   if (specs.growths.size > 0) return checkGrowth(specs);
   if (specs.storageChanges.size > 0) return checkStorageChange(specs);
+  if (specs.maintenances.size > 0) return checkMaintenance(specs);
   if (specs.pipelines.size > 0) return checkPipeline(specs);
   // docs/reference/files.md guarantees that a MajorUpgrade takes precedence over a RollingUpgrade.
   if (specs.migrations.size + specs.inPlaceUpgrades.size > 0) return checkMajorUpgrade(specs);

@@ -86,7 +86,7 @@ export function doctorCommand(cli: Cli): Command {
 function acknowledgedRisks(specs: Specs, cluster: ClusterSpec): string[] {
   const { upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, migrations, trains } =
     specs;
-  const runs = [upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades];
+  const runs = [upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, specs.maintenances];
   return [
     ...runs.flatMap((documents) =>
       [...documents.values()].flatMap((run) => (run.cluster === cluster.name ? run.accept : [])),

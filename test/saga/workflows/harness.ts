@@ -29,6 +29,7 @@ import {
   RollingUpgradeSpec,
   InPlaceUpgradeSpec,
   StorageChangeSpec,
+  MaintenanceSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../../core/spec.js';
@@ -70,6 +71,7 @@ export interface Harness {
   grow(model: Model, growth: Record<string, unknown>): Promise<TestRun>;
   /** Starts a storage change, by default without approvals. */
   changeStorage(model: Model, storageChange?: Record<string, unknown>): Promise<TestRun>;
+  maintain(model: Model, maintenance?: Record<string, unknown>): Promise<TestRun>;
   upgradeInPlace(model: Model, inPlace?: Record<string, unknown>): Promise<TestRun>;
   /** Starts a run that drains a node and waits for `rejoin`. */
   drain(model: Model, node: string, drain?: Record<string, unknown>): Promise<TestRun>;
@@ -352,6 +354,18 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         ...fields,
       });
       return start('storageChange', cluster, { cluster, storageChange });
+    },
+    maintain: async (model, fields = {}) => {
+      const cluster = clusterOf(model);
+      const maintenance = MaintenanceSpec.parse({
+        name: 'm',
+        cluster: cluster.name,
+        soak: '0ms',
+        poll: '10ms',
+        ...longTimeouts,
+        ...fields,
+      });
+      return start('maintenance', cluster, { cluster, maintenance });
     },
     upgradeInPlace: async (model, fields = {}) => {
       const cluster = clusterOf(model);

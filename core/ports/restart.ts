@@ -1,0 +1,24 @@
+import type { ClusterSpec } from '../spec.js';
+import type { NodeId, Observed, Obstacle } from '../view.js';
+import type { EffectContext } from './context.js';
+
+/** The configuration changes that take effect only after a restart. */
+export interface PendingRestarts {
+  /** The names of the settings that await a restart on each node. */
+  readonly pending: Readonly<Record<NodeId, Observed<readonly string[]>>>;
+  /**
+   * The nodes to restart, in this order, before the ordinary sequence of replicas, switchover and previous
+   * primary. A primary in this list is restarted in place, without a switchover.
+   */
+  readonly first: readonly NodeId[];
+  /** The conditions that make a rolling restart unsafe. */
+  readonly obstacles: readonly Obstacle[];
+  /** Notes for the plan. */
+  readonly notes: readonly string[];
+}
+
+/** Reports the settings that a rolling restart would apply. */
+export interface RestartFacet {
+  /** Queries every node. This method is read-only, and reports an unreachable node as `unknown`. */
+  inspect(cluster: ClusterSpec, ctx: EffectContext): Promise<PendingRestarts>;
+}
