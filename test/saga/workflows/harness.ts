@@ -132,6 +132,7 @@ type WorkflowType =
   | 'nodeDrain'
   | 'clusterGrowth'
   | 'storageChange'
+  | 'maintenance'
   | 'inPlaceUpgrade'
   | 'rollingUpgrade'
   | 'versionSwitch'

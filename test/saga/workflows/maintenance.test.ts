@@ -123,9 +123,9 @@ describe.concurrent('a rolling restart', () => {
     const first: string[] = [];
     const model = withPending([], first);
     const run = await harness.maintain(model, { approvals: { before: ['switchover'] } });
-    await run.until('it asks', (s) => awaitedApproval(s) !== undefined);
+    const { plan } = await run.until('it asks', (s) => awaitedApproval(s) !== undefined);
     first.push('a');
-    await run.update('approve');
+    await run.update('approve', { planHash: plan?.hash, step: 'switchover/default' });
     expect(currentFailure(await run.until('it blocks', blocked))?.code).toBe('PLAN_CHANGED');
     await run.update('abort');
     expectEnded(model, await run.result(), 'aborted');
