@@ -1,4 +1,4 @@
-import { planGrowth } from '../core/kinds/cluster-growth/plan.js';
+import { type GrowthPlanInput, planGrowth } from '../core/kinds/cluster-growth/plan.js';
 import { classifyGrowthNodes } from '../core/kinds/cluster-growth/classify-nodes.js';
 import type { Plan } from '../core/plan/plan.js';
 import { versionOfPrimary } from '../core/plan/same-software.js';
@@ -27,9 +27,19 @@ import { systemForPlan } from './required-ports.js';
  */
 export async function makeGrowthPlan(
   deps: ActivityDependencies,
-  { cluster, growth }: GrowthRunSpec,
+  spec: GrowthRunSpec,
   ctx: EffectContext,
 ): Promise<Plan> {
+  const input = await inspectGrowth(deps, spec, ctx);
+  return { ...planGrowth(input), artifacts: input.cluster.artifacts };
+}
+
+/** Divides the nodes into members and joiners (`roles`), and observes the members. */
+export async function observeGrowth(
+  deps: ActivityDependencies,
+  { cluster, growth }: GrowthRunSpec,
+  ctx: EffectContext,
+) {
   // Every host must support access to the data directory and running commands.
   const system = systemForPlan(deps, cluster, ['data', 'exec']);
   const [modes, empty, fullView] = await Promise.all([
@@ -55,25 +65,38 @@ export async function makeGrowthPlan(
     featureLevel: (levels.groups.find(({ id }) => id === g.id) ?? g).featureLevel,
     nodes: g.nodes.filter((n) => members.includes(n.id)),
   }));
+  return { modes, empty, roles, view: { ...view, groups }, version: versionOfPrimary(view) };
+}
+
+/** @param upgradedTo The version that an earlier pipeline stage installs on the members. */
+export async function inspectGrowth(
+  deps: ActivityDependencies,
+  { cluster, growth }: GrowthRunSpec,
+  ctx: EffectContext,
+  upgradedTo?: string,
+): Promise<GrowthPlanInput> {
+  const { modes, empty, roles, view, version } = await observeGrowth(deps, { cluster, growth }, ctx);
+  const system = deps.system(cluster);
+  const { members } = roles;
   const { synchronous, maxRate } = growth;
-  const wanted = { ...roles, synchronous, maxRate, version: versionOfPrimary(view) };
+  const wanted = { ...roles, synchronous, maxRate, version: upgradedTo ?? version };
   // Routing is omitted for the members, because `inspectJoinerHosts` checks the routers for all nodes
   // together.
   const serving = members.length > 0 ? withOnly(cluster, members) : cluster;
-  const unreachable = groups.flatMap((g) =>
+  const unreachable = view.groups.flatMap((g) =>
     g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
   );
   // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
     // `undefined` and `false` skip the checks for installing software and saving a backup.
-    gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
+    gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, view, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),
     checkEmpty(deps, cluster, unreachable, ctx),
   ]);
   // Record the exact software to install, and require it to be the same on all joiners.
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
-  const plan = planGrowth({
+  return {
     cluster: { ...cluster, artifacts },
     growth,
     wanted,
@@ -89,8 +112,7 @@ export async function makeGrowthPlan(
     hostObstacles: joiners.obstacles,
     // These nodes are down and have no data, but the request neither adds nor rebuilds them.
     unlistedEmptyNodes: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
-  });
-  return { ...plan, artifacts };
+  };
 }
 
 /** Reads each node's mode file, which records how far its join has progressed. */

@@ -5,6 +5,7 @@ import {
   hasReached,
   isPartiallyJoined,
 } from '../core/kinds/cluster-growth/checkpoints.js';
+import { firstRunIdOf } from '../core/pipeline/chapter.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { JoiningNode, RunTarget } from '../core/run/node-activities.js';
 import { withCalendars } from '../core/schedule/plan-schedule.js';
@@ -95,7 +96,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       const isAdded = input.how === 'add';
       // Only an unfinished join, or a node that this run added, is reverted. `isOut` reports whether the
       // node is outside the cluster afterward.
-      if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId))
+      if (!isPartiallyJoined(record) && !(isAdded && record && firstRunIdOf(record) === firstRunIdOf(input)))
         return { isOut: isAdded };
       const { kept } = await retire('withdrawn', { permanently: isAdded });
       // A previous member stays in mode `preparing`, because it has no data from which to start.

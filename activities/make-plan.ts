@@ -1,15 +1,14 @@
 import { Context } from '@temporalio/activity';
-import type { EffectContext, MembersView, PipelinePlan, Plan, ReadingActivities } from '../core/index.js';
+import type { EffectContext, MembersView, Plan, ReadingActivities } from '../core/index.js';
 import { nodesOf, workflowTypes } from '../core/index.js';
 import { planNodeDrain } from '../core/kinds/node-drain/plan.js';
 import { planByMembership } from '../core/kinds/rolling-upgrade/by-membership.js';
 import { planRollingUpgrade } from '../core/kinds/rolling-upgrade/plan.js';
 import { planVersionSwitch } from '../core/kinds/version-switch/plan.js';
-import { planPipeline, type ObservedStage } from '../core/pipeline/plan.js';
-import { usesExternalUpdater, type PlanFacts } from '../core/plan/input.js';
+import { usesExternalUpdater } from '../core/plan/input.js';
 import { latestTarget } from '../core/plan/latest-release.js';
 import type { ActivityDependencies } from './effect.js';
-import { gatherFacts, observeMembers, inspectPair, inspectServices, sha256 } from './plan-facts.js';
+import { gatherFacts, observeMembers, inspectServices } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
 import { resolveLatest } from './resolve-latest.js';
 
@@ -102,38 +101,4 @@ export async function makeSwitchPlan(
     ...(await gatherFacts(deps, cluster, view, /* target versions */ [], ctx)),
     versionSwitch,
   });
-}
-
-/**
- * Plans every stage of a pipeline, a sequence of rolling upgrades, version switches and major upgrades
- * (`migration`). Rolling upgrades and version switches of the same cluster share one inspection.
- */
-export async function makePipelinePlan(
-  deps: ActivityDependencies,
-  { stages }: Parameters<ReadingActivities['makePipelinePlan']>[0],
-  ctx: EffectContext,
-): Promise<PipelinePlan> {
-  const facts = new Map<string, Promise<PlanFacts>>();
-  const upgrades = stages.flatMap((s) => ('upgrade' in s ? s.upgrade : []));
-  const inspected = stages.map(async (stage): Promise<ObservedStage> => {
-    const { cluster } = stage;
-    if ('migration' in stage) {
-      const { migration, destination } = stage;
-      return {
-        migration,
-        seen: await inspectPair(deps, { source: cluster, destination }, ctx, migration),
-      };
-    }
-    const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);
-    const inspect = async () => {
-      const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-      return gatherFacts(deps, cluster, view, targets, ctx);
-    };
-    const clusterFacts = facts.get(cluster.name) ?? inspect();
-    facts.set(cluster.name, clusterFacts);
-    return 'upgrade' in stage
-      ? { upgrade: stage.upgrade, seen: await clusterFacts }
-      : { versionSwitch: stage.versionSwitch, seen: await clusterFacts };
-  });
-  return planPipeline(await Promise.all(inspected), sha256);
 }

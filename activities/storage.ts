@@ -1,7 +1,8 @@
-import { planStorageChange } from '../core/kinds/storage-change/plan.js';
+import { planStorageChange, type StoragePlanInput } from '../core/kinds/storage-change/plan.js';
 import { changingNodes, type StorageViews } from '../core/kinds/storage-change/run.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { ChangingNode, StorageFacet } from '../core/ports/storage.js';
+import type { StorageRunSpec } from '../core/run/specs.js';
 import { withCalendars } from '../core/schedule/plan-schedule.js';
 import { type ClusterSpec, nodeSpec } from '../core/spec.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
@@ -39,36 +40,22 @@ export function createStorageActivities(deps: ActivityDependencies) {
     return facetOf(cluster);
   };
 
-  const observe = async (
-    cluster: ClusterSpec,
-    nodes: readonly ChangingNode[],
-    ctx: EffectContext,
-  ): Promise<StorageViews> => {
-    const entries = nodes.map(
-      async (node) =>
-        [node.node, await observed(() => facetOf(cluster).look(cluster, node, ctx), ctx)] as const,
-    );
-    return Object.fromEntries(await Promise.all(entries));
-  };
-
   return {
     ...reading(deps, {
       makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
         const system = systemForPlan(deps, cluster);
-        const nodes = changingNodes({ cluster, storageChange });
-        const [facts, prospect, storages] = await Promise.all([
+        const [facts, storage] = await Promise.all([
           // `undefined` and `false` skip the checks for installing software and saving a backup.
           gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
-          system.storage?.inspect(cluster, nodes, ctx),
-          observe(cluster, nodes, ctx),
+          inspectStorageChange(deps, { cluster, storageChange }, ctx),
         ]);
-        const plan = planStorageChange({ facts, storageChange, prospect, storages });
+        const plan = planStorageChange({ facts, storageChange, ...storage });
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
       // Repeats the plan's preflight checks (`prospect`) before each node.
       rehearseStorage: ({ cluster, of }, ctx) =>
         requireNoBlockers(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
-      observeStorage: ({ cluster, nodes }, ctx) => observe(cluster, nodes, ctx),
+      observeStorage: ({ cluster, nodes }, ctx) => observe(deps, cluster, nodes, ctx),
       // Returns the identity, protocols and formats that the node presents to its peers.
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
     }),
@@ -90,4 +77,30 @@ export function createStorageActivities(deps: ActivityDependencies) {
         (await claim(cluster, of, ctx)).drop(cluster, of, which, ctx),
     }),
   };
+}
+
+/** Runs the system's preflight checks for a storage change, and observes the storage of its nodes. */
+export async function inspectStorageChange(
+  deps: ActivityDependencies,
+  spec: StorageRunSpec,
+  ctx: EffectContext,
+): Promise<Pick<StoragePlanInput, 'prospect' | 'storages'>> {
+  const { cluster } = spec;
+  const nodes = changingNodes(spec);
+  const [prospect, storages] = await Promise.all([
+    deps.system(cluster).storage?.inspect(cluster, nodes, ctx),
+    observe(deps, cluster, nodes, ctx),
+  ]);
+  return { prospect, storages };
+}
+
+async function observe(
+  deps: ActivityDependencies,
+  cluster: ClusterSpec,
+  nodes: readonly ChangingNode[],
+  ctx: EffectContext,
+): Promise<StorageViews> {
+  const look = (node: ChangingNode) => requireFacet(deps.system(cluster), 'storage').look(cluster, node, ctx);
+  const entries = nodes.map(async (node) => [node.node, await observed(() => look(node), ctx)] as const);
+  return Object.fromEntries(await Promise.all(entries));
 }

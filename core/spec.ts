@@ -609,13 +609,13 @@ export const PipelineSpec = z.strictObject({
     .array(Name)
     .min(1)
     .describe(
-      "The names of the RollingUpgrade, VersionSwitch and MajorUpgrade documents to run, in order. Stages apply to the pipeline's cluster, except that stages after a major upgrade apply to its target cluster.",
+      "The names of the RollingUpgrade, VersionSwitch, MajorUpgrade, ClusterGrowth and StorageChange documents to run, in order. Stages apply to the pipeline's cluster, except that stages after a major upgrade apply to its target cluster.",
     ),
   onFailure: z
     .enum(['stay', 'rollback'])
     .default('stay')
     .describe(
-      'What happens to completed stages when a later stage does not complete. `stay` keeps them. `rollback` rolls them back, but never undoes a finalized major upgrade or the stages before it. The failed stage follows its own `onFailure` setting. Default: stay.',
+      'What happens to completed stages when a later stage does not complete. `stay` keeps them. `rollback` rolls them back, but never undoes a finalized major upgrade or storage change, or the stages before it. The failed stage follows its own `onFailure` setting. Default: stay.',
     ),
 });
 /** A parsed Pipeline document, which lists its stages by name. */

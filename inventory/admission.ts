@@ -1,14 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../core/api/parsed-input.js';
 import { type ArtifactSpec, type ClusterSpec, Sha256 } from '../core/index.js';
-import { artifactEntry, type Definitions, type Entry, hasEntry, hooksOf } from './definitions.js';
+import {
+  absentNodeEntry,
+  artifactEntry,
+  type Definitions,
+  type Entry,
+  hasEntry,
+  hooksOf,
+} from './definitions.js';
 import type { ReadInventory } from './directory.js';
 import { differentCluster, unexpectedInput, unknownCluster, unknownEntry } from './rejections.js';
 
 /**
  * Determines how a cluster in an input may differ from its definition:
  *
- * - `plan`: It must be complete, so that a run cannot start without a node or a change freeze.
+ * - `plan`: It must be complete, so that a run cannot start without a node or a change freeze. Only a
+ *   pipeline can omit nodes, namely those that its own plan found absent.
  * - `downgrade`: `rollgate rollback` reuses the cluster of a finished run without its schedule, and with the
  *   artifacts that its plan found. The guard removes those artifacts, and the new plan finds them again.
  * - `step`: It may have a subset of the nodes. Steps do not read the cluster's schedule.
@@ -79,10 +87,12 @@ function expectedCluster(
       : use === 'downgrade');
   // A policy requires a signature to override the schedule.
   const ignoresSchedule = use === 'step' || (use === 'downgrade' && !('policy' in trusted));
+  const mayOmit = (id: string): boolean =>
+    use === 'step' || hasEntry(pinned, absentNodeEntry(trusted.name, id));
   return {
     ...trusted,
     labels: given.labels,
-    nodes: trusted.nodes.filter(({ id }) => use !== 'step' || given.nodes.some((node) => node.id === id)),
+    nodes: trusted.nodes.filter(({ id }) => !mayOmit(id) || given.nodes.some((node) => node.id === id)),
     artifacts: {
       ...trusted.artifacts,
       ...Object.fromEntries(Object.entries(given.artifacts).filter(isAllowed)),

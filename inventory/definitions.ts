@@ -4,7 +4,8 @@ import type { Specs } from '../spec/index.js';
 
 /** A trusted value other than a cluster definition. */
 export interface Entry {
-  readonly kind: 'check' | 'notification target' | 'metric check' | 'data directory' | 'artifact';
+  readonly kind:
+    'check' | 'notification target' | 'metric check' | 'data directory' | 'artifact' | 'absent node';
   readonly value: unknown;
 }
 
@@ -34,6 +35,12 @@ export const directoryEntry = (cluster: string, directory: string): Entry => ({
 export const artifactEntry = (cluster: string, version: string, artifact: unknown): Entry => ({
   kind: 'artifact',
   value: { cluster, version, artifact },
+});
+
+/** A node that a worker found not to be a member yet when it planned a pipeline that adds the node. */
+export const absentNodeEntry = (cluster: string, node: string): Entry => ({
+  kind: 'absent node',
+  value: { cluster, node },
 });
 
 export function definitionsOf({ clusters, ...others }: Specs): Definitions {

@@ -1,5 +1,5 @@
-import { type Plan, RollgateError } from '../core/index.js';
-import { artifactEntry, type Definitions, hasEntry } from './definitions.js';
+import { type PipelinePlan, type Plan, RollgateError } from '../core/index.js';
+import { absentNodeEntry, artifactEntry, type Definitions, hasEntry } from './definitions.js';
 import { unexpectedInput } from './rejections.js';
 import { fingerprintOf, type KeyedSealer } from './sealer.js';
 
@@ -18,7 +18,11 @@ export function sealPin(
   firstRunId: string,
   pinned: Definitions,
   used: Definitions,
-  { artifacts = {}, inPlace }: Pick<Plan, 'artifacts' | 'inPlace'>,
+  {
+    artifacts = {},
+    inPlace,
+    absentNodes = [],
+  }: Pick<Plan, 'artifacts' | 'inPlace'> & Pick<PipelinePlan, 'absentNodes'>,
 ): string {
   const found = Object.entries(artifacts).map(([version, artifact]) =>
     artifactEntry(used.clusters[0]?.name ?? '', version, artifact),
@@ -29,6 +33,7 @@ export function sealPin(
     entries: [
       ...pinned.entries,
       ...used.entries,
+      ...absentNodes.map(({ cluster, node }) => absentNodeEntry(cluster, node)),
       ...found.filter((entry) => !hasEntry(pinned.entries, entry)),
     ],
   } satisfies Definitions);

@@ -20,7 +20,7 @@ const Stage = z.strictObject({
   to: z
     .string()
     .describe(
-      'The target of the stage: a version, a feature level for a version switch, or the target cluster for a major upgrade.',
+      'The target of the stage: a version, a feature level for a version switch, the target cluster for a major upgrade, or a short description of the change.',
     ),
   runId: z
     .string()

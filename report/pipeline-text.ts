@@ -173,11 +173,13 @@ function chapterRow({ stages }: PipelineSummary, summary: Summary, number: numbe
   };
 }
 
-/** Returns the versions that a rollback restores, or the feature level if the stage changed no versions. */
-const rollbackTarget = ({ nodes, switches }: Summary): string =>
-  nodes.every((n) => n.from === n.to)
+/** Describes what the rollback of a completed stage restores. */
+function rollbackTarget({ run, nodes, switches }: Summary): string {
+  if (run.kind === 'ClusterGrowth') return 'the previous membership';
+  return nodes.every((n) => n.from === n.to)
     ? (switches.at(-1)?.to ?? 'the previous feature level')
     : [...new Set(nodes.map((n) => n.from))].join(', ');
+}
 
 /** Returns the display name of the chapter with the given run ID. */
 export const nameOfChapter = (pipeline: PipelineSummary, id: string): string =>

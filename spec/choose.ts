@@ -153,7 +153,9 @@ export function checkPipeline(
   const { cluster, document } = selectRun(specs, 'Pipeline', specs.pipelines, name);
   const stages = document.stages.map((stage) => {
     if (specs.migrations.has(stage)) return checkMigration(specs, stage);
-    return specs.switches.has(stage) ? checkSwitch(specs, stage) : checkTarget(specs, stage);
+    if (specs.switches.has(stage)) return checkSwitch(specs, stage);
+    if (specs.upgrades.has(stage)) return checkTarget(specs, stage);
+    return specs.growths.has(stage) ? checkGrowth(specs, stage) : checkStorageChange(specs, stage);
   });
   return { cluster, pipeline: document, stages };
 }

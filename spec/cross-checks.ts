@@ -210,31 +210,36 @@ interface StageDocuments {
   readonly upgrades: ReadonlyMap<string, RollingUpgradeSpec>;
   readonly switches: ReadonlyMap<string, VersionSwitchSpec>;
   readonly migrations: ReadonlyMap<string, StorageMigrationSpec>;
+  readonly growths: ReadonlyMap<string, ClusterGrowthSpec>;
+  readonly storageChanges: ReadonlyMap<string, StorageChangeSpec>;
   readonly inPlaceUpgrades: ReadonlyMap<string, unknown>;
 }
 
 /** Checks that each stage names one document for the current cluster. A major upgrade makes its target current. */
 export function stageMistakes(
   { cluster: start, stages }: PipelineSpec,
-  { upgrades, switches, migrations, inPlaceUpgrades }: StageDocuments,
+  { upgrades, switches, migrations, growths, storageChanges, inPlaceUpgrades }: StageDocuments,
 ): Mistake[] {
-  const byKind = Object.entries({
+  const upgradeKinds = Object.entries({
     RollingUpgrade: upgrades,
     VersionSwitch: switches,
     MajorUpgrade: migrations,
   });
+  const otherKinds = Object.entries({ ClusterGrowth: growths, StorageChange: storageChanges });
   const mistakes: Mistake[] = [];
   let cluster = start;
   for (const [i, name] of stages.entries()) {
     const report = (message: string, remedy: string): void =>
       void mistakes.push({ path: ['stages', i], message, remedy });
-    const matches = byKind.filter(([, documents]) => documents.has(name)).map(([kind]) => `a ${kind}`);
+    // Files for earlier releases can use the name of a stage for a document of another kind too.
+    const kinds = upgradeKinds.some(([, documents]) => documents.has(name)) ? upgradeKinds : otherKinds;
+    const matches = kinds.filter(([, documents]) => documents.has(name)).map(([kind]) => kind);
     const migration = migrations.get(name);
     const upgrade = upgrades.get(name);
-    const inPlace = upgrade ?? switches.get(name);
+    const inPlace = upgrade ?? switches.get(name) ?? growths.get(name) ?? storageChanges.get(name);
     if (matches.length > 1) {
       report(
-        `stage name "${name}" is ambiguous: it matches ${matches.join(' and ')}`,
+        `stage name "${name}" is ambiguous: it matches a ${matches.join(' and a ')}`,
         'Give each document a unique name.',
       );
     } else if (migration) {
@@ -245,7 +250,7 @@ export function stageMistakes(
         );
       cluster = migration.destination;
     } else if (inPlace) {
-      const kind = upgrade ? 'RollingUpgrade' : 'VersionSwitch';
+      const kind = matches.join();
       if (inPlace.cluster !== cluster)
         report(
           `${kind} "${name}" applies to cluster ${inPlace.cluster}, but ${describeStageCluster(cluster, start)}`,
@@ -262,9 +267,9 @@ export function stageMistakes(
         'Run the upgrade outside the pipeline.',
       );
     } else {
-      const names = byKind.flatMap(([, documents]) => [...documents.keys()]);
+      const names = [...upgradeKinds, ...otherKinds].flatMap(([, documents]) => [...documents.keys()]);
       report(
-        `the input files do not define a RollingUpgrade, VersionSwitch or MajorUpgrade named "${name}" (available: ${names.join(', ') || 'none'})`,
+        `the input files do not define an operation named "${name}" that can be a stage (available: ${names.join(', ') || 'none'})`,
         didYouMean(name, names) ?? 'Also pass the file that defines the stage.',
       );
     }

@@ -138,7 +138,7 @@ const runSchemas = {
   ),
   Pipeline: documentSchema(
     'Pipeline',
-    'Runs several upgrades of a cluster in sequence, for example when the target version requires an intermediate version.',
+    'Runs several operations on a cluster in sequence, with one plan, one report and one rollback.',
     PipelineSpec.omit({ name: true }),
   ),
   ReleaseTrain: documentSchema(

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import type { ActivityDependencies } from '../activities/index.js';
-import { type Holder, workflowIdOf } from '../core/index.js';
+import { firstRunIdOf, type Holder, workflowIdOf } from '../core/index.js';
 import { grpcCode } from './errors.js';
 import { kindsOfRuns } from './runs.js';
 
@@ -59,6 +59,3 @@ export function createWorkflowLookup(
     },
   };
 }
-
-/** The run ID of a pipeline stage is that of its workflow, followed by a suffix. */
-const firstRunIdOf = ({ runId }: Holder): string => runId.replace(/\..*/, '');

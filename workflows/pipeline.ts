@@ -1,5 +1,6 @@
 import { workflowInfo } from '@temporalio/workflow';
 import { kindOfSpec, nameOfKind } from '../core/kinds/registry.js';
+import { withoutAbsentNodes } from '../core/pipeline/absent-nodes.js';
 import { asChapter } from '../core/pipeline/chapter.js';
 import { nextStage } from '../core/pipeline/next-stage.js';
 import type { PipelineState } from '../core/pipeline/state.js';
@@ -8,8 +9,10 @@ import type { PlanTokens } from '../core/policy/state.js';
 import { documentOf } from '../core/run/documents.js';
 import type { PipelineInput } from '../core/run/input.js';
 import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../core/run/state.js';
+import { growthStage } from './cluster-growth/cluster-growth.js';
 import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
+import { failStep } from './engine/failure.js';
 import { finish } from './engine/finish.js';
 import { workflowResult } from './engine/outcome.js';
 import { planChanged } from './engine/prepare.js';
@@ -18,6 +21,7 @@ import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
 import { migrationStage } from './major-upgrade/major-upgrade.js';
+import { storageStage } from './storage-change/storage-change.js';
 import { switchStage } from './version-switch/version-switch.js';
 
 /**
@@ -25,9 +29,7 @@ import { switchStage } from './version-switch/version-switch.js';
  * stage does not complete, the pipeline ends or, depending on `onFailure`, rolls back the earlier stages in
  * reverse order. Returns the state of the last stage, with the earlier ones in `chapters`.
  *
- * A stage is a rolling upgrade, a feature level change (`VersionSwitch`) or a major upgrade
- * (`StorageMigration`). `input.state` is set only after continue-as-new, and `expectPlan` is the hash of the
- * reviewed plan.
+ * `input.state` is set only after continue-as-new, and `expectPlan` is the hash of the reviewed plan.
  *
  *   state.pipeline.direction  state.direction  the current stage
  *   forward                   forward          executes normally
@@ -40,19 +42,17 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
   const nextInput = (state: StageRunState): PipelineInput => ({ cluster, pipeline: spec, stages, state });
 
   let state = input.state ?? initialStageState(stages, initialPipelineState(input), 0);
-  if (input.state === undefined && expectPlan !== undefined) {
-    const planInput = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
-    const { hash, pin }: PipelinePlan & PlanTokens = await actToPlan(
-      'makePipelinePlan',
-      `Plan the stages of pipeline ${spec.name}`,
-      planInput,
-    );
-    state.pin = pin;
+  // Earlier releases start a pipeline of these kinds even if a later stage is refused.
+  const needsFullPlan = !stages.every((s) => 'upgrade' in s || 'versionSwitch' in s || 'migration' in s);
+  if (input.state === undefined && expectPlan !== undefined && !needsFullPlan) {
+    const { hash } = await planAllStages(state, input);
     if (hash !== expectPlan)
       return failChangedPlan(createRun(state, stageOf(state).procedure, nextInput), hash, expectPlan);
   }
   for (;;) {
-    await runStage(state, nextInput);
+    const run = createRun(state, stageOf(state).procedure, nextInput);
+    if (needsFullPlan && !state.chapters) run.beforePlan = () => requireFullPlan(run, input);
+    await runStage(run);
     const next = nextStage(state);
     const { pipeline: progress } = state;
     if (!next || !progress) return workflowResult(state);
@@ -83,11 +83,47 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
   }
 }
 
+async function planAllStages(
+  state: RunState,
+  { cluster, pipeline: spec, stages }: PipelineInput,
+): Promise<PipelinePlan> {
+  const input = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
+  const summary = `Plan the stages of pipeline ${spec.name}`;
+  const plan: PipelinePlan & PlanTokens = await actToPlan('makePipelinePlan', summary, input);
+  state.pin = plan.pin;
+  return plan;
+}
+
+/** Fails before any change if a later stage is refused, and restricts the first stage to the nodes that exist. */
+async function requireFullPlan(run: Run<StageRunState>, input: PipelineInput): Promise<void> {
+  const { state } = run;
+  const { hash, stages, absentNodes } = await planAllStages(state, input);
+  if (input.expectPlan !== undefined && hash !== input.expectPlan) {
+    const { code, message, remedy } = planChanged(hash, input.expectPlan, 'plan');
+    failStep(code, message, remedy);
+  }
+  // The target of a major upgrade may not be running yet, and a stage can recover from a terminated run (`cutOff`).
+  const refused = stages.find(({ plan }) => plan.kind === 'refused' && plan.cluster === input.cluster.name);
+  if (refused && !refused.plan.cutOff) {
+    const { refusals } = refused.plan;
+    failStep(
+      'PLAN_REFUSED',
+      `stage ${refused.name}: ${refusals.map((r) => `${r.code}: ${r.message}`).join('; ')}`,
+      [...new Set(refusals.map((r) => r.remedy))].join(' '),
+    );
+  }
+  if (state.pipeline) state.pipeline.absentNodes = absentNodes;
+  Object.assign(state.spec, withoutAbsentNodes(state.spec, [], absentNodes));
+  run.target = { ...run.target, cluster: state.spec.cluster };
+}
+
 /** The kinds of run that can be a stage. */
 const kinds: { readonly [K in StageRunState['kind']]: Stage<Extract<StageRunState, { kind: K }>> } = {
   RollingUpgrade: upgradeStage,
   VersionSwitch: switchStage,
   StorageMigration: migrationStage,
+  ClusterGrowth: growthStage,
+  StorageChange: storageStage,
 };
 
 const stageKind = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) as StageRunState['kind'];
@@ -95,12 +131,9 @@ const stageKind = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) a
 // Widening to `Stage` is safe, because each stage is called only with a state of its own kind.
 const stageOf = ({ kind }: Pick<StageRunState, 'kind'>): Stage => kinds[kind];
 
-async function runStage(
-  state: StageRunState,
-  nextInput: (state: StageRunState) => PipelineInput,
-): Promise<void> {
-  const { procedure, run: execute, undo } = stageOf(state);
-  const run = createRun(state, procedure, nextInput);
+async function runStage(run: Run<StageRunState>): Promise<void> {
+  const { state } = run;
+  const { run: execute, undo } = stageOf(state);
   // A stage that is already rolling back, as after continue-as-new, resumes in its ordinary loop.
   const needsUndo = state.pipeline?.direction === 'back' && state.direction === 'forward';
   await (needsUndo && undo ? undo : execute)(run);
@@ -134,7 +167,7 @@ function initialStageState(
 ): StageRunState {
   const [spec, id] = [stages[index], pipeline.stages[index]?.runId];
   if (!spec || id === undefined) throw new RangeError(`the pipeline has no stage ${index + 1}`);
-  const fresh = freshState(spec);
+  const fresh = freshState(withoutAbsentNodes(spec, stages.slice(0, index), pipeline.absentNodes));
   return { ...fresh, run: { ...fresh.run, id }, pipeline };
 }
 
@@ -154,7 +187,13 @@ function rollbackState(
     plan,
     approved,
     pipeline,
-    nodes: nodes.map((n) => ({ ...n, swappedAt: undefined, startedAt: undefined, endedAt: undefined })),
+    nodes: nodes.map((n) => ({
+      ...n,
+      swappedAt: undefined,
+      restartedAt: undefined,
+      startedAt: undefined,
+      endedAt: undefined,
+    })),
   };
 }
 

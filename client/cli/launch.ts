@@ -101,7 +101,7 @@ export async function printPlan(
 ): Promise<number> {
   if ('pipeline' in input) {
     const plan = await invocation.client.planPipeline(input);
-    invocation.data(plan, describePipelinePlan(plan, { verbose }));
+    invocation.data(plan, describePipelinePlan(plan, { verbose, onFailure: input.pipeline.onFailure }));
     return exitCodeOfPlan(plan);
   }
   const plan = await requestPlan(invocation.client, input);

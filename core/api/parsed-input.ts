@@ -95,13 +95,6 @@ const stages = {
     },
     { destination: cluster },
   ),
-};
-
-const formationFields = { ...all(text, 'seed', 'version'), ...all(list(text), 'expand', 'remove') };
-
-const inputs = {
-  ...stages,
-  ClusterFormation: run('ClusterFormation', formationFields, { stages: list(text) }),
   ClusterGrowth: run('ClusterGrowth', { ...all(list(text), 'add', 'rebuild'), catchUp: number }),
   StorageChange: run('StorageChange', {
     to: isRecord,
@@ -109,6 +102,13 @@ const inputs = {
     feedFor: number,
     acceptance: flag,
   }),
+};
+
+const formationFields = { ...all(text, 'seed', 'version'), ...all(list(text), 'expand', 'remove') };
+
+const inputs = {
+  ...stages,
+  ClusterFormation: run('ClusterFormation', formationFields, { stages: list(text) }),
   InPlaceUpgrade: run('InPlaceUpgrade', {
     to: text,
     cutover: object({ approval: flag, maxWritePause: number }),

@@ -1,4 +1,4 @@
-import type { PlanNode } from '../plan/plan.js';
+import type { Plan, PlanNode } from '../plan/plan.js';
 import type { RunState } from '../run/state.js';
 import type { RunFailure } from '../run/status.js';
 import type { ViewBlock, ViewLine } from '../run/view-block.js';
@@ -74,8 +74,13 @@ export interface PlanLayout {
 }
 
 interface StageDescriptor<S extends RunState> {
-  /** Whether a pipeline can undo the stage after it has completed. */
-  readonly isUndoable: boolean;
+  /** Returns whether a pipeline has anything to undo after the stage has completed this plan. */
+  isUndoable(plan: Plan): boolean;
+  /**
+   * Describes what a rollback leaves in place, if anything. Only kinds whose irreversible steps do not prevent
+   * the rollback of earlier stages have this method.
+   */
+  keeps?(plan: Plan): string | undefined;
   /** Returns the target for the table of stages. */
   to(spec: S['spec']): string;
   /** Formats the target for display. */

@@ -16,6 +16,9 @@ export const chaptersOf = (state: RunState): readonly RunState[] => [...(state.c
  */
 export const clusterOfRun = (state: RunState): string => (state.chapters?.[0] ?? state).run.cluster;
 
+/** The run ID of a pipeline stage is that of its workflow, followed by a suffix. */
+export const firstRunIdOf = ({ runId }: { readonly runId: string }): string => runId.replace(/\..*/, '');
+
 /** The pipeline stage to which a chapter belongs. */
 export interface ChapterStage {
   /** The zero-based stage index. It is omitted if no stage matches the run ID. */

@@ -47,10 +47,16 @@ export function nextStage(state: RunState): NextStage | undefined {
  * the undo actions that failed.
  */
 const leftNothing = (state: RunState): boolean =>
-  outcomeOf(state) === 'rolled-back' ||
+  (outcomeOf(state) === 'rolled-back' && !leftNodeEmpty(state)) ||
   (outcomeOf(state) === 'failed' && state.plan?.kind === 'refused' && state.leftUndone.length === 0);
 
-const isUndoable = (state: RunState): state is UndoableRunState => kindOf(state).stage?.isUndoable === true;
+/** An interrupted rebuild leaves its node without data, so the other nodes cannot be restarted safely. */
+const leftNodeEmpty = ({ kind, leftUndone }: RunState): boolean =>
+  kind === 'ClusterGrowth' && leftUndone.some(({ what }) => what !== 'report');
+
+/** A completed stage whose plan was not `possible` had nothing to do. */
+const isUndoable = (state: RunState): state is UndoableRunState =>
+  state.plan?.kind === 'possible' && kindOf(state).stage?.isUndoable(state.plan) === true;
 
 /**
  * Returns the latest earlier stage that made changes, or `undefined` if there is none after the point of no
@@ -64,9 +70,7 @@ function stageToUndo(
     const { name, runId } = stages[before] ?? {};
     if (name === pointOfNoReturn) return undefined;
     const done = chapters.find((c) => c.run.id === runId);
-    // A completed stage whose plan was not `possible` had nothing to do.
-    if (done && isUndoable(done) && done.plan?.kind === 'possible')
-      return { direction: 'back', stage: before, done };
+    if (done && isUndoable(done)) return { direction: 'back', stage: before, done };
   }
   return undefined;
 }

@@ -1,3 +1,4 @@
+import type { PipelinePlan } from '../plan/plan.js';
 import type { Outcome } from '../run/status.js';
 
 /** The progress of the pipeline that a run belongs to. */
@@ -15,11 +16,14 @@ export interface PipelineState {
   pointOfNoReturn?: string;
   /** The outcome of the last stage that ran. It is set when no more stages will run. */
   outcome?: Outcome;
+  /** The nodes that a stage adds and that were not members when the pipeline started. */
+  absentNodes?: PipelinePlan['absentNodes'];
   /** The stages in execution order, with their targets and outcomes. */
   stages: {
     readonly name: string;
-    readonly kind: 'RollingUpgrade' | 'VersionSwitch' | 'StorageMigration';
-    /** The target version, the feature level of a version switch, or the target cluster of a major upgrade. */
+    readonly kind:
+      'RollingUpgrade' | 'VersionSwitch' | 'StorageMigration' | 'ClusterGrowth' | 'StorageChange';
+    /** The target version, feature level or cluster, or a short description of the change. */
     readonly to: string;
     /** The ID used to name the stage's temporary objects and probe journals. */
     readonly runId: string;

@@ -2,6 +2,7 @@ import type { PlanLayout } from '../kinds/kind.js';
 import { runKinds } from '../kinds/registry.js';
 import { aligned } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
+import type { PipelineSpec } from '../spec.js';
 import { stepName } from './step-name.js';
 
 interface DescribeOptions {
@@ -22,8 +23,16 @@ export const describePlan = (
 /** Renders the plan of each stage, below the hash that covers all of them. */
 export function describePipelinePlan(
   { kind, hash, stages, pointOfNoReturn }: PipelinePlan,
-  { verbose = false }: DescribeOptions = {},
+  { verbose = false, onFailure }: DescribeOptions & Partial<Pick<PipelineSpec, 'onFailure'>> = {},
 ): string {
+  const rollbacks = [
+    ...stages.flatMap(({ name, rollback }) => (rollback === undefined ? [] : `${name}: ${rollback}`)),
+    ...(onFailure === 'stay'
+      ? [
+          'This pipeline keeps its completed stages. To include them in a rollback, set `onFailure: rollback` in the Pipeline document.',
+        ]
+      : []),
+  ];
   return render([
     [
       `${stages.length}-stage pipeline: ${verdicts[kind]}`,
@@ -32,6 +41,7 @@ export function describePipelinePlan(
         ? [`Point of no return: ${stepName(pointOfNoReturn.step)} in stage ${pointOfNoReturn.stage}`]
         : []),
     ],
+    kind === 'possible' ? field('Rollback', rollbacks) : [],
     ...stages.flatMap(({ name, plan }, i) => [
       [`Stage ${i + 1}: ${name}${i === 0 ? '' : ' (assumes that the earlier stages complete)'}`],
       ...sectionsOf(plan, inferLayout(plan), verbose),

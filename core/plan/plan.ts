@@ -205,7 +205,14 @@ export interface PipelinePlan {
   readonly kind: Plan['kind'];
   /** The first 16 hexadecimal digits of a SHA-256 hash that covers the plans of all stages. */
   readonly hash: string;
-  readonly stages: readonly { readonly name: string; readonly plan: Plan }[];
+  readonly stages: readonly {
+    readonly name: string;
+    readonly plan: Plan;
+    /** A description of whether the stage can be rolled back. It is omitted if the stage has no steps. */
+    readonly rollback?: string;
+  }[];
+  /** The nodes that a stage adds and that are not members yet. The stages before it ignore them. */
+  readonly absentNodes?: readonly { readonly cluster: string; readonly node: NodeId }[];
   /** The stage and step after which earlier changes can no longer be rolled back. */
   readonly pointOfNoReturn?: { readonly stage: string; readonly step: StepId };
 }

@@ -43,6 +43,8 @@ export interface StoragePreflight {
   readonly notes: readonly string[];
   /** Whether a node must be stopped for `cutOver`. */
   readonly stopsNode: boolean;
+  /** The first version that supports the target storage, if earlier versions are known to lack it. */
+  readonly minVersion?: string;
 }
 
 export interface StorageComparison {

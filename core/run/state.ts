@@ -500,10 +500,11 @@ export type RunState =
   | StorageRunState;
 
 /** The state of a run that a pipeline can have as a stage. */
-export type StageRunState = UpgradeRunState | SwitchRunState | MigrationRunState;
+export type StageRunState =
+  UpgradeRunState | SwitchRunState | MigrationRunState | GrowthRunState | StorageRunState;
 
 /** The state of a stage that can be rolled back after it has completed. */
-export type UndoableRunState = UpgradeRunState | SwitchRunState;
+export type UndoableRunState = UpgradeRunState | SwitchRunState | GrowthRunState;
 
 /** The documents of one pipeline stage. Each stage is a run with its own plan and write verification. */
 export type StageSpec = StageRunState['spec'];

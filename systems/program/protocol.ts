@@ -106,6 +106,10 @@ export const responses = {
       storage: z
         .strictObject({
           engines: z.array(Name).min(1).max(100).describe('Storage engines that a node can use.'),
+          since: z
+            .record(Name, z.string().regex(/^\d+(\.\d+)*$/))
+            .optional()
+            .describe('For each engine that older versions lack, the first version that has it.'),
           cutover: z
             .enum(['stopped', 'running'])
             .describe('Whether the node must be stopped or running when `cutover` is called.'),

@@ -15,6 +15,7 @@ import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare }
 import { progressOf, recordView, startRollback } from '../engine/record.js';
 import { newState, type Procedure, createRun } from '../engine/run.js';
 import { hasCompensation } from '../engine/saga.js';
+import type { Stage } from '../engine/stage.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import {
   recoverNode,
@@ -30,6 +31,7 @@ import {
   nodesOutOfService,
   reconcileGroups,
 } from '../nodes/reconcile.js';
+import { prepareStageRollback } from '../nodes/stage-rollback.js';
 import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
 
 /*
@@ -55,27 +57,46 @@ import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJo
  */
 export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   const { cluster, growth } = input;
-  const state = input.state ?? { ...newState<GrowthRunState>({ cluster, growth }), members: [], open: [] };
+  const state = input.state ?? growthStage.initialState({ cluster, growth });
   const run = createRun(state, growthProcedure, (next) => ({ cluster, growth, state: next }));
-  installControls(run);
-  const earlyEnding = await ensurePlan(run, () => planRun(run, input.expectPlan));
-  if (earlyEnding !== undefined) await finish(run, earlyEnding);
-  else
-    await withWriteMonitor(run, async () => {
-      const ending = await loop(run, 'growing', iterate);
-      targetNodes(run, state.members);
-      state.resumeHint = resumeCommand(run);
-      // Report partially joined nodes from an earlier run. This run does not remove them, but they may retain
-      // WAL on the primary.
-      for (const node of state.inherited?.filter((id) => !isJoinStarted(run, id)) ?? [])
-        state.leftUndone.push({
-          what: `an earlier run left ${node} partially joined to the cluster`,
-          command: state.resumeHint,
-          error: 'this run ended before it started working on the node',
-        });
-      await finish(run, ending);
-    });
+  await runGrowth(run, input.expectPlan);
   return workflowResult(run.state);
+}
+
+/** Executes a cluster growth, either as its own workflow or as a pipeline stage. */
+async function runGrowth(run: GrowthRun, expectedHash?: string): Promise<void> {
+  installControls(run);
+  const earlyEnding = await ensurePlan(run, () => planRun(run, expectedHash));
+  if (earlyEnding !== undefined) await finish(run, earlyEnding);
+  else await executeSteps(run);
+}
+
+/** Removes the nodes that a completed growth added, after a later pipeline stage has failed. */
+async function undoGrowth(run: GrowthRun): Promise<void> {
+  run.state.members = run.state.nodes.map((n) => n.id);
+  installControls(run);
+  const ending = await prepareStageRollback(run);
+  if (ending !== undefined) return finish(run, ending);
+  run.procedure.rollBack(run, 'failure');
+  await executeSteps(run);
+}
+
+async function executeSteps(run: GrowthRun): Promise<void> {
+  const { state } = run;
+  await withWriteMonitor(run, async () => {
+    const ending = await loop(run, 'growing', iterate);
+    targetNodes(run, state.members);
+    state.resumeHint = resumeCommand(run);
+    // Report partially joined nodes from an earlier run. This run does not remove them, but they may retain
+    // WAL on the primary.
+    for (const node of state.inherited?.filter((id) => !isJoinStarted(run, id)) ?? [])
+      state.leftUndone.push({
+        what: `an earlier run left ${node} partially joined to the cluster`,
+        command: state.resumeHint,
+        error: 'this run ended before it started working on the node',
+      });
+    await finish(run, ending);
+  });
 }
 
 async function planRun(run: GrowthRun, expectedHash: string | undefined): Promise<void> {
@@ -245,4 +266,11 @@ const growthProcedure: Procedure<GrowthRunState> = {
   // After a failover, select a step again instead of failing.
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isResumable: true,
+};
+
+export const growthStage: Stage<GrowthRunState> = {
+  procedure: growthProcedure,
+  initialState: (spec) => ({ ...newState<GrowthRunState>(spec), members: [], open: [] }),
+  run: runGrowth,
+  undo: undoGrowth,
 };

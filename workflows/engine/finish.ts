@@ -5,6 +5,7 @@ import { kindOf } from '../../core/kinds/registry.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { nextStage } from '../../core/pipeline/next-stage.js';
+import { pointOfNoReturnIn } from '../../core/pipeline/reversibility.js';
 import { pausesOf } from '../../core/run/pauses.js';
 import type { RunState, Stall } from '../../core/run/state.js';
 import { type Ending, currentFailure, isPauseRequested } from '../../core/run/status.js';
@@ -180,7 +181,8 @@ function recordStageOutcome(state: RunState, outcome: Ending): void {
   const stage = pipeline?.stages[pipeline.stage];
   if (!pipeline || !stage) return;
   stage.outcome = outcome;
-  if (outcome === 'completed' && plan?.pointOfNoReturn !== undefined) pipeline.pointOfNoReturn = stage.name;
+  if (outcome === 'completed' && plan && pointOfNoReturnIn(state.kind, plan) !== undefined)
+    pipeline.pointOfNoReturn = stage.name;
   if (nextStage(state) === undefined) pipeline.outcome = outcome;
 }
 

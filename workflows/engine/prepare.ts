@@ -81,10 +81,16 @@ export async function startProbe(run: Run): Promise<void> {
  * `undefined` if there are steps to execute.
  */
 export async function ensurePlan(run: Run, plan: () => Promise<void>): Promise<Ending | undefined> {
-  const { state } = run;
+  const { state, beforePlan } = run;
   if (state.plan) return undefined;
   addEvent(run, 'step', 'Running preflight checks and creating the plan');
-  const result = await attempt(run, 'plan', 'Plan', undefined, plan);
+  const result = await attempt(
+    run,
+    'plan',
+    'Plan',
+    undefined,
+    beforePlan ? () => beforePlan().then(plan) : plan,
+  );
   if (result !== 'done') return result === 'abort' ? 'aborted' : 'failed';
   // Read the plan through a function, because TypeScript has narrowed `state.plan` to `undefined`.
   const kind = planKind(state);

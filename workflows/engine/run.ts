@@ -100,6 +100,8 @@ export interface Run<S extends RunState = RunState> {
   settings: RunSettings;
   /** The common input of activities. Its node list follows membership changes (see `targetNodes`). */
   target: Target;
+  /** Runs as the first part of the `plan` step. */
+  beforePlan?: () => Promise<void>;
   /** A request that the control loop has not applied yet. */
   interrupt?: Interrupt;
   unblock?: Unblock;

@@ -23,6 +23,7 @@ import { progressOf, setNodeStatus, startRollback } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, createRun } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { forgetChange } from '../engine/saga.js';
+import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import { rejoin } from '../nodes/upgrade-node.js';
@@ -69,13 +70,18 @@ import {
  */
 export async function storageChange(input: StorageInput): Promise<RunState> {
   const spec = { cluster: input.cluster, storageChange: input.storageChange };
-  const state = input.state ?? { ...newState<StorageRunState>(spec), wires: {}, changed: [] };
+  const state = input.state ?? storageStage.initialState(spec);
   const run = createRun(state, storageProcedure, (next) => ({ ...spec, state: next }));
+  await runStorageChange(run, input.expectPlan);
+  return workflowResult(run.state);
+}
+
+/** Executes a storage change, either as its own workflow or as a pipeline stage. */
+async function runStorageChange(run: StorageRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, input.expectPlan));
+  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
   if (ending !== undefined) await finish(run, ending);
   else await withWriteMonitor(run, async () => finish(run, await changeAllNodes(run)));
-  return workflowResult(run.state);
 }
 
 async function planRun(run: StorageRun, expectedHash: string | undefined): Promise<void> {
@@ -257,4 +263,10 @@ const storageProcedure: Procedure<StorageRunState> = {
   restoreNodes: (run) => reconcileGroups(run, /* nodes to leave stopped */ []),
   whyReconcileFirst,
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+};
+
+export const storageStage: Stage<StorageRunState> = {
+  procedure: storageProcedure,
+  initialState: (spec) => ({ ...newState<StorageRunState>(spec), wires: {}, changed: [] }),
+  run: runStorageChange,
 };

@@ -192,14 +192,13 @@ async function selectInput(
   if (flags.storageChange !== undefined) return checkStorageChange(specs, flags.storageChange);
   if (flags.maintenance !== undefined) return checkMaintenance(specs, flags.maintenance);
   if (flags.train !== undefined) return checkTrain(specs, flags.train);
-  // These kinds cannot be pipeline stages, so no other document takes precedence over them.
+  if (specs.pipelines.size > 0 && specs.trains.size === 0) return checkPipeline(specs);
   if (specs.growths.size + specs.storageChanges.size + specs.maintenances.size + specs.trains.size > 0)
     requireSingleKind(specs);
   if (specs.trains.size > 0) return checkTrain(specs);
   if (specs.growths.size > 0) return checkGrowth(specs);
   if (specs.storageChanges.size > 0) return checkStorageChange(specs);
   if (specs.maintenances.size > 0) return checkMaintenance(specs);
-  if (specs.pipelines.size > 0) return checkPipeline(specs);
   // docs/reference/files.md guarantees that a MajorUpgrade takes precedence over a RollingUpgrade.
   if (specs.migrations.size + specs.inPlaceUpgrades.size > 0) return checkMajorUpgrade(specs);
   if (specs.switches.size === 0) return checkTarget(specs);

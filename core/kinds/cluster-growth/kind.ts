@@ -48,11 +48,13 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
       ? 'rolled back to the previous membership'
       : `incomplete rollback of cluster growth (${describeGrowth(spec.growth)})`;
   },
-  undo({ plan, nodes }) {
+  undo({ plan, nodes, members }) {
     const startedNodes = (action: string): string[] =>
       nodes
         .filter(
-          (n) => n.startedAt !== undefined && plan?.nodes.some((p) => p.id === n.id && p.joins === action),
+          (n) =>
+            (n.startedAt !== undefined || members.includes(n.id)) &&
+            plan?.nodes.some((p) => p.id === n.id && p.joins === action),
         )
         .map((n) => n.id);
     const parts = [
@@ -68,6 +70,15 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
         ? []
         : [line(`The previous data directory of ${id} is retained at ${kept} until you delete it`)],
     ),
+  stage: {
+    isUndoable: ({ nodes }) => nodes.some((n) => n.joins === 'add'),
+    keeps({ nodes }) {
+      const rebuilt = nodes.filter((n) => n.joins === 'rebuild').map((n) => n.id);
+      return rebuilt.length > 0 ? `does not restore the previous data of ${rebuilt.join(', ')}` : undefined;
+    },
+    to: ({ growth }) => describeGrowth(growth),
+    aim: (to) => to,
+  },
 };
 
 const actionLabels = { add: 'add', rebuild: 'rebuild', no: 'none' } as const;

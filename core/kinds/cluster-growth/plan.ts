@@ -16,7 +16,7 @@ import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { describeGrowth } from './kind.js';
 import type { JoinersView } from './classify-nodes.js';
 
-interface GrowthPlanInput extends JoinersView {
+export interface GrowthPlanInput extends JoinersView {
   /** The observed state of the existing members. `installed` and `artifacts` also cover the joining nodes. */
   readonly facts: PlanFacts;
   /** The whole cluster, including the joining nodes. */

@@ -55,7 +55,7 @@ export const storageMigration: RunKind<MigrationRunState> = {
   acceptedLoss,
   stage: {
     // A completed major upgrade has been finalized, which is irreversible.
-    isUndoable: false,
+    isUndoable: () => false,
     to: ({ destination }) => destination.name,
     aim: (to) => to,
     undo({ migration }) {

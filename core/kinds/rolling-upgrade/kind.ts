@@ -32,5 +32,5 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
   aim: ({ direction, spec }) =>
     direction === 'forward' ? `upgrade to ${spec.upgrade.to}` : 'rollback to the previous version',
   undo: describeUpgradeRollback,
-  stage: { isUndoable: true, to: ({ upgrade }) => upgrade.to, aim: (to) => to },
+  stage: { isUndoable: () => true, to: ({ upgrade }) => upgrade.to, aim: (to) => to },
 };

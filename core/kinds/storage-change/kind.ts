@@ -76,6 +76,12 @@ export const storageChange: RunKind<StorageRunState> = {
   details: ({ gates }) => storageComparisons(gates).map((text) => line(`Validation: ${text}`)),
   approval: (state) =>
     awaitedApproval(state)?.step === 'accept'
-      ? 'Approving permanently deletes the old storage. Rolling back returns to the old storage without losing writes. Rejecting fails the step.'
+      ? `Approving permanently deletes the old storage${state.chapters ? ', and makes the earlier stages permanent' : ''}. Rolling back returns to the old storage without losing writes. Rejecting fails the step.`
       : undefined,
+  stage: {
+    isUndoable: () => false,
+    to: ({ storageChange: { to } }) => describeStorage(to),
+    aim: (to) => to,
+    undo: ({ acceptedAt }) => (acceptedAt === undefined ? undefined : 'none'),
+  },
 };

@@ -7,7 +7,7 @@ import {
   type PlanInput,
   planNodes,
 } from '../../plan/input.js';
-import type { Plan, PlanStep, Refusal } from '../../plan/plan.js';
+import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { obstacleRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartSteps } from '../../plan/restarts.js';
@@ -21,6 +21,7 @@ import {
   riskEffects,
 } from '../../plan/steps.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
+import { compareVersions } from '../../plan/version-path.js';
 import type { StoragePreflight } from '../../ports/storage.js';
 import type { StorageChangeSpec } from '../../spec.js';
 import { duration } from '../../format.js';
@@ -29,7 +30,7 @@ import { describeStorage } from './kind.js';
 import { type PendingNode, pendingStorageNodes } from './next-node.js';
 import { changingNode, type StorageViews } from './run.js';
 
-interface StoragePlanInput {
+export interface StoragePlanInput {
   readonly facts: PlanFacts;
   readonly storageChange: StorageChangeSpec;
   /** The result of the system's preflight checks, or `undefined` if it does not support storage changes. */
@@ -85,6 +86,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
   const refusals = prospect
     ? [
         ...unknownNodeRefusals(facts.cluster, storageChange.nodes ?? []),
+        ...versionRefusals(observed, nodes),
         // Prefer the other failed checks, because they explain why a node could not be inspected.
         ...(clusterRefusals.length > 0 ? clusterRefusals : unknownRefusals(storages)),
       ]
@@ -118,6 +120,23 @@ const unsupported = (system: string): Refusal => ({
   message: `storage changes are not supported for ${system}, because a node cannot keep its old and new storage in sync`,
   remedy: 'Rebuild each node on the new storage instead: `rollgate grow FILE --rebuild NODE`',
 });
+
+function versionRefusals(
+  { storageChange, prospect }: StoragePlanInput,
+  nodes: readonly PlanNode[],
+): Refusal[] {
+  const minVersion = prospect?.minVersion;
+  if (minVersion === undefined) return [];
+  const node = nodes.find((n) => compareVersions(n.from, minVersion) < 0);
+  if (!node) return [];
+  return [
+    {
+      code: 'STORAGE_UNSUPPORTED',
+      message: `${describeStorage(storageChange.to)} requires version ${minVersion} or later, but ${node.id} runs ${node.from}`,
+      remedy: 'Upgrade the cluster first, either separately or in an earlier stage of a Pipeline.',
+    },
+  ];
+}
 
 const unknownRefusals = (storages: StorageViews): Refusal[] =>
   Object.entries(storages).flatMap(([node, storage]) =>

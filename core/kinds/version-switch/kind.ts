@@ -55,5 +55,5 @@ export const versionSwitch: RunKind<SwitchRunState> = {
       ],
     })),
   }),
-  stage: { isUndoable: true, to: ({ versionSwitch: { to } }) => to, aim: levelText },
+  stage: { isUndoable: () => true, to: ({ versionSwitch: { to } }) => to, aim: levelText },
 };

@@ -37,6 +37,7 @@ export async function inspectStorage(
   return {
     obstacles,
     cures: [],
+    minVersion: description.storage?.since?.[nodes[0]?.to.engine ?? ''],
     stopsNode: description.storage?.cutover !== 'running',
     notes: [
       'free disk space is not checked for custom services; each node needs space for an export and a second copy of its data',
@@ -76,7 +77,12 @@ function unsupportedTargets({ system, storage }: Description, nodes: readonly Ch
         ),
       ];
     if (!storage.engines.includes(to.engine))
-      return [unsupported(`the ${system} adapter does not support storage engine ${to.engine}`, remedy)];
+      return [
+        unsupported(
+          `the ${system} adapter does not support storage engine ${to.engine}`,
+          `Choose one of ${storage.engines.join(', ')}. If a later version adds the engine, list it under storage.engines and storage.since in the adapter's "describe" response, then restart the workers.`,
+        ),
+      ];
   }
   return [];
 }

@@ -231,6 +231,23 @@ it('requires approvals in each pipeline stage, but not in the rollback of a stag
   ]);
 });
 
+it('allows a pipeline to roll back a completed growth, and requires approval to finalize its storage change', async () => {
+  const model = withoutData(new Model('1.0', [...nodes, 'd']), ['d']);
+  const cluster = { ...model.cluster('c'), policy };
+  const storage = { name: 'z', to: { engine: 'new' }, feedFor: '0ms', acceptance: false };
+  const stages = [
+    { cluster, ...upgrade({ name: 'x' }) },
+    { cluster, growth: spec.ClusterGrowthSpec.parse({ ...common, name: 'y', add: ['d'] }) },
+    { cluster, storageChange: spec.StorageChangeSpec.parse({ ...common, ...storage }) },
+  ];
+  const pipeline = { name: 'p', cluster: 'c', stages: ['x', 'y', 'z'], onFailure: 'rollback' };
+  const run = await start('pipeline', { pipeline, stages }, model);
+  expect(awaitedApproval(await approveAll(run, 'accept'))?.step).toBe('accept');
+  await run.send('rollback');
+  expect((await run.idle()).pipeline?.outcome).toBe('rolled-back');
+  expect(model.nodes.filter((n) => n.running).map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
+});
+
 it('overrides a freeze only with a signature, which works once', async () => {
   const run = await start('rollingUpgrade', upgrade(), new Model(), { freezes });
   const expectRefused = (reply: Promise<unknown>) =>

@@ -83,7 +83,8 @@ export interface Harness {
   ): Promise<TestRun>;
   /**
    * Starts a pipeline with one stage per target. A version is an upgrade, `level 2` is a version switch, and
-   * `B` is the migration to the model's target cluster.
+   * `B` is the migration to the model's target cluster. `add b c` and `rebuild b` are cluster growths, and
+   * `storage` is a storage change.
    */
   pipe(
     model: Model | MigrationModel,
@@ -92,6 +93,8 @@ export interface Harness {
       pipeline?: Record<string, unknown>;
       upgrade?: Record<string, unknown>;
       versionSwitch?: Record<string, unknown>;
+      storageChange?: Record<string, unknown>;
+      growth?: Record<string, unknown>;
       migration?: Record<string, unknown>;
       expectPlan?: string;
     },
@@ -426,6 +429,25 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         if (to === 'B' && pair) {
           cluster = pair.destination;
           return { cluster: first, destination: cluster, migration: migrationOf(first, cluster, migration) };
+        }
+        const [verb = '', ...nodes] = to.split(' ');
+        const common = {
+          name: to.replaceAll(' ', '-'),
+          cluster: cluster.name,
+          soak: '0ms',
+          poll: '10ms',
+          ...longTimeouts,
+        };
+        if (verb === 'add' || verb === 'rebuild')
+          return { cluster, growth: ClusterGrowthSpec.parse({ ...common, [verb]: nodes, ...others.growth }) };
+        if (verb === 'storage') {
+          const fields = {
+            to: { engine: 'new' },
+            feedFor: '0ms',
+            acceptance: false,
+            ...others.storageChange,
+          };
+          return { cluster, storageChange: StorageChangeSpec.parse({ ...common, ...fields }) };
         }
         if (to.startsWith('level ')) {
           return { cluster, versionSwitch: switchOf(cluster, to.slice('level '.length), versionSwitch) };
