@@ -6,6 +6,7 @@ import { changeLevel } from './change-level.js';
 import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
 import { changing, requireFacet, requireSwitchover, requireVersionSwitch } from './effect.js';
+import { awaitLeader, stopLeader } from './election.js';
 import { verifyStartup } from './verify-startup.js';
 import { requirePreflight } from './preflight.js';
 import { settlePrimary } from './settle-primary.js';
@@ -42,14 +43,19 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
 
     proveReplication: async ({ cluster, token, from, on: replicas, timeoutMs, pollMs }, ctx) => {
       const canary = { token, from, on: replicas, timeoutMs, pollMs };
-      const { seenOn, ms, why: reason } = await deps.system(cluster).scratch.prove(cluster, canary, ctx);
+      const {
+        seenOn,
+        ms,
+        why: reason,
+        byPosition,
+      } = await deps.system(cluster).scratch.prove(cluster, canary, ctx);
       const missing = replicas.filter((id) => !seenOn.includes(id));
       return {
         name: 'canary-replicated',
         verdict: missing.length === 0 ? 'pass' : 'hold',
         observed:
           missing.length === 0
-            ? `the canary write reached ${replicas.join(', ')} in ${ms} ms`
+            ? `the canary write reached ${replicas.join(', ')} in ${ms} ms${byPosition ? ' (verified by applied position)' : ''}`
             : `the canary write was not found on ${missing.join(', ')}${reason === undefined ? '' : `: ${deps.secrets.redact(reason)}`}`,
         required: `a canary write on ${from} reaches ${replicas.join(', ')} within ${timeoutMs} ms`,
         at: new Date().toISOString(),
@@ -170,6 +176,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     // Performs a switchover if one is requested, and leaves the group with one primary.
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
+    stopLeader: (input, ctx) =>
+      stopLeader(deps, input, ctx, () => drain(deps, input.cluster, input.node, input.timeoutMs, ctx)),
+    awaitLeader: (input, ctx) => awaitLeader(deps, input, ctx),
     // The next three activities change the feature level, the protocol and storage version of the whole
     // cluster. It rises either when the last node is upgraded (`by-last-node`, as in etcd) or on request
     // (`by-command`).

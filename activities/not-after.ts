@@ -42,6 +42,8 @@ const unchangedChecks: UnchangedChecks = {
     const view = (await system(cluster).observe(cluster, ctx)).groups.find((g) => g.id === group);
     return view !== undefined && view.primaries.join() === move?.from && valueOf(view.epoch) === move.epoch;
   },
+  stopLeader: async ({ system }, { cluster, node }, ctx) =>
+    (await system(cluster).observe(cluster, ctx)).groups.some((g) => g.primaries.includes(node)),
   // Every group's feature level (its protocol and storage version) is known and is not yet `to`.
   changeLevel: async ({ system }, { cluster, to }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.every(

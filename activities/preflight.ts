@@ -96,6 +96,8 @@ const checksByActivity: PreflightChecks<CheckedActivities> = {
   startNode: ['host', 'system'],
   prepareSwitchover: ['switchover'],
   settlePrimary: ['host', 'routing', 'switchover'],
+  stopLeader: ['host', 'routing'],
+  awaitLeader: ['routing'],
   writeMode: ['host'],
   stopStandalone: ['host'],
   snapshotStandalone: ['host'],

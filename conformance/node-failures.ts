@@ -98,6 +98,8 @@ export const frozenNode: Check = {
     }
     await harness.restoreNode(id);
     let verified = 0;
+    // A check by position concerns the repeated write, which needs time to replicate.
+    const graceMs = (await harness.capabilities()).noReplicaReads ? timeouts.requestMs : 0;
     const recovered = await until(async () => {
       // Write before each observation, so that the node always has something to catch up on.
       await writeCanary(token(verified), [], timeouts.requestMs);
@@ -105,7 +107,7 @@ export const frozenNode: Check = {
       // Keep polling until the node reports a lag of 0. The empty string is the unit for an unused message.
       if (!node || whyLagExceeds(node, 0, '')) return false;
       // The node reports no lag, so the token must be readable without waiting (a timeout of 0).
-      if (!(await writeCanary(token(verified), [id], 0)).includes(id))
+      if (!(await writeCanary(token(verified), [id], graceMs)).includes(id))
         throw new CheckFailure(
           `${id} reported no lag, but an earlier write could not be read on that node`,
           'Set "applied" to the last log entry that the node applied, not the last entry that it received.',
@@ -198,9 +200,10 @@ export const deadPrimary: Check = {
     const key = await harness.write();
     await harness.kill(primary);
     let newPrimary: NodeId | undefined;
-    // Only systems with leadership transfer are expected to elect a new primary. For other systems, the write
+    // Only consensus systems are expected to elect a new primary. For other systems, the write
     // is checked after the old primary restarts.
-    if ((await harness.capabilities()).switchover === 'transfer') {
+    const { switchover } = await harness.capabilities();
+    if (switchover === 'transfer' || switchover === 'election') {
       await harness.until((view) => {
         newPrimary = view.groups.find((g) => g.id === group.id)?.primaries[0];
         return newPrimary !== undefined && newPrimary !== primary;

@@ -3,6 +3,7 @@ import { checkReplicasFollow } from '../core/gates/primary.js';
 import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../core/index.js';
 import { createNoRouter } from '../routers/none.js';
 import { type Check, CheckFailure, type Finding, passes, unsupported } from './check.js';
+import { checkElection } from './election.js';
 import { whileWriting } from './write-load.js';
 import type { Harness, HealthyGroup } from './harness.js';
 
@@ -25,17 +26,28 @@ const pauseWritesRemedy =
 
 export const switchover: Check = {
   name: 'switchover',
-  claim: 'switching over and back under write load loses no acknowledged writes',
-  disruption: 'switches each group over to a replica and back',
+  claim: 'switching over under write load loses no acknowledged writes',
+  disruption: 'switches each group over to a replica and, if the service can choose its primary, back',
   async run(harness): Promise<Finding> {
-    if ((await harness.capabilities()).switchover === undefined)
-      return unsupported('the adapter does not support switchover');
+    const { switchover: method } = await harness.capabilities();
+    if (method === undefined)
+      return unsupported(
+        'the adapter does not support switchover: it neither implements "transfer" nor lists "leadership-transfer" under "lacks"',
+      );
+    const check = method === 'election' ? switchByElection : switchAndRevert;
     const groups = groupsIn(harness.cluster);
     const summaries: string[] = [];
-    for (const group of groups) summaries.push(await switchAndRevert(harness, group, groups.length));
+    for (const group of groups) summaries.push(await check(harness, group, groups.length));
     return passes(summaries.join('; '));
   },
 };
+
+async function switchByElection(harness: Harness, group: GroupId): Promise<string> {
+  const before = await harness.waitHealthy(group);
+  const { leader, summary } = await checkElection(harness, before);
+  await requireFollowers(harness, before, leader);
+  return summary;
+}
 
 async function switchAndRevert(harness: Harness, group: GroupId, groups: number): Promise<string> {
   const before = await harness.waitHealthy(group);

@@ -1,6 +1,6 @@
 import { counted, plural } from '../core/format.js';
 import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome } from '../core/index.js';
-import { type Check, fails, type Finding, passes } from './check.js';
+import { type Check, CheckFailure, fails, type Finding, passes } from './check.js';
 import { type Harness, PreconditionError } from './harness.js';
 
 /*
@@ -19,7 +19,7 @@ const shardRemedy = `Make "write" store every key in the requested node's shard.
 
 export const writes: Check = {
   name: 'writes',
-  claim: 'a write accepted by any node can be read on every node in its group',
+  claim: 'a write accepted by any node reaches every node in its group',
   async run(harness) {
     const { groups } = (await harness.observe()).view;
     await harness.system.scratch.create(harness.cluster, harness.ctx);
@@ -33,10 +33,9 @@ export const writes: Check = {
   },
 };
 
-async function checkGroupWrites(
-  { cluster, system, timeouts, ctx }: Harness,
-  group: GroupView,
-): Promise<Finding> {
+async function checkGroupWrites(harness: Harness, group: GroupView): Promise<Finding> {
+  const { cluster, system, timeouts, ctx } = harness;
+  const { noReplicaReads } = await harness.capabilities();
   const [primary] = group.primaries;
   if (primary === undefined) throw new PreconditionError('the group has no primary');
   const nodes = group.nodes.map((n) => n.id);
@@ -48,11 +47,16 @@ async function checkGroupWrites(
       // Write the token through `from` and wait for it on each node. `why` contains any read errors.
       const { seenOn, why } = await system.scratch.prove(cluster, { ...canary, ...limits }, ctx);
       const missing = nodes.filter((id) => !seenOn.includes(id));
+      if (missing.length > 0 && noReplicaReads)
+        return fails(
+          `a write sent to ${from} could not be verified by applied position on ${missing.join(', ')}: ${why ?? ''}`,
+          'Make "observe" report the last log entry that each node applied in "applied", and make "read" work on the primary.',
+        );
       const unread = `a write sent to ${from} could not be read on ${missing.join(', ')}`;
       if (missing.length > 0 && why !== undefined)
         return fails(
           `${unread}: ${why}`,
-          'Make "read" return local data on every node, including replicas, when "stale" is true.',
+          'Make "read" return local data on every node, including replicas, when "stale" is true. If the service cannot do that, list "replica-reads" under "lacks" in the "describe" response.',
         );
       if (missing.length > 0)
         return fails(
@@ -66,7 +70,27 @@ async function checkGroupWrites(
       if (from === primary) throw error;
     }
   }
-  return passes(`wrote to ${acceptedBy.join(', ')}; read on ${nodes.join(', ')}`);
+  if (noReplicaReads) await requireNoReplicaReads(harness, primary, nodes);
+  const method = noReplicaReads ? 'no replica reads, so verified by applied position' : 'read';
+  return passes(`wrote to ${acceptedBy.join(', ')}; ${method} on ${nodes.join(', ')}`);
+}
+
+/** Detects a false declaration, which would give every run a weaker replication test than necessary. */
+async function requireNoReplicaReads(
+  { cluster, system, timeouts, ctx }: Harness,
+  primary: string,
+  nodes: readonly string[],
+): Promise<void> {
+  const on = nodes.filter((id) => id !== primary);
+  const canary = { token: `${ctx.runId}-declared`, from: primary, on, pollMs: timeouts.pollMs };
+  // Let the replicas apply the value first, so that one read on each is conclusive.
+  await system.scratch.prove(cluster, { ...canary, timeoutMs: timeouts.requestMs }, ctx);
+  const { seenOn } = await system.scratch.prove(cluster, { ...canary, timeoutMs: 0, byRead: true }, ctx);
+  if (on.length === 0 || seenOn.length < on.length) return;
+  throw new CheckFailure(
+    `the adapter lists "replica-reads" under "lacks", but a new write was read on ${seenOn.join(', ')}`,
+    'Remove "replica-reads" from "lacks". If replicas forward reads to the primary, make "read" return "refused" on a replica when "stale" is true.',
+  );
 }
 
 export const ledger: Check = {

@@ -366,7 +366,7 @@ const Switchover = z.strictObject({
     .enum(['fence', 'transfer', 'handover', 'election'])
     .optional()
     .describe(
-      'The switchover method: the old primary was stopped first (`fence`), leadership was transferred in one committed operation (`transfer`), or the cluster manager performed the switchover without fencing by rollgate (`handover`). Omitted if the plan does not record the method.',
+      'The switchover method: the old primary was stopped first (`fence`), leadership was transferred in one committed operation (`transfer`), the leader was stopped to force an election (`election`), or the cluster manager performed the switchover without fencing by rollgate (`handover`). Omitted if the plan does not record the method.',
     ),
   epochBefore: z.int().optional(),
   epochAfter: z.int().optional(),

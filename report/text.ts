@@ -198,6 +198,8 @@ function switchoverLines(s: Summary['switchovers'][number], summary: Summary): s
     lines.push(
       `old primary fenced at ${s.fencePosition}; ${s.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${s.candidatePosition}`}`,
     );
+  } else if (s.how === 'election' && s.promotedAt !== undefined) {
+    lines.push(`new leader observed at ${formatClock(s.promotedAt)} (elected after ${s.from} was stopped)`);
   } else if (!wasFenced(s) && s.promotedAt !== undefined) {
     const method = s.how === 'transfer' ? 'no node was stopped' : managedSwitchoverLabel;
     lines.push(`leadership transferred at ${formatClock(s.promotedAt)} (${method})`);

@@ -177,7 +177,7 @@ export const planCodes: Codes = {
   },
   SWITCHOVER_UNSUPPORTED: {
     means: 'The operation must stop the primary, but the system does not support switchover.',
-    help: 'Implement the `transfer` operation in the adapter, or add switchover support to the plugin. Then restart the workers.',
+    help: 'Implement the `transfer` operation in the adapter, declare that the service lacks `leadership-transfer`, or add switchover support to the plugin. Then restart the workers.',
     see: 'docs/your-own-service.md',
   },
   PROBE_UNSUPPORTED: {

@@ -197,7 +197,7 @@ export function plannedSwitchover(
     canary: 'canary-replicated',
     // Only if rollgate itself stops (fences) the primary is there a final position for the candidate to
     // reach.
-    ...(step.how === 'transfer' || step.how === 'handover' ? {} : { chosen: 'candidate-at-fence' }),
+    ...((step.how ?? 'fence') === 'fence' ? { chosen: 'candidate-at-fence' } : {}),
     ...promotedGates({ group: step.group, primary, replicas, above: 0 }),
   };
 }

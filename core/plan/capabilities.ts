@@ -85,6 +85,14 @@ export const comparesCopies = (support: BackupSupport | undefined): boolean =>
 /** Whether the run compares the data again at the end. */
 export const comparesAtEnd = (support: BackupSupport | undefined): boolean => support?.compare === true;
 
+/** States what the replication tests of a service without replica reads cannot show. */
+export const replicaReadNotes = ({ noReplicaReads }: Capabilities): string[] =>
+  noReplicaReads
+    ? [
+        'replicas serve no reads, so canary writes are verified by the log position that each replica has applied; this check does not detect a replica that applies a write incorrectly',
+      ]
+    : [];
+
 /** Describes the data comparison and backup for a plan step, as far as the system supports them. */
 export const backupEffects = (support: BackupSupport): string[] => [
   ...(comparesCopies(support) ? ['verifies that all nodes have identical data'] : []),

@@ -145,7 +145,7 @@ function switchoverRefusals(input: PlanInput, group: GroupView, changing: readon
       code: 'SWITCHOVER_UNSUPPORTED',
       node: primary.id,
       message: `cannot upgrade primary ${primary.id}, because switchover is not supported for ${input.view.system}`,
-      remedy: `Upgrade the replicas to ${input.change.to} and switch over manually, then run the plan again.`,
+      remedy: `Implement "transfer" in the adapter or, if the service elects its leader, list "leadership-transfer" under "lacks" in its "describe" response. Alternatively, upgrade the replicas to ${input.change.to} and switch over manually, then run the plan again.`,
     },
   ];
 }

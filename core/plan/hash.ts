@@ -1,5 +1,5 @@
 import { findNode, valueOf } from '../view.js';
-import { storedCapabilities } from './capabilities.js';
+import { replicaReadNotes, storedCapabilities } from './capabilities.js';
 import { clientImpactOf } from './client-impact.js';
 import { acceptedStopRisk, type PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
@@ -82,7 +82,11 @@ export function completePlan(
   return {
     ...plan,
     ...summary,
-    notes: [...summary.notes, ...checkNotes(input.cluster, input.change, plan.nodes)],
+    notes: [
+      ...summary.notes,
+      ...(plan.kind === 'possible' ? replicaReadNotes(input.capabilities) : []),
+      ...checkNotes(input.cluster, input.change, plan.nodes),
+    ],
     hash: planHash(input, plan, details),
     cluster: input.cluster.name,
     system: input.cluster.system,

@@ -1,7 +1,7 @@
 import { whyUnreachable, whyUnhealthy, isNonNegative } from '../gates/checks.js';
 import { solePrimary } from '../gates/primary.js';
 import { type GroupView, type NodeId, type NodeView, type Observed, valueOf } from '../view.js';
-import { reconcilesPrimary } from './capabilities.js';
+import { reconcilesPrimary, switchoverRestartsPrimary } from './capabilities.js';
 import { unknownLabel, orAccept, type PlanInput, removed } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
 import { artifactRefusals, hostUnreadable, describeUnknowns } from './refusals.js';
@@ -153,13 +153,13 @@ export function softwareRefusals(input: PlanInput, changes: readonly PlanNode[])
 }
 
 /**
- * Checks the installed version for a run that installs nothing. Such a run restarts only a fenced primary.
+ * Checks the installed version for a run that installs nothing. Such a run restarts only the primary.
  */
 export const primarySoftwareRefusals = (
   input: PlanInput,
   changes: readonly PlanNode[],
 ): readonly Refusal[] =>
-  reconcilesPrimary(input.capabilities)
+  reconcilesPrimary(input.capabilities) || switchoverRestartsPrimary(input.capabilities)
     ? changes.filter((n) => n.role === 'primary').flatMap((n) => installedRefusal(input, n))
     : [];
 

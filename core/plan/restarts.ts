@@ -1,6 +1,7 @@
 import { gateNames, restartGates } from '../gates/step-gates.js';
 import { duration } from '../format.js';
 import { type GroupView, known, type NodeId, type NodeView } from '../view.js';
+import { choosesPrimary, switchoverRestartsPrimary } from './capabilities.js';
 import type { PlanInput } from './input.js';
 import type { PlanStep } from './plan.js';
 import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps.js';
@@ -13,8 +14,8 @@ import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps
  */
 export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
   const [primary = ''] = group.primaries;
-  // With `fence`, a switchover stops the old primary and starts it again as a replica.
-  const switchoverRestartsPrimary = input.capabilities.switchover === 'fence';
+  const restartsPrimary = switchoverRestartsPrimary(input.capabilities);
+  const switchesBack = choosesPrimary(input.capabilities);
   const { action, gates, effects } = draftSwitchover(input, group, primary);
   const switchover = (switchoverEffects: readonly string[], restartListed: 'above' | 'below'): Draft => ({
     id: `restart-primary/${group.id}`,
@@ -24,7 +25,7 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
     reversibility: 'free',
     effects: [
       ...switchoverEffects,
-      switchoverRestartsPrimary
+      restartsPrimary
         ? 'restarts the previous primary as part of the switchover'
         : `leaves the previous primary running; its restart step, listed ${restartListed}, runs after this switchover`,
     ],
@@ -34,14 +35,14 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   if (hasSwitched) {
     // The plan cannot know which node the first switchover promotes, so it lists every restart first. The
     // workflow restarts that node last.
-    const destination = ids.includes(primary) ? `, back to ${primary}` : '';
+    const destination = switchesBack && ids.includes(primary) ? `, back to ${primary}` : '';
     return [...restarts(ids), switchover([`performs a second switchover${destination}`], 'above')];
   }
   return [
     ...restarts(ids.filter((id) => id !== primary)),
     switchover(effects, 'below'),
-    ...restarts(switchoverRestartsPrimary ? [] : [primary]),
-    switchBackStep(input, group),
+    ...restarts(restartsPrimary ? [] : [primary]),
+    ...(switchesBack ? [switchBackStep(input, group)] : []),
   ];
 }
 

@@ -85,11 +85,13 @@ export function verificationRefusals(
 
 /**
  * Warns about clients that connect directly to the primary. The write probe fails over automatically, so it
- * does not measure their downtime. No warning is needed with a proxy, or with a leadership `transfer` as in
- * etcd.
+ * does not measure their downtime. No warning is needed with a proxy, or in a consensus service, whose clients
+ * must already follow the leader.
  */
 export const clientNotes = ({ cluster, view, capabilities }: PlanInput): string[] =>
-  routersOf(cluster).length > 0 || capabilities.switchover === 'transfer'
+  routersOf(cluster).length > 0 ||
+  capabilities.switchover === 'transfer' ||
+  capabilities.switchover === 'election'
     ? []
     : view.groups.flatMap(({ primaries }) =>
         primaries.map(

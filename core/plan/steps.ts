@@ -9,7 +9,7 @@ import {
 import { counted, duration } from '../format.js';
 import type { RunSettings } from '../spec.js';
 import { type GroupView, type NodeId, valueOf } from '../view.js';
-import { comparesAtEnd, backupEffects } from './capabilities.js';
+import { type Capabilities, comparesAtEnd, backupEffects } from './capabilities.js';
 import { acceptedStopRisk, type PlanInput, routersOf } from './input.js';
 import type { Plan, PlanStep } from './plan.js';
 import { compareVersions, series } from './version-path.js';
@@ -142,7 +142,7 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
   const move = { group: group.id, from, candidates };
   return {
     id: `switchover/${group.id}`,
-    title: how === 'transfer' ? `Transfer leadership from ${from}` : `Switch over from ${from}`,
+    title: switchoverTitle(how, from),
     action: { kind: 'switchover', ...move },
     reversibility: 're-roll',
     gates: gateNames(plannedSwitchover({ ...move, version: change.to, versions: [change.to], how }, change)),
@@ -153,9 +153,20 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
       ...(capabilities.attaches ? ['configures the other nodes to replicate from the new primary'] : []),
       routers === ''
         ? noProxyEffect
-        : `redirects ${routers} to the new primary; a proxy that supports pausing queues client requests during the switchover`,
+        : `redirects ${routers} to the new primary${how === 'election' ? '' : '; a proxy that supports pausing queues client requests during the switchover'}`,
     ],
   };
+}
+
+export const electionEffects = (from: NodeId, candidates: string): string[] => [
+  `stops ${from}, because the service cannot transfer leadership; writes fail from here`,
+  `waits for the other voters to elect a leader (candidates: ${candidates}); writes resume here`,
+  `starts ${from} again on the same version, and verifies that every node reports the new leader`,
+];
+
+export function switchoverTitle(how: Capabilities['switchover'], from: NodeId): string {
+  if (how === 'election') return `Restart leader ${from} to force an election`;
+  return how === 'transfer' ? `Transfer leadership from ${from}` : `Switch over from ${from}`;
 }
 
 function switchoverEffects(
@@ -173,11 +184,7 @@ function switchoverEffects(
         'verifies that every node reports the new leader',
       ];
     case 'election':
-      return [
-        `stops ${from}, because the service cannot transfer leadership; writes fail from here`,
-        `waits for the other voters to elect a leader (candidates: ${candidates}); writes resume here`,
-        `starts ${from} again and verifies that every node reports the new leader`,
-      ];
+      return electionEffects(from, candidates);
     case 'handover':
       return [
         `requests a switchover from the cluster manager, which stops ${from} and promotes a replica that runs ${change.to} (candidates: ${candidates}); rollgate cannot verify beforehand that the replica has every write`,

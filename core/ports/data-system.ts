@@ -207,13 +207,26 @@ export interface ScratchFacet {
   /**
    * Verifies replication with a canary by writing `token` on node `from` and reading it on each node in `on`.
    * @returns The nodes that returned the token within `timeoutMs`, the time that the slowest one took, and
-   * the last read error (`why`).
+   * the last read error (`why`). `byPosition` is set if log positions were compared instead, because replicas
+   * serve no reads. `canary.byRead` requests reads even then.
    */
   prove(
     cluster: ClusterSpec,
-    canary: { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
+    canary: {
+      token: string;
+      from: NodeId;
+      on: readonly NodeId[];
+      timeoutMs: number;
+      pollMs: number;
+      byRead?: true;
+    },
     ctx: EffectContext,
-  ): Promise<{ readonly seenOn: readonly NodeId[]; readonly ms: number; readonly why?: string }>;
+  ): Promise<{
+    readonly seenOn: readonly NodeId[];
+    readonly ms: number;
+    readonly why?: string;
+    readonly byPosition?: true;
+  }>;
 }
 
 export interface SettingsFacet {

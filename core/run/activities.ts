@@ -352,6 +352,12 @@ export interface ChangingActivities extends NodeChangingActivities, InPlaceChang
    * state.
    */
   settlePrimary(input: ReconcileInput): Promise<ReconcileResult>;
+  /** Drains and stops the leader of a service that cannot transfer leadership, if a quorum remains. */
+  stopLeader(input: Target & Limits & { node: NodeId; accept: readonly string[] }): Promise<void>;
+  /** Waits until a group has elected a leader other than `from`, and routes writes to that leader. */
+  awaitLeader(
+    input: Target & Limits & { group: GroupId; from?: NodeId },
+  ): Promise<{ readonly node: NodeId; readonly epoch: number; readonly at: string }>;
   /**
    * Writes a node's mode file, which records its progress toward cluster membership. Fails unless the current
    * mode is `to` or is listed in `from`.
@@ -441,6 +447,8 @@ export const changingActivities = Object.keys({
   startNode: true,
   prepareSwitchover: true,
   settlePrimary: true,
+  stopLeader: true,
+  awaitLeader: true,
   writeMode: true,
   stopStandalone: true,
   snapshotStandalone: true,

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckedActivities } from '../../activities/effect.js';
+import { nodeSpec } from '../../core/index.js';
 import type { ApprovalPoint } from '../../core/policy/spec.js';
-import type { BackupWorkerActivities, ReconcileInput } from '../../core/run/activities.js';
+import type { BackupWorkerActivities } from '../../core/run/activities.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { Grant, GrantKind } from './grant.js';
 import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
@@ -43,7 +44,7 @@ const draining = [...restarting, 'ClusterFormation', 'NodeDrain'] as const;
 
 const plannedNode = (grant: Grant | undefined, node: string) => grant?.nodes.find(({ id }) => id === node);
 
-function switchover({ move, group }: ReconcileInput, grant?: Grant): Rule {
+function switchover({ move, group }: { move?: { from: string }; group: string }, grant?: Grant): Rule {
   if (!move) return 'exempt';
   // A rollback never waits for approval, and must be able to switch over from a node that a failover promoted.
   const role = plannedNode(grant, move.from)?.role ?? 'primary';
@@ -105,6 +106,9 @@ const rules: Rules = {
   prepareSwitchover: { kinds: draining },
   settlePrimary: switchover,
   standBy: switchover,
+  stopLeader: ({ cluster, node }, grant) =>
+    switchover({ move: { from: node }, group: nodeSpec(cluster, node).group }, grant),
+  awaitLeader: 'exempt',
 
   startDowngrade: ({ to }, grant) => ({ ...upgrade, ...levelChange(to, grant) }),
   cancelDowngrade: upgrade,

@@ -24,6 +24,11 @@ import { extent, rect, stripChart, stripScale, svgGroup, swatch } from './svg.js
  * acknowledged.
  */
 
+const methods: Readonly<Record<string, string>> = {
+  transfer: 'leadership transfer (no node was stopped)',
+  election: 'election (the previous leader was stopped)',
+};
+
 export function switchoversSection(summary: Summary): Content {
   const cards = summary.switchovers.map((s) => {
     // Fencing means that rollgate stopped the old primary before the promotion. `takeover` is set if a backup
@@ -33,9 +38,7 @@ export function switchoversSection(summary: Summary): Content {
       Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
       'Old primary fenced at': isFenced && (s.fencePosition ?? 'not fenced'),
       'Candidate replayed up to': isFenced && (s.candidatePosition ?? 'no candidate selected'),
-      Method:
-        !isFenced &&
-        (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : managedSwitchoverLabel),
+      Method: !isFenced && (methods[s.how ?? ''] ?? managedSwitchoverLabel),
       'Write gap': formatSwitchoverGap(s) ?? 'not measured',
       'Client pause': s.clientsWaitedMs !== undefined && `at most ${s.clientsWaitedMs} ms`,
       Takeover: s.takeover && takeoverText(s.takeover),

@@ -48,6 +48,7 @@ async function fetchDescription(
   for (const { id } of cluster.nodes) {
     try {
       const description = await invokeAdapter(deps, cluster, id, 'describe', {}, { signal });
+      if (lacks(description, 'leadership-transfer')) requireElections(cluster, description);
       const missing = requiredVerbs.filter(
         (verb) => verb !== 'describe' && !description.verbs.includes(verb),
       );
@@ -74,6 +75,21 @@ async function fetchDescription(
   );
 }
 
+/** Rejects a declaration of missing leadership transfer if stopping the leader is unnecessary or unsafe. */
+function requireElections({ name }: ClusterSpec, { verbs, acknowledges }: Description): void {
+  const declares = `the adapter for cluster ${name} lists "leadership-transfer" under "lacks"`;
+  if (verbs.includes('transfer')) {
+    const remedy = 'Remove one of the two entries from the "describe" response.';
+    throw new RollgateError('SYSTEM_REFUSED', `${declares}, but also "transfer" under "verbs"`, remedy);
+  }
+  if (acknowledges === 'quorum') return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${declares}, but does not report "acknowledges": "quorum", so stopping the leader could lose acknowledged writes`,
+    'Report "acknowledges": "quorum" if a majority of the voters have every acknowledged write. Otherwise, implement "transfer".',
+  );
+}
+
 /**
  * Converts an adapter's description to the capabilities that a plan can use. A verb is an adapter operation.
  */
@@ -86,6 +102,7 @@ export function offeredCapabilities(
   // if their numbering has gaps. `understands` maps each series to its feature levels (cluster-wide protocol
   // or data format versions). `reversible` says whether an older release can run on a newer release's data.
   const { series, order, understands, reversible } = description.releases;
+  const election = lacks(description, 'leadership-transfer') ? 'election' : undefined;
   return {
     versionRules: {
       seriesDepth: series,
@@ -103,7 +120,7 @@ export function offeredCapabilities(
       ...(reversible && { reversible }),
       ...(understands && { understands }),
     },
-    switchover: has('transfer') ? 'transfer' : undefined,
+    switchover: has('transfer') ? 'transfer' : election,
     // `raise` and `lower` change the feature level.
     versionSwitch: has('raise') ? { kind: 'by-command', lowers: has('lower') } : undefined,
     // `unrestored` means that backups are not verified by a test restore. The adapter must run on the worker,

@@ -2,7 +2,8 @@ import type { NodeId, ScratchFacet } from '../../core/index.js';
 import { groupsIn, messageOf, nodeSpec } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import type { Describe } from './describe.js';
+import { canaryByPosition, canaryByRead } from './canary.js';
+import { type Describe, lacks } from './describe.js';
 import { nodesIn, onAnyNode, testKeyPrefix } from './groups.js';
 
 /**
@@ -32,20 +33,21 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
     return `the test keys under ${prefixes.join(', ')} were not deleted because the adapter does not implement "erase"`;
   },
 
-  async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
+  async prove(cluster, { token, from, on, timeoutMs, pollMs, byRead }, ctx) {
     const adapter = { ...deps, cluster, ctx };
     const startedAt = performance.now();
     const key = `${testKeyPrefix(cluster, nodeSpec(cluster, from).group)}canary`;
     // `token` identifies this write. The adapter protocol allows only these characters in values.
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
-    await callAdapter(adapter, from, 'write', { entries: [[key, value]] });
-    // The error of each node whose latest local (`stale`) read failed. The result reports them as `why`.
+    const byPosition = !byRead && lacks(await describe(cluster, ctx), 'replica-reads');
+    const check = await (byPosition ? canaryByPosition : canaryByRead)(adapter, from, [key, value]);
+    // The error of each node whose latest check failed. The result reports them as `why`.
     const errors = new Map<NodeId, string>();
     const hasCanary = async (node: NodeId): Promise<boolean> => {
       try {
-        const { entries } = await callAdapter(adapter, node, 'read', { prefix: key, stale: true });
+        const isPresent = await check(node);
         errors.delete(node);
-        return entries.some(([name, content]) => name === key && content === value);
+        return isPresent;
       } catch (error) {
         ctx.signal.throwIfAborted();
         errors.set(node, messageOf(error));
@@ -62,6 +64,7 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
       seenOn: replicated.flat(),
       ms: Math.round(performance.now() - startedAt),
       ...(why !== '' && { why }),
+      ...(byPosition && { byPosition }),
     };
   },
 });

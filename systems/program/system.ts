@@ -55,7 +55,9 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
       ...(await checkSessionMode({ ...deps, cluster, ctx }, describe, nodes[0])),
       // Skip this preflight check before a single-node step, which may be the rollback of a version that
       // serves no reads.
-      ...(nodes.length > 1 ? await replicaReadObstacles({ ...deps, cluster, ctx }, nodes) : []),
+      ...(nodes.length > 1
+        ? await replicaReadObstacles({ ...deps, cluster, ctx }, await describe(cluster, ctx), nodes)
+        : []),
     ],
     // Moves the leadership of Raft groups or partitions off a node before it stops.
     leadership: createLeadership(deps, describe),

@@ -106,13 +106,14 @@ export function modelSystem(model: Model): DataSystem {
       },
     },
   };
-  if (!model.attaching && !model.leading) return system;
+  if (!model.attaching && !model.leading && !model.lacksTransfer) return system;
   return {
     ...system,
     offers: async (cluster, ctx) => ({
       ...(await readCapabilities(system, cluster, ctx)),
       ...(model.attaching && { attaches: true }),
       ...(model.leading && { handsOver: true }),
+      ...(model.lacksTransfer && { switchover: 'election' }),
     }),
   };
 }

@@ -168,6 +168,7 @@ export class Model {
   observedAtSkewMs = 0;
   /** Whether candidates fail to catch up with the fenced primary. */
   stuckCandidates = false;
+  lacksTransfer = false;
 
   constructor(
     version = '1.0',

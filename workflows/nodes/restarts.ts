@@ -2,6 +2,7 @@ import { markSpecialReplicas } from '../../core/special-replicas.js';
 import { whyUnreachable } from '../../core/gates/checks.js';
 import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
+import { choosesPrimary, switchoverRestartsPrimary } from '../../core/plan/capabilities.js';
 import type { UpgradeRunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
@@ -51,8 +52,8 @@ export function testRestarts(run: Run, view: ClusterView): Promise<StepResult> |
       progressOf(run, primary).startedAt ??= now();
       await preflightRestart(run, primary);
       await movePrimary(run, primary, view);
-      // A fencing switchover has already restarted the previous primary as a replica.
-      if (run.state.plan?.means?.switchover !== 'fence') return;
+      // A switchover by fencing or election has already restarted the previous primary as a replica.
+      if (!switchoverRestartsPrimary(run.state.plan?.means)) return;
       recordRestart(run, primary);
       setNodeStatus(run, primary, 'complete');
     });
@@ -118,6 +119,7 @@ export function switchBack(run: Run, view: ClusterView): Promise<StepResult> | u
 const originalPrimary = (run: Run, group: string, view: ClusterView): NodeId | undefined =>
   nodesOf(view).find(
     (n) =>
+      choosesPrimary(run.state.plan?.means) &&
       n.group === group &&
       progressOf(run, n.id).roleBefore === 'primary' &&
       !plannedSpecialReplicas(run)[n.id],

@@ -1,10 +1,11 @@
 import { withoutDelayed, cascadingReplicas } from '../../core/special-replicas.js';
+import { reportedVersion } from '../../core/gates/checks.js';
 import type { Gate } from '../../core/gates/gate.js';
 import { promotedGates, switchoverGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import type { ReconcileResult } from '../../core/run/activities.js';
 import type { SwitchoverRecord, UpgradeRunState } from '../../core/run/state.js';
-import { type ClusterView, type NodeId, type NodeView, valueOf } from '../../core/view.js';
+import { type ClusterView, findNode, type NodeId, type NodeView, valueOf } from '../../core/view.js';
 import { act, actUrgently } from '../engine/activities.js';
 import { Deferred, failStep, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
@@ -14,13 +15,15 @@ import { ensureProbe } from '../engine/safeguards.js';
 import { overrideSettings, restoreSettings } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { allowedVersions, plannedSpecialReplicas, overrideSettingsForStop } from './upgrade-node.js';
-import { managesPrimary } from './capabilities.js';
+import { managesPrimary, switchesByElection } from './capabilities.js';
+import { forceElection, returnPreviousLeader } from './election.js';
 import { reconcilePrimary } from './reconcile-primary.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
  * `settlePrimary` activity, and verifies the new primary. That activity fences, promotes and rejoins, or
- * transfers leadership in a consensus system. An epoch is a PostgreSQL timeline or a Raft term.
+ * transfers leadership in a consensus system. `election.ts` replaces it for a service that can do neither.
+ * An epoch is a PostgreSQL timeline or a Raft term.
  *
  * A record in `state.switchovers` starts as `in-progress`, and becomes:
  * - `done` once the new primary is verified.
@@ -79,7 +82,9 @@ export async function switchOver(
       shielded(run, async () => {
         resultOnError = 'failed';
         addEvent(run, 'switchover', `Switching over from ${from}`);
-        const outcome = await reconcilePrimary(run, id, { switchover: { from, candidates, epoch }, limit });
+        const outcome = switchesByElection(run)
+          ? await forceElection(run, from, limit)
+          : await reconcilePrimary(run, id, { switchover: { from, candidates, epoch }, limit });
         recordResult(record, outcome);
         // The switchover failed, and the activity has reverted it.
         if (outcome.refused) {
@@ -87,6 +92,7 @@ export async function switchOver(
           const { code, message, remedy } = outcome.refused;
           failStep(code, message, remedy, from);
         }
+        if (switchesByElection(run)) await returnPreviousLeader(run, from);
         await verifyPrimary(run, record, group.nodes);
       }),
     );
@@ -134,6 +140,10 @@ async function prepareSwitchover(
   await overrideSettingsForStop(run, from, view);
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
+  if (switchesByElection(run)) {
+    const version = reportedVersion(findNode(view, from)) ?? '';
+    await act('rehearseRestart', `Check that ${from} can be restarted`, { ...target, node: from, version });
+  }
   if (managesPrimary(run)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {
       ...target,
@@ -162,6 +172,7 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
   const record = run.state.switchovers.at(-1);
   if (record?.result !== 'failed') return false;
   const { group, from } = record;
+  if (switchesByElection(run)) await returnPreviousLeader(run, from);
   const view = await passGates(run, {
     what: `there is exactly one primary after the switchover from ${from}`,
     node: from,

@@ -151,7 +151,7 @@ async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<
   );
 }
 
-async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'drained' | 'not-managed'> {
+export async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'drained' | 'not-managed'> {
   const routing = await act('readRouting', `Check the routing state of ${node}`, { ...run.target, node });
   if (routing === 'unknown') {
     const remedy = 'Make sure that the connection pooler or load balancer is reachable, then try again.';

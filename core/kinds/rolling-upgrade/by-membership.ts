@@ -15,7 +15,7 @@ import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
-import { type Draft, routingEffects } from '../../plan/steps.js';
+import { electionEffects, switchoverTitle, type Draft, routingEffects } from '../../plan/steps.js';
 import { withApprovals, draftFinish, plannedLevels, draftPrepare } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { decidePlan } from '../../plan/verdict.js';
@@ -214,7 +214,7 @@ const remove = (input: Input, node: NodeId, active?: string): Draft => ({
 });
 
 const transferStep = (
-  { change }: Input,
+  { change, capabilities }: Input,
   group: GroupView,
   from: NodeId,
   candidates: readonly NodeId[],
@@ -230,6 +230,10 @@ const transferStep = (
     `transfers leadership from ${from} to a member that has caught up (candidates: ${candidates.join(', ')})`,
     'verifies that every member reports the new leader',
   ],
+  ...(capabilities.switchover === 'election' && {
+    title: switchoverTitle('election', from),
+    effects: electionEffects(from, candidates.join(', ')),
+  }),
 });
 
 function downgradeRefusals({ change, rules }: Input, group: GroupView | undefined): Refusal[] {

@@ -113,7 +113,9 @@ export function switchoverBand(
     { name: 'fence', label: 'Fencing of the old primary started', at: s.fencedAt },
     {
       name: fenced ? 'promote' : 'transfer',
-      label: fenced ? 'New primary promoted' : 'Leadership transferred',
+      label: fenced
+        ? 'New primary promoted'
+        : `Leadership ${s.how === 'election' ? 'changed by election' : 'transferred'}`,
       at: s.promotedAt,
     },
     {

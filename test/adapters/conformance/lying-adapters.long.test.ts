@@ -121,3 +121,26 @@ test("R-OWN-2: detects an adapter that falsely reports a member's removal", asyn
     members: expect.stringContaining('membership change "remove"') as string,
   });
 });
+
+/** Returns an adapter with only the basic verbs that declares the given features as missing. */
+function lacking(lacks: string[], lines = ''): Promise<ClusterSpec> {
+  const verbs = ['observe', 'write', 'read', 'erase'];
+  const description = JSON.stringify({ protocol: 1, system: 'shelf', acknowledges: 'quorum', verbs, lacks });
+  return adapterWith(sample, `if [ "$verb" = describe ]; then echo '${description}'; exit; fi\n${lines}`);
+}
+
+const leaderReads = `if [ "$verb" = read ] && ! honest "$1" observe | grep -q '"primary"'; then echo '{"refused":"not the leader"}'; exit; fi`;
+
+test('R-OWN-2: accepts true declarations of missing features', async () => {
+  expect(await failing(await lacking(['leadership-transfer', 'replica-reads'], leaderReads))).toEqual({});
+});
+
+test('R-OWN-2: detects a false declaration that replicas serve no reads', async () => {
+  expect((await failing(await lacking(['replica-reads'])))['writes']).toContain('a new write was read');
+});
+
+test('R-OWN-2: detects a declaration of elections whose epoch does not increase', async () => {
+  const constant = `if [ "$verb" = observe ]; then honest "$@" | sed 's/"epoch": [0-9]*/"epoch": 1/'; exit; fi`;
+  const found = await failing(await lacking(['leadership-transfer'], constant));
+  expect(found['switchover']).toContain('was elected in epoch 1');
+});

@@ -62,6 +62,7 @@ describe('R-SPEC-2: the JSON Schema for editors', () => {
       expect(schema.safeParse(example(name, 'etcd')).error, name).toBeUndefined();
     }
     expect(schema.safeParse(example('cluster.yaml', 'nats')).error).toBeUndefined();
+    expect(schema.safeParse(example('cluster.yaml', 'zookeeper')).error).toBeUndefined();
     const switching = readFileSync(
       new URL('../../../../docs/examples/version-switch.yaml', import.meta.url),
       'utf8',

@@ -49,3 +49,12 @@ it('repeats describe if parameters or runs change, but not for a subset of the n
   expect(sharded.system).toBe('sharded');
   await expect(describe(clusterWith(script, { runs: 'node' }), ctx)).rejects.toThrow('no host access');
 });
+
+it.each([
+  [{ acknowledges: 'primary' }, 'could lose acknowledged writes'],
+  [{ acknowledges: 'quorum', verbs: ['observe', 'write', 'read', 'transfer'] }, 'also "transfer"'],
+])('rejects a missing leadership transfer together with %j', async (fields, message) => {
+  const response = { ...(JSON.parse(described) as object), lacks: ['leadership-transfer'], ...fields };
+  const cluster = clusterWith(`echo '${JSON.stringify(response)}'`);
+  await expect(createDescriptions(deps)(cluster, new AbortController())).rejects.toThrow(message);
+});

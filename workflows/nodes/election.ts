@@ -1,0 +1,89 @@
+import type { NotAfter, ReconcileResult } from '../../core/run/activities.js';
+import type { NodeId } from '../../core/view.js';
+import { act, actUrgently } from '../engine/activities.js';
+import { toRunFailure } from '../engine/failure.js';
+import { passGates } from '../engine/gates.js';
+import { addEvent, progressOf } from '../engine/record.js';
+import type { Run } from '../engine/run.js';
+import { forgetChange, routingId, trackChange } from '../engine/saga.js';
+import { attachToPrimary, readRouting } from './upgrade-node.js';
+
+/*
+ * The switchover of a service that cannot transfer leadership: stop the leader, wait for the election, and start
+ * the node again on the same version. The result is the same as that of a transfer, except that any voter can win.
+ *
+ * The node is in the ledger of temporary changes from before its stop until it serves clients again. It has no
+ * undo action, because `returnPreviousLeader` runs after every outcome, and again when a failed step is retried.
+ */
+
+/** Forces an election by stopping the leader `from`. If the election fails, the node is started again. */
+export async function forceElection(run: Run, from: NodeId, limit: NotAfter): Promise<ReconcileResult> {
+  const { target, settings } = run;
+  const { timeouts, poll: pollMs } = settings;
+  const { group } = progressOf(run, from);
+  const routing = await readRouting(run, from);
+  trackChange(run, {
+    id: routingId(from),
+    kind: 'routing',
+    node: from,
+    name: 'client routing',
+    formerValue: routing === 'drained' ? 'drained' : 'routed',
+    value: 'drained',
+    giveBack: `start ${from} if it is stopped${routing === 'routed' ? ', then re-enable client traffic to it' : ''}`,
+  });
+  addEvent(run, 'switchover', `Stopping leader ${from} to force an election`, from);
+  try {
+    const stop = {
+      ...target,
+      ...limit,
+      node: from,
+      accept: settings.accept,
+      timeoutMs: timeouts.stop,
+      pollMs,
+    };
+    await act('stopLeader', `Stop leader ${from}`, stop);
+    const wait = { ...target, group, from, timeoutMs: timeouts.switchover, pollMs };
+    const { node, epoch, at } = await actUrgently('awaitLeader', 'Wait for the election', wait);
+    addEvent(run, 'switchover', `${node} was elected leader (epoch ${epoch})`, node);
+    return { primary: node, epoch, promotedAt: at, did: [] };
+  } catch (error) {
+    await returnPreviousLeader(run, from).catch((cause: unknown) =>
+      addEvent(run, 'failure', `Could not return ${from} to service: ${toRunFailure(cause).message}`, from),
+    );
+    throw error;
+  }
+}
+
+/** Starts the node that {@link forceElection} stopped and restores its client traffic, unless that is done. */
+export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void> {
+  const { state, target, settings } = run;
+  const entry = state.borrowed.find(({ id }) => id === routingId(node));
+  if (!entry) return;
+  const { group, to } = progressOf(run, node);
+  const { start: timeoutMs, rejoin } = settings.timeouts;
+  addEvent(run, 'switchover', `Returning ${node} to service`, node);
+  await act('startNode', `Start ${node}`, { ...target, node, replica: true });
+  // If the election timed out, the proxy still sends writes to this node, but any voter may win now.
+  await act('awaitLeader', 'Route writes to the leader', {
+    ...target,
+    group,
+    timeoutMs,
+    pollMs: settings.poll,
+  });
+  await attachToPrimary(run, { kind: 'replace', node, group, to, resume: false }, timeoutMs);
+  await passGates(run, {
+    what: `${node} is healthy and has caught up`,
+    timeoutMs: timeoutMs + rejoin,
+    node,
+    gates: [
+      { gate: 'node-healthy', node },
+      { gate: 'caught-up', node },
+    ],
+  });
+  await act('restoreNode', `Restore client routing for ${node}`, {
+    ...target,
+    node,
+    ...(entry.formerValue === 'drained' && { staysOut: true }),
+  });
+  forgetChange(run, entry.id);
+}
