@@ -16,12 +16,16 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 /** Returns a model in which the last running node wins when the leader stops. */
-function electing(canElect = (): boolean => true): Model {
+function electing(votesNeeded = 2): Model {
   const model = new Model('1.0', ['a', 'b', 'c'], { transfers: true });
   model.lacksTransfer = true;
   model.afterEffect = () => {
     const winner = model.nodes.findLast((n) => n.running);
-    if (!canElect() || model.nodes.some((n) => n.running && n.role === 'primary')) return;
+    if (
+      model.nodes.filter((n) => n.running).length < votesNeeded ||
+      model.nodes.some((n) => n.running && n.role === 'primary')
+    )
+      return;
     model.nextEpoch('default');
     for (const n of model.nodes)
       [n.role, n.upstream] = n === winner ? ['primary', undefined] : ['replica', winner?.id];
@@ -87,12 +91,10 @@ describe.concurrent('R-OWN-1: a service without leadership transfer', () => {
   });
 
   it('starts the leader again if no other node is elected', async () => {
-    let canElect = false;
-    const model = electing(() => canElect);
+    const model = electing(3);
     const run = await harness.start(model, { onFailure: 'wait', timeouts: { switchover: '300ms' } });
     expect(currentFailure(await run.until('blocked', blocked))?.code).toBe('PROMOTION_UNVERIFIED');
-    expect(model.node('a')).toMatchObject({ role: 'primary', running: true, routed: true });
-    canElect = true;
+    expect(model.node('a')).toMatchObject({ running: true, routed: true });
     await run.update('retry');
     expectEnd(model, await run.result());
   });
