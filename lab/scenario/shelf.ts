@@ -1,6 +1,7 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
 import {
   ClusterGrowthSpec,
+  MaintenanceSpec,
   RollingUpgradeSpec,
   StorageChangeSpec,
   VersionSwitchSpec,
@@ -21,6 +22,8 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
    * If set, the scenario runs a StorageChange. With `growth`, it is the second run, started by `startAgain`.
    */
   readonly storageChange?: Record<string, unknown>;
+  /** If set, the scenario runs a Maintenance with these fields. */
+  readonly maintenance?: Record<string, unknown>;
   /** If set, the scenario drains this node. */
   readonly drain?: NodeId;
 }
@@ -47,6 +50,11 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
           probe: { writers: 2, interval: isLong ? '500ms' : '50ms' },
         };
         const { upgrade, versionSwitch, growth, storageChange, drain: node } = scenario;
+        if (scenario.maintenance)
+          return client.startMaintenance({
+            cluster,
+            maintenance: MaintenanceSpec.parse({ ...common, ...scenario.maintenance }),
+          });
         if (node !== undefined) return client.drain({ cluster, node });
         if (growth && (starts++ === 0 || !storageChange))
           return client.startGrowth({

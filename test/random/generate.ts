@@ -31,7 +31,7 @@ export type InjectedFault =
 /** The maximum number of restarts after a termination, while the new plan is refused. */
 export const maxRefusals = 20;
 
-const kindsOfRun = ['upgrade', 'growth', 'storage', 'major'] as const;
+const kindsOfRun = ['upgrade', 'growth', 'storage', 'restart', 'major'] as const;
 export type KindOfRun = (typeof kindsOfRun)[number];
 
 /** The kinds of run that `--kind` selects. */
@@ -80,7 +80,7 @@ export interface RandomRun {
 
 /** Estimates the number of operations in a run, so that faults are spread over the whole run. */
 const estimateOperations = (kind: KindOfRun, nodes: number): number =>
-  kind === 'major' ? 20 : { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
+  kind === 'major' ? 20 : { upgrade: 5, growth: 9, storage: 16, restart: 5 }[kind] * nodes + 3;
 
 function shuffledIndexes(length: number, upTo: (n: number) => number): number[] {
   const remaining = Array.from({ length }, (_, i) => i);

@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 /*
  * Executes seeded random runs (see generate.ts) on real servers, or on models with `--model`.
  *
- * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|major]
+ * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|restart|major]
  * [--shards | --no-shards]
  */
 const { values } = parseArgs({

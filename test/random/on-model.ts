@@ -64,6 +64,7 @@ export async function runOnModel(
   const starts = {
     upgrade: () => harness.start(model, fields),
     growth: () => harness.grow(model, { ...fields, add, rebuild, catchUp: '2s' }),
+    restart: () => harness.maintain(model, { ...fields, switchBack: true }),
     storage: () => harness.changeStorage(model, { ...fields, acceptance: true }),
   };
   await world.begin(starts[plan.kind]);
@@ -239,6 +240,8 @@ function whyWrongResult(
   const isCompleted = outcomeOf(state) === 'completed';
   if (state.kind === 'RollingUpgrade' && !terminated && node.version !== (isCompleted ? '1.1' : '1.0'))
     return `runs ${node.version}`;
+  if (state.kind === 'Maintenance' && isCompleted && !model.effects.includes(`start ${node.id} 1.0`))
+    return 'was not restarted';
   const { serves, other } = storageAt(model, node.id);
   const isPartial = other !== undefined || (isCompleted ? serves !== 'new' : serves !== 'old' && !terminated);
   return state.kind === 'StorageChange' && isPartial

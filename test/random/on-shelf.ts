@@ -24,6 +24,7 @@ export async function runOnShelf(plan: RandomRun, temporal: DedicatedTemporal): 
   const kinds = {
     upgrade: { upgrade: fields },
     growth: { growth: { ...fields, add, rebuild, catchUp: '30s' } },
+    restart: { maintenance: { ...fields, switchBack: true } },
     storage: { storageChange: fields },
   };
   const found = new Set<string>();

@@ -1,6 +1,11 @@
 import { Client } from 'pg';
 import type { RollgateClient } from '../../client/index.js';
-import { type ClusterSpec, StorageChangeSpec, StorageMigrationSpec } from '../../core/index.js';
+import {
+  type ClusterSpec,
+  MaintenanceSpec,
+  StorageChangeSpec,
+  StorageMigrationSpec,
+} from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../lab/postgres/sample-cluster.js';
@@ -57,6 +62,15 @@ export function stageOf(
     },
     start(client, cluster) {
       if (kind === 'upgrade') return client.start({ cluster, upgrade: sampleUpgrade(cluster, fields) });
+      if (kind === 'restart') {
+        const maintenance = MaintenanceSpec.parse({
+          name: 'r',
+          cluster: cluster.name,
+          switchBack: true,
+          ...fields,
+        });
+        return client.startMaintenance({ cluster, maintenance });
+      }
       if (kind === 'growth') {
         const growth = sampleGrowth(cluster, { ...fields, add, rebuild, catchUp: '30s' });
         return client.startGrowth({ cluster, growth });

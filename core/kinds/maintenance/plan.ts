@@ -27,6 +27,7 @@ import type { MaintenanceSpec } from '../../spec.js';
 import { type GroupView, type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { describeMaintenance } from './kind.js';
 import { maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
+import { choosesPrimary } from '../../plan/capabilities.js';
 
 /** The result of the preflight checks of a task. `effects` describes its actions on each node. */
 export interface TaskPreflight {
@@ -130,7 +131,7 @@ function withoutIdleApprovals(input: PlanInput, maintenance: MaintenanceSpec): P
 }
 
 function requestRefusals({
-  facts: { cluster },
+  facts: { cluster, capabilities },
   maintenance,
   restarts,
   task,
@@ -143,6 +144,12 @@ function requestRefusals({
       code: 'PENDING_UNSUPPORTED',
       message: `${cluster.system} does not report which nodes have a pending restart`,
       remedy: 'Omit `--if-pending` to restart all nodes, or select nodes with `--nodes`.',
+    });
+  if (maintenance.switchBack && !choosesPrimary(capabilities))
+    refusals.push({
+      code: 'SWITCHOVER_UNSUPPORTED',
+      message: 'cannot switch back to the original leader, because the service has no leadership transfer',
+      remedy: 'Omit `--switch-back` or spec.switchBack.',
     });
   return refusals;
 }

@@ -163,6 +163,11 @@ it.each<[string, () => Promise<Run>, string[]]>([
       ),
     ['settlePrimary'],
   ],
+  [
+    'a rolling restart',
+    () => start('maintenance', { maintenance: spec.MaintenanceSpec.parse({ ...common, switchBack: true }) }),
+    ['settlePrimary'],
+  ],
   ['cluster growth', startGrowth, ['settlePrimary']],
   ['a storage change', startStorage, ['settlePrimary', 'dropStorage']],
   ['an in-place upgrade', startInPlace, ['prepareInPlace', 'cutOverInPlace', 'finalizeInPlace']],

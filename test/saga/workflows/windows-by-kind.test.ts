@@ -81,6 +81,12 @@ const kinds: Readonly<Record<string, Kind>> = {
     steps: ['add/c', 'restart/b', 'restart/c', 'restart-primary/default', 'return/default'],
     late: { drainNode: ['add/c', 'drain'] },
   },
+  'a rolling restart': {
+    model: () => new Model(),
+    start: (model, calendar) => harness.maintain(model, { switchBack: true, ...calendar }),
+    steps: ['restart/b', 'restart/c', 'switchover/default', 'restart/a', 'return/default'],
+    late: { drainNode: ['restart/b', 'drain'] },
+  },
   'a storage change': {
     model: () => new Model(),
     start: (model, calendar) => harness.changeStorage(model, { ...calendar }),
