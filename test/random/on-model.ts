@@ -240,8 +240,8 @@ function whyWrongResult(
   const isCompleted = outcomeOf(state) === 'completed';
   if (state.kind === 'RollingUpgrade' && !terminated && node.version !== (isCompleted ? '1.1' : '1.0'))
     return `runs ${node.version}`;
-  if (state.kind === 'Maintenance' && isCompleted && !model.effects.includes(`start ${node.id} 1.0`))
-    return 'was not restarted';
+  const wasStarted = startedExternally.has(node) || model.effects.includes(`start ${node.id} 1.0`);
+  if (state.kind === 'Maintenance' && isCompleted && !wasStarted) return 'was not restarted';
   const { serves, other } = storageAt(model, node.id);
   const isPartial = other !== undefined || (isCompleted ? serves !== 'new' : serves !== 'old' && !terminated);
   return state.kind === 'StorageChange' && isPartial
@@ -419,9 +419,12 @@ function elect(model: Model): void {
   }
 }
 
+const startedExternally = new WeakSet<ModelNode>();
+
 /** Starts a node in the role that its data dictates, as a service manager or an operator would. */
 function start(model: Model, node: ModelNode): void {
   if (node.running || !canStart(model, node.id)) return;
+  startedExternally.add(node);
   if (node.guard) node.role = 'replica';
   [node.running, node.killed, node.version] = [true, false, node.installed];
   // If rollgate did not stop the node, the operator is assumed to attach it.
