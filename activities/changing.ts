@@ -9,6 +9,7 @@ import { changing, requireFacet, requireSwitchover, requireVersionSwitch } from 
 import { awaitLeader, stopLeader } from './election.js';
 import { verifyStartup } from './verify-startup.js';
 import { requirePreflight } from './preflight.js';
+import { restartPrimary } from './switchover/restart-primary.js';
 import { settlePrimary } from './settle-primary.js';
 import { awaitSafeToStop, requireServing } from './node-safety.js';
 
@@ -155,6 +156,16 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await deps.host(spec).lifecycle.start(launch, ctx);
       await verifyStartup(deps, cluster, node, ctx);
     },
+
+    startRetention: async ({ cluster, node }, ctx) =>
+      (await deps.system(cluster).retention?.retain(cluster, node, ctx)) ?? [],
+    releaseRetention: async ({ cluster, force }, ctx) =>
+      (await deps.system(cluster).retention?.release(cluster, { force }, ctx)) ?? [],
+
+    preparePrimaryRestart: async ({ cluster, node }, ctx) =>
+      (await deps.system(cluster).restarts?.primary?.prepare(cluster, node, ctx)) ?? [],
+    restartPrimary: (input, ctx) =>
+      restartPrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
 
     // Does the slow work while primary `from` still accepts writes. Replicas in `staying` will keep their
     // upstream. Returns the consumers (such as archivers and subscribers) to verify afterward, and the

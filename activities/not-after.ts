@@ -3,6 +3,7 @@ import { whyUnreachable } from '../core/gates/checks.js';
 import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';
+import type { PrimaryRestartInput } from '../core/run/activities.js';
 import { isOldPrimaryUp } from './in-place/old-primary.js';
 
 /*
@@ -57,8 +58,19 @@ const unchangedChecks: UnchangedChecks = {
   // Writes resume automatically after a cut (a consistent snapshot), and the run releases its remaining
   // resources.
   makeCut: () => Promise.resolve(true),
+  restartPrimary: isPrimaryUnchanged,
   cutOverInPlace: isOldPrimaryUp,
 };
+
+/** Returns whether the process that the workflow observed is still the running primary. */
+export async function isPrimaryUnchanged(
+  { system }: Dependencies,
+  { cluster, node, startedAt }: PrimaryRestartInput,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const view = findNode(await system(cluster).observe(cluster, ctx), node);
+  return view !== undefined && valueOf(view.role) === 'primary' && valueOf(view.startedAt) === startedAt;
+}
 
 /**
  * Checks the `notAfter` deadline on a step's first change, because a task stays queued while no worker is

@@ -187,6 +187,8 @@ export interface Obstacle {
   readonly resolvedByRestart?: true;
   /** Unless acknowledged, this risk also blocks a switchover if it appears after the plan. */
   readonly blocksSwitchover?: true;
+  /** The task that remains for the operator if a maintenance run incurs this risk. */
+  readonly followUp?: { readonly what: string; readonly command: string };
   /**
    * Set if the remedy uses `ALTER SYSTEM`, so that a major upgrade can adapt it for a node that Patroni
    * manages.
@@ -253,6 +255,8 @@ export interface ClusterView {
   readonly observedAt: string;
   /** The unit of replication positions and lag, such as `bytes`. */
   readonly positionUnit: string;
+  /** Set if a node's stop must be preceded by `DataSystem.retention`, so that the node can catch up afterward. */
+  readonly needsRetention?: true;
   /** The replication groups and their nodes. */
   readonly groups: readonly GroupView[];
   /** The observed conditions that can block a run. */

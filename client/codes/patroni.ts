@@ -44,7 +44,7 @@ export const patroniCodes: Codes = {
   },
   PATRONI_PENDING_RESTART: {
     means: 'A Patroni member has configuration changes that take effect at its next restart.',
-    help: 'Restart the member with `patronictl restart` before the run. If Patroni still reports a pending restart afterward, acknowledge the risk.',
+    help: 'Apply the changes first with `rollgate restart FILE --if-pending`. If Patroni still reports a pending restart afterward, acknowledge the risk.',
     accept: 'pending-restart',
   },
   PATRONI_CASCADE: {

@@ -162,7 +162,8 @@ export const postgresCodes: Codes = {
   PG_STANDBY_SETTINGS: {
     means:
       '`max_connections`, `max_worker_processes`, `max_wal_senders`, `max_prepared_transactions` or `max_locks_per_transaction` differs between the nodes. A replica stops replaying WAL if its value is lower than on the primary.',
-    help: 'Use the same value on all nodes. To raise the value, change the replicas first. To lower it, change the primary first.',
+    help: 'Use the same value on all nodes. Then apply it with `rollgate restart FILE --if-pending`, which selects a safe order.',
+    see: 'docs/systems/postgres-restart.md',
   },
   PG_CANDIDATE_SETTING: {
     means:
@@ -178,8 +179,15 @@ export const postgresCodes: Codes = {
   PG_PENDING_RESTART: {
     means:
       'A node has configuration changes that take effect at its next restart. If they prevent the node from starting, a rollback cannot start it either.',
-    help: 'Revert the change, restart the node first, or acknowledge the risk.',
+    help: 'Revert the change, apply it first with `rollgate restart FILE --if-pending`, or acknowledge the risk.',
     accept: 'pending-restart',
+  },
+  PG_SHARED_MEMORY: {
+    means:
+      "After a restart, `shared_buffers` would exceed the host's memory, or its reserved huge pages if `huge_pages` is `on`.",
+    help: 'Correct the setting. If the task adds the memory or huge pages, acknowledge the risk.',
+    accept: 'shared-memory',
+    see: 'docs/systems/postgres-restart.md',
   },
   PG_FOREIGN_TIMELINE: {
     means:

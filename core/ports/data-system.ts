@@ -23,6 +23,7 @@ import type { LaunchSpec } from './node/lifecycle.js';
 import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
 import type { InPlaceFacet } from './in-place.js';
+import type { RetentionFacet } from './retention.js';
 import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
 import type { ConsumersFacet } from './consumers.js';
@@ -150,6 +151,8 @@ export interface DataSystem {
   readonly inPlace?: InPlaceFacet;
   /** Reports the settings that await a restart. If omitted, `rollgate restart --if-pending` is unavailable. */
   readonly restarts?: RestartFacet;
+  /** Preserves what a stopped node needs to rejoin, such as WAL. */
+  readonly retention?: RetentionFacet;
   /** Adds nodes and rebuilds replicas. */
   readonly growth?: GrowthFacet;
   /** Moves a node's data to new storage. */

@@ -139,6 +139,13 @@ export interface ReconcileInput extends Target {
   waitMs?: number;
 }
 
+/** `epoch` and `startedAt` identify the server process to restart, so that a retry does not restart its successor. */
+export interface PrimaryRestartInput extends Omit<ReconcileInput, 'move'> {
+  node: NodeId;
+  epoch: number;
+  startedAt: string;
+}
+
 /** The state of a replication group after `settlePrimary`, and the outcome of the requested switchover. */
 export interface ReconcileResult {
   /** The node that accepts writes. If there is none yet, `waiting` gives the reason. */
@@ -329,6 +336,14 @@ export interface ChangingActivities extends NodeChangingActivities, InPlaceChang
    * current primary.
    */
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
+  /** Makes the other nodes retain the WAL that `node` needs after a stop. */
+  startRetention(input: Target & { node: NodeId }): Promise<readonly NodeChange[]>;
+  /** Returns the unreachable nodes. If there are any, the retention continues unless `force` is set. */
+  releaseRetention(input: Target & { force: boolean }): Promise<readonly NodeId[]>;
+  /** Returns the settings to override while the primary restarts. */
+  preparePrimaryRestart(input: Target & { node: NodeId }): Promise<readonly OverrideRequest[]>;
+  /** Restarts the primary in place. `refused` is the error of the restart, if any. */
+  restartPrimary(input: PrimaryRestartInput & NotAfter): Promise<ReconcileResult>;
   /**
    * Prepares a switchover.
    * @returns The active consumers on `from` and the settings to override. Workers of 0.1.0 return
@@ -445,6 +460,10 @@ export const changingActivities = Object.keys({
   fetchArtifacts: true,
   installArtifact: true,
   startNode: true,
+  startRetention: true,
+  releaseRetention: true,
+  preparePrimaryRestart: true,
+  restartPrimary: true,
   prepareSwitchover: true,
   settlePrimary: true,
   stopLeader: true,

@@ -44,6 +44,8 @@ export type Compensation =
   | { readonly id: string; readonly kind: 'restore-level'; readonly level: string }
   | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId; readonly staysOut?: true }
   | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: TemporaryChange }
+  /** Ends the retention of WAL for a stopped node. */
+  | { readonly id: string; readonly kind: 'release-retention' }
   | KindCompensation
   | { readonly id: string; readonly kind: 'stop-probe' }
   | { readonly id: string; readonly kind: 'drop-scratch' }

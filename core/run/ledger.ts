@@ -12,7 +12,8 @@ import type { GroupId, NodeId } from '../view.js';
 export interface TemporaryChange {
   /** An ID that is unique within the run, such as `setting/pg-1/synchronous_standby_names`. */
   readonly id: string;
-  readonly kind: 'setting' | 'routing' | 'scratch' | 'probe' | 'fence' | 'migration' | 'storage';
+  readonly kind:
+    'setting' | 'routing' | 'scratch' | 'probe' | 'fence' | 'migration' | 'storage' | 'retention';
   readonly node?: NodeId;
   readonly name: string;
   /** The previous value. It is omitted if there was none. */

@@ -35,6 +35,7 @@ export function describeChange(id: string): string | undefined {
     scratch: 'the temporary test tables or keys',
     routing: `the client routing change for ${subject}`,
     setting: `the override of ${setting.join('/')} on ${subject}`,
+    retention: 'the WAL retention',
     learner: `learner ${subject}`,
     joiner: `partially joined node ${subject}`,
     'feature-level': 'the feature level change',

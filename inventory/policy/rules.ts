@@ -103,6 +103,15 @@ const rules: Rules = {
       ? { kinds, open: 'recently' }
       : { unplanned: `version ${version} on ${node}` };
   },
+  startRetention: { kinds: draining },
+  releaseRetention: 'exempt',
+  preparePrimaryRestart: { kinds: ['Maintenance'] },
+  restartPrimary: ({ group }) => ({
+    kinds: ['Maintenance'],
+    open: 'since-approval',
+    approval: 'switchover',
+    group,
+  }),
   prepareSwitchover: { kinds: draining },
   settlePrimary: switchover,
   standBy: switchover,

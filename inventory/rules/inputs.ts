@@ -144,6 +144,7 @@ export const inputRules = {
   table: text,
 
   // Limits and options
+  epoch: number,
   forMs: number,
   jobs: number,
   limit: number,
@@ -159,6 +160,7 @@ export const inputRules = {
   waitMs: number,
   accessibleOnly: flag,
   compared: flag,
+  force: flag,
   hosts: flag,
   replica: flag,
   staysOut: flag,
@@ -175,5 +177,6 @@ export const inputRules = {
   known: inert,
   refused: inert,
   reported: inert,
+  startedAt: inert,
   message: inert,
 };

@@ -14,6 +14,9 @@ import { DataDirectory } from '../data-directory.js';
 import { createGrowth } from './growth/growth.js';
 import { createMigration } from './major/migration.js';
 import { withPatroni } from './patroni/system.js';
+import { inspectRestarts } from './restart/inspect.js';
+import { createPrimaryRestart } from './restart/primary.js';
+import { createRetention } from './restart/retention.js';
 import { repmgrNotes } from './upgrade/repmgr/checks.js';
 import { withRepmgrPause } from './upgrade/repmgr/pause.js';
 import { identifyServer } from './server/identity.js';
@@ -109,6 +112,11 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     scratch: createScratch(sessions),
     settings: withRepmgrPause(createSettings(sessions), sessions),
     switchover: createSwitchover({ sessions, host: deps.host, launch }),
+    restarts: {
+      inspect: (cluster: ClusterSpec) => inspectRestarts(sessions, cluster),
+      primary: createPrimaryRestart({ sessions, host: deps.host, launch }),
+    },
+    retention: createRetention({ sessions, host: deps.host }),
     // Adds and rebuilds replicas.
     growth: createGrowth({ ...deps, sessions, launch }),
     probe: createProbe(sessions),

@@ -36,12 +36,13 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
   const { state, settings, target } = run;
   const nodes = [...new Set(state.switchovers.map(({ from }) => from))];
   try {
-    state.followUps = await act(
+    const followUps = await act(
       'findAbandonedConsumers',
       'Check previous primaries for abandoned replication slots and unarchived WAL',
       { ...target, nodes, accept: settings.accept },
     );
-    for (const { what, command } of state.followUps) addEvent(run, 'step', `${what}: ${command}`);
+    state.followUps = [...(state.followUps ?? []), ...followUps];
+    for (const { what, command } of followUps) addEvent(run, 'step', `${what}: ${command}`);
   } catch (error) {
     recordError(
       run,

@@ -3,7 +3,7 @@ import { type Direction, opposite } from '../../core/kinds/major-upgrade/migrati
 import type { Compensation } from '../../core/run/compensation.js';
 import type { TemporaryChange } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';
-import { replicationName } from '../../core/format.js';
+import { listed, replicationName } from '../../core/format.js';
 import type { OverrideRequest, NodeId } from '../../core/view.js';
 import { act } from './activities.js';
 import { toRunFailure, now } from './failure.js';
@@ -140,7 +140,24 @@ async function applyOverride(run: Run, entry: TemporaryChange): Promise<void> {
   addEvent(run, 'step', `Temporarily changed ${name}`, node);
 }
 
-/** Restores all overridden settings in reverse order. */
+export const retentionId = 'retention';
+
+/**
+ * Ends the retention of WAL, and returns whether it has ended. It continues while any node is down, unless the run
+ * is ending.
+ */
+async function releaseRetention(run: Run): Promise<boolean> {
+  const force = run.ending !== undefined;
+  const unreachable = await act('releaseRetention', 'Release the retained WAL', { ...run.target, force });
+  if (force && unreachable.length > 0) {
+    const what = `WAL is no longer retained for ${listed(unreachable)}, which could not be checked for temporary settings`;
+    const command = manualUndo({ kind: 'release-retention' });
+    run.state.followUps = [...(run.state.followUps ?? []), { what, command }];
+  }
+  return force || unreachable.length === 0;
+}
+
+/** Restores all overridden settings in reverse order, and then ends the retention of WAL. */
 export async function restoreSettings(run: Run): Promise<void> {
   for (const entry of run.state.borrowed.filter((b) => b.kind === 'setting').reverse()) {
     const name = settingName(entry);
@@ -156,6 +173,7 @@ export async function restoreSettings(run: Run): Promise<void> {
     forgetChange(run, entry.id);
     addEvent(run, 'step', `Restored ${name}`, entry.node);
   }
+  if (isInLedger(run, retentionId) && (await releaseRetention(run))) forgetChange(run, retentionId);
 }
 
 /**
@@ -163,12 +181,17 @@ export async function restoreSettings(run: Run): Promise<void> {
  * action is recorded with manual instructions, and the others still run.
  */
 export async function compensate(run: Run, kept: readonly Compensation[] = []): Promise<void> {
+  const skipped = [...kept];
   await CancellationScope.nonCancellable(async () => {
     for (;;) {
-      const compensation = run.state.compensations.findLast((c) => !kept.includes(c));
+      const compensation = run.state.compensations.findLast((c) => !skipped.includes(c));
       if (!compensation) return;
       try {
-        await undo(run, compensation);
+        if (compensation.kind !== 'release-retention') await undo(run, compensation);
+        else if (!(await releaseRetention(run))) {
+          skipped.push(compensation);
+          continue;
+        }
         addEvent(run, 'compensation', undoneText(compensation));
       } catch (error) {
         const failure = toRunFailure(error);
@@ -203,7 +226,10 @@ function keepReverseReplication(run: Run, direction: Direction): void {
   );
 }
 
-async function undo(run: Run, compensation: Compensation): Promise<void> {
+async function undo(
+  run: Run,
+  compensation: Exclude<Compensation, { kind: 'release-retention' }>,
+): Promise<void> {
   switch (compensation.kind) {
     case 'remove-learner':
       await act('removeMember', `Remove learner ${compensation.node}`, {
@@ -281,6 +307,7 @@ function undoneText(compensation: Compensation): string {
     case 'release-data':
     case 'unlock-clusters':
     case 'release-cut':
+    case 'release-retention':
       return `Released ${change}`;
     case 'remove-learner':
     case 'drop-scratch':
@@ -306,6 +333,8 @@ export function manualUndo(compensation: Undo): string {
       return `make sure that ${compensation.node} is healthy, then ${compensation.staysOut ? 'make it eligible for leadership again' : 're-enable client traffic to it'}`;
     case 'give-back':
       return compensation.borrowed.giveBack;
+    case 'release-retention':
+      return 'let the next run revert the temporary settings, or see docs/systems/postgres-wal-retention.md';
     case 'stop-probe':
       return "stop the probe process, whose PID is recorded in the run's report directory";
     case 'drop-scratch':

@@ -7,6 +7,7 @@ import { progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { preflightRestart, sameVersionStep } from '../nodes/restarts.js';
 import { rejoin, startReplica, stopNode, takeOutOfService } from '../nodes/upgrade-node.js';
+import { requireNoNewRisks } from './new-risks.js';
 import { afterTask, beforeTask, runTask } from './task.js';
 
 export type MaintenanceRun = Run<MaintenanceRunState>;
@@ -51,6 +52,7 @@ export async function resumeNode(
   if (work.stage === 'task') await preflightRestart(run, node);
   await startReplica(run, step);
   if (kind === 'maintain') await afterTask(run, node);
+  if (isForward) await requireNoNewRisks(run, node);
   if (work.stage === 'starting') recordWork(run, work);
   await rejoin(run, step);
   if (run.state.remaining.includes(node)) setNodeStatus(run, node, 'pending');

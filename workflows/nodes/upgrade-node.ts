@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { type SpecialReplicas, specialReplicasOf } from '../../core/special-replicas.js';
 import { reportedVersion } from '../../core/gates/checks.js';
 import { levelSupportGates, nodeLevelGates, nodeUpgradeGates } from '../../core/gates/step-gates.js';
@@ -18,6 +19,8 @@ import {
   restoreSettings,
   type LedgerEntry,
   routingId,
+  retentionId,
+  manualUndo,
   forgetChange,
 } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
@@ -116,8 +119,25 @@ export async function takeOutOfService(
   return drained ?? view;
 }
 
-/** Temporarily overrides the settings, such as synchronous replication, that need the node to be running. */
+async function startRetention(run: Run, node: NodeId): Promise<void> {
+  const undo = { kind: 'release-retention' } as const;
+  const name = 'WAL retention for a stopped node';
+  trackChange(
+    run,
+    { id: retentionId, kind: 'retention', name, value: 'on', giveBack: manualUndo(undo) },
+    undo,
+  );
+  const scheduledAt = now();
+  const changes = await act('startRetention', `Retain WAL for ${node}`, { ...run.target, node });
+  recordChanges(run, 'step', changes, scheduledAt);
+}
+
+/**
+ * Retains the WAL that the node will need, and temporarily overrides the settings, such as synchronous replication,
+ * that need the node to be running.
+ */
 export async function overrideSettingsForStop(run: Run, node: NodeId, view: ClusterView): Promise<void> {
+  if (view.needsRetention && patched('wal-is-retained')) await startRetention(run, node);
   const { borrow: overrides } = stopRiskOf(findNode(view, node)) ?? {};
   if (overrides) await overrideSettings(run, overrides);
 }

@@ -1,4 +1,5 @@
 import { duration } from '../../format.js';
+import { gateNames } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import {
   applicableRisks,
@@ -25,6 +26,7 @@ import { decidePlan, interruptedGroups } from '../../plan/verdict.js';
 import type { PendingRestarts } from '../../ports/restart.js';
 import type { MaintenanceSpec } from '../../spec.js';
 import { type GroupView, type NodeId, type Obstacle, valueOf } from '../../view.js';
+import { primaryRestartGates } from './gates.js';
 import { describeMaintenance } from './kind.js';
 import { maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
 import { choosesPrimary } from '../../plan/capabilities.js';
@@ -252,6 +254,9 @@ const inPlaceStep = (input: PlanInput, group: GroupView, node: NodeId): Draft =>
   ...restartStep(input, group, node),
   id: stepIdOf({ kind: 'restart-first', node }),
   title: `Restart primary ${node} in place`,
+  gates: gateNames(
+    primaryRestartGates({ node, group: group.id, to: '', replicas: [], versions: [] }, input.change),
+  ),
   action: { kind: 'restart-primary', group: group.id, node },
   effects: [
     `stops and starts ${node} without a switchover, because the primary must apply the pending settings first`,

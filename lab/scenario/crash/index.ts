@@ -4,6 +4,7 @@ import { migrationCrashes } from './migration.js';
 import { patroniCrashes } from './patroni.js';
 import { postgresStorageCrashes } from './postgres-storage.js';
 import { postgresGrowthCrashes } from './postgres-growth.js';
+import { postgresRestartCrashes } from './postgres-restart.js';
 import { postgresCrashes } from './postgres.js';
 import { shelfCrashes } from './shelf.js';
 import { shelfNodeCrashes } from './shelf-nodes.js';
@@ -14,6 +15,7 @@ import { postgresInPlaceCrashes } from './postgres-in-place.js';
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...postgresCrashes(),
   ...postgresStorageCrashes(),
+  ...postgresRestartCrashes(),
   ...postgresGrowthCrashes(),
   ...postgresInPlaceCrashes(),
   ...etcdCrashes(),

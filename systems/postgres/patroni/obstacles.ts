@@ -207,8 +207,10 @@ function memberObstacles(
         code: 'PATRONI_PENDING_RESTART',
         node: name,
         message: `${name} has configuration changes that take effect at its next restart${reasons ? ` (${Object.keys(reasons).join(', ')})` : ''}`,
-        remedy: `Restart ${name} with patronictl restart first, so that the upgrade changes only the version. If the restart is still pending afterward, acknowledge the risk.`,
+        remedy:
+          'Apply the changes first with `rollgate restart FILE --if-pending`. If Patroni still reports them afterward, check for an ALTER SYSTEM value that conflicts with its configuration.',
         acceptAs: 'pending-restart',
+        resolvedByRestart: true,
       });
     }
     if (tags?.replicatefrom !== undefined) {

@@ -72,7 +72,12 @@ export const DynamicConfig = z.looseObject({
   /** The permanent replication slots by name, which Patroni maintains on every primary. */
   slots: z.record(z.string(), z.unknown()).nullish(),
   ignore_slots: z.array(z.unknown()).nullish(),
-  postgresql: z.looseObject({ use_pg_rewind: z.unknown().optional() }).nullish(),
+  postgresql: z
+    .looseObject({
+      use_pg_rewind: z.unknown().optional(),
+      parameters: z.record(z.string(), z.unknown()).nullish(),
+    })
+    .nullish(),
   /** The rollgate run that enabled maintenance mode. Patroni preserves keys that it does not know. */
   rollgate: z.looseObject({ run: z.string() }).nullish(),
   /** The in-place upgrade that enabled maintenance mode. */

@@ -8,6 +8,7 @@ import type {
 import { distinctObstacles } from '../../../core/plan/distinct-obstacles.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
+import type { RestartFacet } from '../../../core/ports/restart.js';
 import { repmgrObstacles } from '../upgrade/repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
@@ -23,6 +24,7 @@ import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
 import { patroniNotes } from './notes.js';
 import { viewUnderPatroni } from './observe.js';
+import { restartsUnderPatroni } from './restart.js';
 import { patroniAsManager } from './standby-start.js';
 import { storageUnderPatroni } from './storage.js';
 import { createPatroniSwitchover } from './switchover.js';
@@ -52,6 +54,7 @@ export function withPatroni(
     readonly switchover: FencedSwitchover;
     readonly migration: MigrationFacet;
     readonly growth: GrowthFacet;
+    readonly restarts: Required<RestartFacet>;
   },
   { sessions, ...deps }: SystemDependencies & { readonly sessions: Sessions },
 ): DataSystem {
@@ -95,6 +98,7 @@ export function withPatroni(
     // Patroni decides in which role its nodes start.
     startAsReplica: (cluster, ...input) =>
       isManaged(cluster) ? Promise.resolve() : base.startAsReplica(cluster, ...input),
+    restarts: restartsUnderPatroni(base.restarts, { client, sessions }),
     migration,
     standbyStart: createStandbyStart({
       ...deps,

@@ -11,7 +11,7 @@ const perNode = `
   ssl_cert_file ssl_key_file ssl_ca_file ssl_crl_file ssl_crl_dir ssl_dh_params_file krb_server_keyfile
   primary_conninfo primary_slot_name promote_trigger_file restore_command archive_cleanup_command
   recovery_end_command recovery_target* transaction_read_only
-  pg_failover_slots.primary_dsn pg_failover_slots.standby_slot_names timescaledb.last_tuned*`;
+  pg_failover_slots.primary_dsn pg_failover_slots.standby_slot_names timescaledb.last_tuned* rollgate.*`;
 
 /** Settings that have a check of their own, which knows the values that are safe. */
 const checkedElsewhere = `

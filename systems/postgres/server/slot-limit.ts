@@ -12,12 +12,12 @@ import { queryAutoSetting } from './system-setting.js';
  * any later attempt or run can tell it from an operator's value, even on a node that inherited it in a base backup.
  * https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE
  *
- * The limit applies while a replica is being added, and during a storage change, in which a temporary standby
+ * The limit applies while a replica is being added or is out of service, and during a storage change, in which a temporary standby
  * keeps a second copy of a node's data current through the slot `shadowName`.
  */
 
 const setting = 'max_slot_wal_keep_size';
-const maxMegabytes = 2 ** 31 - 1;
+export const maxMegabytes = 2 ** 31 - 1;
 
 export const slotLimitNote = `where ${setting} is unlimited, rollgate temporarily sets it to the size of the currently retained WAL plus half of the current free disk space. PostgreSQL invalidates any replication slot that exceeds this limit, including slots that rollgate did not create`;
 

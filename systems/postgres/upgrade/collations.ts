@@ -37,6 +37,11 @@ export async function collationObstacles(
       remedy:
         'Install the same C library and ICU versions on all hosts. If you acknowledge the risk instead, run REINDEX on the indexes on text columns immediately after the switchover.',
       acceptAs: 'collation-versions',
+      blocksSwitchover: true,
+      followUp: {
+        what: 'A collation library version changed. Once the primary uses the new version, rebuild the indexes on text columns and refresh the recorded collation versions',
+        command: 'reindexdb --all --concurrently',
+      },
     },
   ];
 }

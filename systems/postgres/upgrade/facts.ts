@@ -1,6 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { SpecialReplica, NodeSpec, Observed, Position } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
+import { type Limit, limitsSql } from '../restart/limits.js';
 import { bookkeeping, senders } from '../server/objects.js';
 import { timelineSql } from '../server/primary.js';
 import { pidFileSql } from '../server/same-server.js';
@@ -109,7 +110,7 @@ interface StartFacts {
    * The settings that must be at least as high on a standby as on its primary. `next` is the value after a
    * restart.
    */
-  readonly shared: readonly { readonly name: string; readonly now: string; readonly next: string }[];
+  readonly shared: readonly Limit[];
 }
 
 interface Replication {
@@ -208,12 +209,7 @@ const startStatement = `
          (SELECT coalesce(json_agg(name || '=' || setting), '[]') FROM pg_settings
            WHERE source = 'command line'
               OR name = 'config_file' AND setting <> current_setting('data_directory') || '/postgresql.conf') AS "onlyNow",
-         (SELECT json_agg(json_build_object('name', name, 'now', setting, 'next', coalesce(
-                    (SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = s.name ORDER BY seqno DESC LIMIT 1),
-                    boot_val)))
-            FROM pg_settings s
-           WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions',
-                          'max_locks_per_transaction')) AS shared`;
+         ${limitsSql} AS shared`;
 
 export async function readFacts(client: ClientBase): Promise<NodeFacts> {
   const { rows } = await client.query<NodeFacts>(statement);

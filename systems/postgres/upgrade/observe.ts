@@ -56,6 +56,7 @@ export async function observe(
     system: cluster.system,
     observedAt: new Date().toISOString(),
     positionUnit: 'bytes',
+    needsRetention: true,
     groups: groups.map((id) => groupView(cluster, id, reports)),
     obstacles: [
       ...mismatches.flat(),

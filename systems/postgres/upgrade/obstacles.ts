@@ -162,7 +162,9 @@ function mismatchedLimits(reports: readonly NodeReport[]): Obstacle[] {
     const highest = Math.max(...all.flatMap((s) => (s.aside ? [] : [Number(s.now), Number(s.next)])));
     // A non-promotable replica is compared only if its value is below that of a possible primary.
     const values = all.filter((s) => !s.aside || Math.min(Number(s.now), Number(s.next)) < highest);
-    if (new Set(values.flatMap((s) => [s.now, s.next])).size < 2) return [];
+    if (new Set(values.flatMap((s) => [s.now, s.next].map(Number))).size < 2) return [];
+    const target = Math.max(...all.flatMap((s) => (s.aside ? [] : Number(s.next))));
+    const converges = all.every((s) => Number(s.next) >= target);
     const details = values.map(
       ({ node, now, next }) => `${node} ${now}${next === now ? '' : `, ${next} after a restart`}`,
     );
@@ -170,7 +172,10 @@ function mismatchedLimits(reports: readonly NodeReport[]): Obstacle[] {
       {
         code: 'PG_STANDBY_SETTINGS',
         message: `${name} differs between the nodes (${details.join('; ')}). A replica with a lower value than the primary stops replaying WAL or fails to start`,
-        remedy: `Set ${name} to the same value on all nodes, which requires a restart. To raise the value, change the replicas first. To lower it, change the primary first.`,
+        remedy: converges
+          ? 'Apply the pending value with `rollgate restart FILE --if-pending`.'
+          : `Set ${name} to the same value on all nodes, then apply it with \`rollgate restart FILE --if-pending\`.`,
+        ...(converges && { resolvedByRestart: true as const }),
       },
     ];
   });

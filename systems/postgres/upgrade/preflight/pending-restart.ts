@@ -7,7 +7,7 @@ import { firstColumn, queryNodes } from './query-nodes.js';
  * the files. `pg_settings.pending_restart` is not used: it misses changes that were never reloaded, and can stay set
  * after a change was reverted. https://www.postgresql.org/docs/18/view-pg-file-settings.html
  */
-const statement = `
+export const pendingSettingsSql = `
   WITH files AS (SELECT lower(name) AS name, bool_or(error IS NOT NULL) AS differs FROM pg_file_settings GROUP BY 1)
   SELECT s.name FROM pg_settings s LEFT JOIN files f ON f.name = lower(s.name)
    WHERE s.context = 'postmaster' AND s.source <> 'command line' AND coalesce(f.differs, s.source = 'configuration file')
@@ -22,7 +22,12 @@ export async function pendingRestarts(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { results, unreachable } = await queryNodes(sessions, cluster, nodes, firstColumn(statement));
+  const { results, unreachable } = await queryNodes(
+    sessions,
+    cluster,
+    nodes,
+    firstColumn(pendingSettingsSql),
+  );
   const pending = results.filter(([, names]) => names.length > 0);
   return [
     ...unreachable,
@@ -30,8 +35,9 @@ export async function pendingRestarts(
       code: 'PG_PENDING_RESTART',
       node,
       message: `${node} has configuration changes that take effect at its next restart and may prevent it from starting: ${listed(names)}`,
-      remedy: `Revert the changes, or restart ${node} to confirm that it starts with them.`,
+      remedy: 'Revert the changes, or apply them first with `rollgate restart FILE --if-pending`.',
       acceptAs: 'pending-restart',
+      resolvedByRestart: true as const,
     })),
   ];
 }

@@ -1,4 +1,4 @@
-import type { ClusterSpec, FencedSwitchover } from '../../../../core/index.js';
+import type { ClusterSpec, EffectContext, Fence, Limits, NodeId } from '../../../../core/index.js';
 import { fenceFrom, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { timelineSql } from '../../server/primary.js';
 import { pidFileSql, whyNotOnHost } from '../../server/same-server.js';
@@ -6,6 +6,13 @@ import { standbySignal } from '../replica.js';
 import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
 import { readSignal, writeGuard } from './guard.js';
+
+interface FenceOptions extends Limits {
+  readonly epoch: number;
+  /** Absent if the primary is only restarted. */
+  readonly heir?: NodeId;
+  readonly beforeStop?: () => Promise<void>;
+}
 
 /**
  * Fences the primary and returns its final LSN. The step verifies the server's role and identity, writes the
@@ -17,8 +24,13 @@ import { readSignal, writeGuard } from './guard.js';
  * means that `pg_control` shows a clean shutdown as a primary.
  */
 export const fence =
-  (deps: SwitchoverDependencies): FencedSwitchover['fence'] =>
-  async (cluster, primary, options, ctx) => {
+  (deps: SwitchoverDependencies) =>
+  async (
+    cluster: ClusterSpec,
+    primary: NodeId,
+    options: FenceOptions,
+    ctx: EffectContext,
+  ): Promise<Fence> => {
     const spec = nodeSpec(cluster, primary);
     const host = deps.host(spec);
     const launch = deps.launch(cluster, primary);

@@ -1,0 +1,88 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  messageOf,
+  RollgateError,
+  unknown,
+} from '../../../core/index.js';
+import type { RestartFacet } from '../../../core/ports/restart.js';
+import { sleep } from '../../../util/poll.js';
+import { inspectRestarts } from '../restart/inspect.js';
+import type { RestartNode } from '../restart/limits.js';
+import { reconnectReplicas } from '../restart/primary.js';
+import { isManaged, type Sessions } from '../server/sessions.js';
+import type { PatroniClient } from './client.js';
+import { readDynamicConfig, triggerHaLoop } from './dynamic-config.js';
+import { loopGraceMs } from './maintenance.js';
+import { ClusterStatus } from './status.js';
+
+type Parameters = Readonly<Record<string, unknown>>;
+
+/**
+ * Patroni takes these limits only from the DCS, and replaces a value below the minimum with its default.
+ * https://patroni.readthedocs.io/en/latest/patroni_configuration.html#postgresql-parameters-controlled-by-patroni
+ */
+const limitRules: Readonly<Record<string, { readonly fallback: number; readonly min: number }>> = {
+  max_connections: { fallback: 100, min: 25 },
+  max_locks_per_transaction: { fallback: 64, min: 32 },
+  max_prepared_transactions: { fallback: 0, min: 0 },
+  max_wal_senders: { fallback: 10, min: 3 },
+  max_worker_processes: { fallback: 8, min: 2 },
+};
+
+/** A replica's files do not show a lowered limit if Patroni had to start the replica with the primary's value. */
+function withDynamicLimits(node: RestartNode, parameters: Parameters): RestartNode {
+  const limits = node.limits.map(({ name, now }) => {
+    const { fallback = now, min = 0 } = limitRules[name] ?? {};
+    const configured = Number(parameters[name]);
+    return { name, now, next: String(configured >= min ? configured : fallback) };
+  });
+  const changed = limits.filter(({ now, next }) => now !== next).map(({ name }) => name);
+  return { ...node, limits, pending: [...node.pending.filter((name) => !(name in limitRules)), ...changed] };
+}
+
+/** Adapts rolling restarts to clusters that Patroni manages. */
+export function restartsUnderPatroni(
+  base: Required<RestartFacet>,
+  { client, sessions }: { readonly client: PatroniClient; readonly sessions: Sessions },
+): RestartFacet {
+  const lastSeen = new Map<string, string>();
+  /** Members write a change to their files only in their next HA loop, up to `loop_wait` after `edit-config`. */
+  const loadParameters = async (cluster: ClusterSpec, ctx: EffectContext): Promise<Parameters> => {
+    const parameters = (await readDynamicConfig(client, cluster)).postgresql?.parameters ?? {};
+    const text = JSON.stringify(parameters);
+    if (lastSeen.get(cluster.name) !== text) {
+      await Promise.all(cluster.nodes.map(({ id }) => triggerHaLoop(client, cluster, id)));
+      await sleep(loopGraceMs, ctx.signal);
+      lastSeen.set(cluster.name, text);
+    }
+    return parameters;
+  };
+  return {
+    async inspect(cluster, ctx) {
+      if (!isManaged(cluster)) return base.inspect(cluster, ctx);
+      try {
+        const parameters = await loadParameters(cluster, ctx);
+        return await inspectRestarts(sessions, cluster, (node) => withDynamicLimits(node, parameters));
+      } catch (error) {
+        if (!(error instanceof RollgateError)) throw error;
+        const pending = Object.fromEntries(cluster.nodes.map(({ id }) => [id, unknown(messageOf(error))]));
+        return { pending, first: [], obstacles: [], notes: [] };
+      }
+    },
+    primary: {
+      ...base.primary,
+      // Patroni keeps the leader lock during its own restart, and completes the restart without a worker.
+      async restart(cluster, node, options, ctx) {
+        if (!isManaged(cluster)) return base.primary.restart(cluster, node, options, ctx);
+        const { stopMs, startMs, beforeStop } = options;
+        // Check that Patroni responds. A hung Patroni would restart later, when the clients are no longer paused.
+        await client.get(cluster, node, '/cluster', ClusterStatus);
+        await beforeStop();
+        const body = { timeout: Math.ceil(startMs / 1000) };
+        await client.send(cluster, node, 'POST', '/restart', body, stopMs + startMs);
+        await reconnectReplicas(sessions, cluster, node);
+      },
+    },
+  };
+}

@@ -1,0 +1,21 @@
+import type { ClusterSpec, NodeId } from '../../../core/index.js';
+import { queryRow } from '../server/query.js';
+import { isManaged, type Sessions } from '../server/sessions.js';
+import { pendingSettingsSql } from '../upgrade/preflight/pending-restart.js';
+import { limitsSql, type RestartNode } from './limits.js';
+
+/** Patroni passes some settings on the command line, and writes their next values to the main configuration file. */
+const pendingOptionsSql = `
+  SELECT s.name FROM pg_settings s JOIN pg_file_settings f ON lower(f.name) = lower(s.name)
+   WHERE s.source = 'command line' AND f.error IS NOT NULL AND f.sourcefile = current_setting('config_file')`;
+
+const statement = `
+  SELECT NOT pg_is_in_recovery() AS "isPrimary", current_setting('recovery_min_apply_delay') <> '0' AS "isDelayed",
+         ARRAY(${pendingSettingsSql}) || ARRAY(${pendingOptionsSql} AND $1) AS pending, ${limitsSql} AS limits,
+         pg_postmaster_start_time() AS "startedAt", pg_last_xact_replay_timestamp() AS "replayedAt"`;
+
+export const readRestartNode = (sessions: Sessions, cluster: ClusterSpec, id: NodeId): Promise<RestartNode> =>
+  sessions.withClient(cluster, id, async (client) => ({
+    id,
+    ...(await queryRow<Omit<RestartNode, 'id'>>(client, statement, [isManaged(cluster)])),
+  }));
