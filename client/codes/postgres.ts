@@ -10,8 +10,8 @@ export const postgresCodes: Codes = {
   PG_LOG_GONE: {
     means:
       'A replica needs WAL that the primary has already removed, and has no `restore_command` to fetch it from an archive.',
-    help: 'Rebuild the replica with `rollgate grow FILE --rebuild NODE`.',
-    see: 'docs/systems/postgres-growth.md',
+    help: 'Rebuild the replica with `rollgate grow FILE --rebuild NODE`. During a run, rebuild it with `patronictl reinit` or `pg_basebackup`, then retry the step.',
+    see: 'docs/systems/postgres-wal-retention.md',
   },
   PG_GROWTH_SOURCE: {
     means:

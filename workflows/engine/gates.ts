@@ -1,6 +1,6 @@
 import type { Gate, GateVerdict } from '../../core/gates/gate.js';
 import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
-import type { Activities } from '../../core/run/activities.js';
+import type { Activities, GateWait } from '../../core/run/activities.js';
 import { verdictTexts } from '../../core/run/wording.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
@@ -55,7 +55,7 @@ export async function passGates(run: Run, options: GateOptions): Promise<Cluster
     if (wait.view && !options.on) recordView(run, wait.view);
     recordVerdicts(run, wait.verdicts, wait.result !== 'timed-out');
     if (wait.result === 'passed') return wait.view;
-    if (wait.result === 'timed-out') failOnTimeout(run, wait.verdicts, options);
+    if (wait.result === 'timed-out') failOnTimeout(run, wait, options);
     // If a group has lost its primary or a replica has the wrong upstream, abandon the step. The next loop
     // iteration fixes the roles and selects it again. A critical section (`shielded`), such as a switchover,
     // is never abandoned.
@@ -98,13 +98,17 @@ const unmetText = ({ name, verdict, observed, required }: GateVerdict): string =
 
 function failOnTimeout(
   { procedure, settings }: Run,
-  verdicts: readonly GateVerdict[],
+  { verdicts, view }: GateWait,
   { what, timeoutMs = settings.timeouts.gate, node, remedy }: GateOptions,
 ): never {
   const unmet = verdicts.filter((v) => v.verdict !== 'pass');
+  // A blocker on the node, such as missing WAL, explains why it does not catch up.
+  const causes = (view?.obstacles ?? [])
+    .filter((o) => o.node === node && o.acceptAs === undefined && unmet.some((v) => v.name === 'caught-up'))
+    .map((o) => `${o.code}: ${o.message}`);
   failStep(
     'GATE_HELD',
-    `timed out after ${timeoutMs} ms waiting until ${what}: ${unmet.map(unmetText).join('; ')}`,
+    `timed out after ${timeoutMs} ms waiting until ${what}: ${[...unmet.map(unmetText), ...causes].join('; ')}`,
     remedy ?? procedure.gateRemedy ?? 'Fix the problem and retry the step, or roll back or abort the run.',
     node,
   );

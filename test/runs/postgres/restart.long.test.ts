@@ -12,7 +12,6 @@ import { runLog } from '../../machines/upgrade.js';
 const stepsOf = ({ steps }: RunState): string[] => steps.map(({ id }) => id).filter((id) => id.includes('/'));
 
 function expectCompleted(state: RunState): void {
-  console.log(runLog(state), state.plan?.notes, state.writes?.writeGaps[0]); // DEBUG
   expect(outcomeOf(state), runLog(state)).toBe('completed');
   expect(state).toMatchObject({ writes: { lost: 0 }, borrowed: [] });
 }
@@ -78,6 +77,5 @@ it('promotes a replica without loss if only the primary cannot start again', asy
       await handle.abort({ by: 'the test' });
     },
   });
-  console.log(runLog(state), state.followUps, state.writes?.writeGaps[0]); // DEBUG
   expect(state.writes).toMatchObject({ lost: 0 });
 });
