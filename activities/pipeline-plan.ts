@@ -8,6 +8,7 @@ import { valueOf } from '../core/view.js';
 import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
 import { inspectGrowth, observeGrowth } from './growth-plan.js';
+import { inspectMaintenance } from './maintenance/index.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { gatherFacts, inspectHosts, inspectPair, sha256 } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
@@ -88,6 +89,11 @@ async function inspectStage(
     const { storageChange } = stage;
     const storage = await inspectStorageChange(deps, { cluster: members, storageChange }, ctx);
     return { storageChange, seen: { ...storage, storageChange, facts: await gather() } };
+  }
+  if ('maintenance' in stage) {
+    const { maintenance } = stage;
+    const seen = await inspectMaintenance(deps, members, maintenance, ctx);
+    return { maintenance, seen: joining.length > 0 ? { ...seen, facts: await gather() } : seen };
   }
   return { ...stage, seen: await gather(targets) };
 }

@@ -1,17 +1,20 @@
 import { Context } from '@temporalio/activity';
-import { type ControlInput, type EffectContext, messageOf, type Plan, type RunInput } from '../core/index.js';
+import { type ControlInput, type EffectContext, messageOf, type Plan } from '../core/index.js';
+import { planMaintenance } from '../core/kinds/maintenance/plan.js';
 import type { TrainActivities, TrainPorts, TrainRuns } from '../core/ports/train.js';
 import { calendarOf } from '../core/schedule/calendar.js';
 import { runQueries, startWithinMs } from '../core/train/decide/update-progress.js';
 import { decide, type TrainObservation } from '../core/train/decide/next.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
-import { approvalTerms, buildUpgradeSpec } from '../core/train/upgrade.js';
+import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../core/train/upgrade.js';
 import type { ActionOutcome, RunMark, RunObservation, Train, TrainDecision } from '../core/train/state.js';
 import { clipText } from '../core/train/text.js';
 import { type ActivityDependencies, effect, pollInActivity } from './effect.js';
+import { inspectMaintenance } from './maintenance/index.js';
 import { makePlan } from './make-plan.js';
 import { sha256 } from './plan-facts.js';
 import { deliveryOutcome } from '../core/hooks/delivery.js';
+import { trainTarget } from '../core/train/operation.js';
 
 /*
  * The activities of a release train, which upgrades a fleet by starting one run per cluster. `watchTrain`
@@ -34,7 +37,7 @@ const maxConcurrentQueries = 20;
  */
 export interface TrainDeps extends TrainPorts {
   now(): number;
-  plan(input: RunInput): Promise<Plan>;
+  plan(input: TrainRunSpec): Promise<Plan>;
   redact(text: string): string;
   readonly signal: AbortSignal;
   /**
@@ -47,7 +50,10 @@ export interface TrainDeps extends TrainPorts {
 const createTrainDeps = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainDeps => ({
   ...ports,
   now: () => Date.now(),
-  plan: (input) => makePlan(deps, { ...input, runId: ctx.runId }, ctx),
+  plan: async (input) =>
+    'maintenance' in input
+      ? planMaintenance(await inspectMaintenance(deps, input.cluster, input.maintenance, ctx))
+      : makePlan(deps, { ...input, runId: ctx.runId }, ctx),
   redact: (text) => deps.secrets.redact(text),
   signal: ctx.signal,
   token: Context.current().info.currentAttemptScheduledTimestampMs,
@@ -88,10 +94,10 @@ const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDeci
 });
 
 /** Builds the marker that identifies a run as belonging to this train. */
-const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({
-  train,
+const markOf = (trainId: string, spec: ReleaseTrainSpec, attempt: number): RunMark => ({
+  train: spec.name,
   trainId,
-  to,
+  to: trainTarget(spec),
   attempt,
 });
 
@@ -142,10 +148,10 @@ export async function act(
   };
   // `pack` holds the encoded cluster definitions. `isApproved` means that an operator approved the cluster's
   // wave, which also approves a change of its feature level (protocol and storage version).
-  const inputOf = (name: string, isApproved: boolean): RunInput => {
+  const inputOf = (name: string, isApproved: boolean): TrainRunSpec => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);
-    return { cluster, upgrade: buildUpgradeSpec(spec, name, isApproved) };
+    return buildRunSpec(spec, cluster, isApproved);
   };
   switch (action.kind) {
     case 'plan': {

@@ -479,7 +479,14 @@ export function createClientWith(
 
     list: (filter = {}) => listRuns(sessions, filter),
 
-    planTrain: (input) => planTrain(input, { plan, isBusy }),
+    planTrain: (input) =>
+      planTrain(input, {
+        plan: (run) =>
+          'maintenance' in run
+            ? request('planMaintenance', 'plan the maintenance', run)
+            : plan(run.cluster, run.upgrade),
+        isBusy,
+      }),
     startTrain: async (input) => {
       const documents = validateAndPack(input);
       const runId = await startTrain(await sessions.open(), documents);

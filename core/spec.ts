@@ -609,7 +609,7 @@ export const PipelineSpec = z.strictObject({
     .array(Name)
     .min(1)
     .describe(
-      "The names of the RollingUpgrade, VersionSwitch, MajorUpgrade, ClusterGrowth and StorageChange documents to run, in order. Stages apply to the pipeline's cluster, except that stages after a major upgrade apply to its target cluster.",
+      "The names of the RollingUpgrade, VersionSwitch, MajorUpgrade, ClusterGrowth, StorageChange and Maintenance documents to run, in order. Stages apply to the pipeline's cluster, except that stages after a major upgrade apply to its target cluster.",
     ),
   onFailure: z
     .enum(['stay', 'rollback'])

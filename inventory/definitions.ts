@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterSpec } from '../core/index.js';
 import type { Specs } from '../spec/index.js';
+import { runSettingsOf } from '../core/train/operation.js';
 
 /** A trusted value other than a cluster definition. */
 export interface Entry {
@@ -48,9 +49,9 @@ export function definitionsOf({ clusters, ...others }: Specs): Definitions {
     ...Object.values<ReadonlyMap<string, object>>(others).flatMap((kind) =>
       [...kind.values()].flatMap(hooksOf),
     ),
-    ...[...others.trains.values()].flatMap(({ upgrade, halt }) => [
-      ...hooksOf(upgrade),
-      ...entriesOf('metric check', halt.metrics),
+    ...[...others.trains.values()].flatMap((train) => [
+      ...hooksOf(runSettingsOf(train)),
+      ...entriesOf('metric check', train.halt.metrics),
     ]),
     ...[...others.storageChanges.values()].flatMap(({ cluster, to }) =>
       to.directory === undefined ? [] : directoryEntry(cluster, to.directory),

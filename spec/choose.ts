@@ -155,6 +155,7 @@ export function checkPipeline(
     if (specs.migrations.has(stage)) return checkMigration(specs, stage);
     if (specs.switches.has(stage)) return checkSwitch(specs, stage);
     if (specs.upgrades.has(stage)) return checkTarget(specs, stage);
+    if (specs.maintenances.has(stage)) return checkMaintenance(specs, stage);
     return specs.growths.has(stage) ? checkGrowth(specs, stage) : checkStorageChange(specs, stage);
   });
   return { cluster, pipeline: document, stages };

@@ -212,20 +212,25 @@ interface StageDocuments {
   readonly migrations: ReadonlyMap<string, StorageMigrationSpec>;
   readonly growths: ReadonlyMap<string, ClusterGrowthSpec>;
   readonly storageChanges: ReadonlyMap<string, StorageChangeSpec>;
+  readonly maintenances: ReadonlyMap<string, MaintenanceSpec>;
   readonly inPlaceUpgrades: ReadonlyMap<string, unknown>;
 }
 
 /** Checks that each stage names one document for the current cluster. A major upgrade makes its target current. */
 export function stageMistakes(
   { cluster: start, stages }: PipelineSpec,
-  { upgrades, switches, migrations, growths, storageChanges, inPlaceUpgrades }: StageDocuments,
+  { upgrades, switches, migrations, growths, storageChanges, maintenances, inPlaceUpgrades }: StageDocuments,
 ): Mistake[] {
   const upgradeKinds = Object.entries({
     RollingUpgrade: upgrades,
     VersionSwitch: switches,
     MajorUpgrade: migrations,
   });
-  const otherKinds = Object.entries({ ClusterGrowth: growths, StorageChange: storageChanges });
+  const otherKinds = Object.entries({
+    ClusterGrowth: growths,
+    StorageChange: storageChanges,
+    Maintenance: maintenances,
+  });
   const mistakes: Mistake[] = [];
   let cluster = start;
   for (const [i, name] of stages.entries()) {
@@ -236,7 +241,12 @@ export function stageMistakes(
     const matches = kinds.filter(([, documents]) => documents.has(name)).map(([kind]) => kind);
     const migration = migrations.get(name);
     const upgrade = upgrades.get(name);
-    const inPlace = upgrade ?? switches.get(name) ?? growths.get(name) ?? storageChanges.get(name);
+    const inPlace =
+      upgrade ??
+      switches.get(name) ??
+      growths.get(name) ??
+      storageChanges.get(name) ??
+      maintenances.get(name);
     if (matches.length > 1) {
       report(
         `stage name "${name}" is ambiguous: it matches a ${matches.join(' and a ')}`,

@@ -143,7 +143,7 @@ const runSchemas = {
   ),
   ReleaseTrain: documentSchema(
     'ReleaseTrain',
-    'Upgrades many clusters to the same version in waves, with a separate rolling upgrade for each cluster.',
+    'Upgrades or maintains many clusters in waves, with a separate run for each cluster.',
     ReleaseTrainSpec.omit({ name: true }),
   ),
 } as const satisfies Record<Exclude<Kind, 'Cluster'>, ZodType>;

@@ -1,6 +1,7 @@
-import type { ClusterSpec, ReleaseTrainSpec } from '../core/index.js';
+import { isDeepStrictEqual } from 'node:util';
+import { type ClusterSpec, ReleaseTrainSpec } from '../core/index.js';
 import { opennessAt } from '../core/schedule/openings.js';
-import { type FleetProblem, fleetProblems } from '../core/train/fleet.js';
+import { type FleetProblem, fleetProblems, isSelected } from '../core/train/fleet.js';
 import type { TrainDocuments } from '../core/train/state.js';
 import { shortList } from '../core/train/text.js';
 import { packTrain } from '../temporal/train-payload.js';
@@ -25,10 +26,38 @@ export interface TrainSpecs {
  * train and its clusters, maintenance windows that never overlap, or a state that is too large for Temporal.
  */
 export function trainProblems({ train, clusters }: TrainSpecs): FleetProblem[] {
-  const problems = fleetProblems(train, clusters);
+  const problems = [...operationProblems({ train, clusters }), ...fleetProblems(train, clusters)];
   if (problems.length > 0) return problems;
   const documents = packTrain(train, clusters);
   return [...windowProblems(documents), ...sizeProblems(documents)];
+}
+
+function* operationProblems({ train, clusters }: TrainSpecs): Iterable<FleetProblem> {
+  const { to, upgrade, maintenance } = train;
+  if ((to === undefined) === (maintenance === undefined))
+    yield {
+      path: ['to'],
+      message: 'a release train requires exactly one of "to" and "maintenance"',
+      remedy: 'Set spec.to to upgrade the clusters, or spec.maintenance to restart them or run a task.',
+    };
+  else if (maintenance && !isDeepStrictEqual(upgrade, ReleaseTrainSpec.shape.upgrade.parse({})))
+    yield {
+      path: ['upgrade'],
+      message: '"upgrade" does not apply to a release train that has "maintenance"',
+      remedy: 'Move these settings to spec.maintenance.',
+    };
+  const task = maintenance?.task;
+  if (task === undefined) return;
+  const names = clusters
+    .filter((c) => isSelected(train, c) && !Object.hasOwn(c.tasks ?? {}, task))
+    .map((c) => c.name);
+  if (names.length > 0)
+    yield {
+      path: ['maintenance', 'task'],
+      message: `task "${task}" is not defined for ${shortList(names)}`,
+      remedy:
+        'Define the task under spec.tasks in each Cluster document, or exclude clusters with spec.only.',
+    };
 }
 
 function windowProblems({ spec, fleet }: TrainDocuments): FleetProblem[] {

@@ -7,6 +7,7 @@ import type { ReleaseTrainSpec } from '../core/train/spec.js';
 import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../core/train/state.js';
 import type { WorkflowStart } from '../core/api/launch.js';
 import { counted } from '../core/format.js';
+import { describeGoal, trainTarget } from '../core/train/operation.js';
 
 /** Brotli qualities 10 and 11 take seconds for a thousand documents. */
 const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
@@ -27,13 +28,14 @@ export const unpack = (pack: string): readonly ClusterSpec[] =>
 
 export function trainStartOf(documents: TrainDocuments): WorkflowStart {
   requireUnsignedStarts(documents.packs.flatMap(unpack));
-  const { name, to } = documents.spec;
+  const { name } = documents.spec;
+  const to = trainTarget(documents.spec);
   const { system, clusters } = documents.fleet;
   return {
     type: trainWorkflowType,
     input: documents,
     workflowId: trainIdOf(name),
-    staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
+    staticSummary: `Release train ${name}: ${describeGoal(documents.spec, counted(clusters.length, `${system} cluster`))}`,
     // `rollgate train list` reads the memo, so it needs no worker.
     memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
     attributes: {},

@@ -20,6 +20,7 @@ import { type Run, createRun } from './engine/run.js';
 import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
+import { maintenanceStage } from './maintenance/maintenance.js';
 import { migrationStage } from './major-upgrade/major-upgrade.js';
 import { storageStage } from './storage-change/storage-change.js';
 import { switchStage } from './version-switch/version-switch.js';
@@ -124,6 +125,7 @@ const kinds: { readonly [K in StageRunState['kind']]: Stage<Extract<StageRunStat
   StorageMigration: migrationStage,
   ClusterGrowth: growthStage,
   StorageChange: storageStage,
+  Maintenance: maintenanceStage,
 };
 
 const stageKind = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) as StageRunState['kind'];

@@ -7,7 +7,7 @@ import { gatherFacts } from '../plan-facts.js';
 import { systemForPlan } from '../required-ports.js';
 import { inspectTask } from './task-plan.js';
 
-async function inspectMaintenance(
+export async function inspectMaintenance(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   maintenance: MaintenanceSpec,

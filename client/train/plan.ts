@@ -1,13 +1,15 @@
-import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } from '../../core/index.js';
+import { type Plan, RollgateError } from '../../core/index.js';
+import { kindOfSpec } from '../../core/kinds/registry.js';
 import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/draft.js';
 import { needsSignedStart, unsignedStartRefusal } from '../../core/train/signed-start.js';
 import type { TrainCluster } from '../../core/train/state.js';
-import { approvalTerms, buildUpgradeSpec } from '../../core/train/upgrade.js';
+import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../temporal/errors.js';
 import type { TrainSpecs } from '../../spec/train-problems.js';
 import { validateAndPack } from './start.js';
+import { runSettingsOf, trainTarget } from '../../core/train/operation.js';
 
 /*
  * Plans a release train, which upgrades many clusters in waves. The client requests a plan for each cluster,
@@ -65,8 +67,10 @@ export interface TrainPlan {
   readonly train: string;
   /** The database or service, such as `postgres`. */
   readonly system: string;
-  /** The target version. */
+  /** The target version, or a short description of the maintenance. */
   readonly to: string;
+  /** The restart or task, if the train maintains its clusters instead of upgrading them. */
+  readonly maintenance?: { readonly task?: string; readonly ifPending: boolean };
   /** The time zone used to display the schedule. */
   readonly timezone: string;
   /** The deadline from the ReleaseTrain document, if any. */
@@ -94,7 +98,7 @@ export interface TrainPlan {
 
 interface Planner {
   isBusy(cluster: string): Promise<boolean>;
-  plan(cluster: ClusterSpec, upgrade: RollingUpgradeSpec): Promise<Plan>;
+  plan(run: TrainRunSpec): Promise<Plan>;
 }
 
 /** Concurrency is limited because each plan connects to every node and host of its cluster. */
@@ -109,10 +113,10 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   const verdicts = new Map<string, Verdict>();
   const planQueued = async (): Promise<void> => {
     for (let cluster = queue.shift(); cluster; cluster = queue.shift()) {
-      // Plan the upgrade that the train would start. Approving a wave also approves any change of the
+      // Plan the run that the train would start. Approving a wave also approves any change of the
       // cluster-wide feature level, so that step then needs no separate approval.
-      const upgrade = buildUpgradeSpec(spec, cluster.name, waveOf.get(cluster.name)?.approval === true);
-      verdicts.set(cluster.name, await planCluster(planner, cluster, upgrade));
+      const run = buildRunSpec(spec, cluster, waveOf.get(cluster.name)?.approval === true);
+      verdicts.set(cluster.name, await planCluster(planner, run));
     }
   };
   // Only errors that affect all clusters are thrown. Empty the queue so that the other loops stop too.
@@ -124,7 +128,7 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   // cluster.
   const simulate = (durationMs: (cluster: TrainCluster) => number) =>
     forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : durationMs(c)));
-  const earliest = simulate((c) => c.nodes * spec.upgrade.soak);
+  const earliest = simulate((c) => c.nodes * runSettingsOf(spec).soak);
   const likely = simulate((c) => estimateRunMs(spec, c));
   const deadline = deadlineOf(documents);
   const clusters = fleet.clusters.map(({ name, wave }): PlannedCluster => {
@@ -143,7 +147,8 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
     kind: isRefused ? 'refused' : clusters.every((c) => c.verdict === 'done') ? 'done' : 'possible',
     train: spec.name,
     system: fleet.system,
-    to: spec.to,
+    to: trainTarget(spec),
+    maintenance: spec.maintenance && { task: spec.maintenance.task, ifPending: spec.maintenance.ifPending },
     timezone: zoneOf(documents),
     deadline: spec.deadline,
     waves: spec.waves.map(({ name, atOnce, apart, approval, soak }) => ({
@@ -166,10 +171,11 @@ const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], appr
 
 const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsignedStartRefusal] };
 
-/** Rewrites a remedy for a train, which acknowledges risks in `upgrade.accept` instead of with `--accept`. */
-function trainRemedy(remedy: string): string {
+/** Rewrites a remedy for a train, which acknowledges risks in its document instead of with `--accept`. */
+function trainRemedy(remedy: string, run: TrainRunSpec): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
-  const setting = (name: string): string => `\`upgrade: { accept: [${name}] }\` in the ReleaseTrain spec`;
+  const setting = (name: string): string =>
+    `\`${kindOfSpec(run).document}: { accept: [${name}] }\` in the ReleaseTrain spec`;
   // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that
   // sentence first, and then any other mention of the flag.
   const adapted =
@@ -187,22 +193,23 @@ function trainRemedy(remedy: string): string {
  * Plans one cluster. An error that is specific to the cluster becomes a `refused` verdict, so that the other
  * clusters are still planned.
  */
-async function planCluster(
-  planner: Planner,
-  cluster: ClusterSpec,
-  upgrade: RollingUpgradeSpec,
-): Promise<Verdict> {
+async function planCluster(planner: Planner, run: TrainRunSpec): Promise<Verdict> {
+  const { cluster } = run;
   // A worker rejects a cluster whose policy differs from its inventory, so the given policy is reliable.
   if (needsSignedStart(cluster)) return unsignedStart;
   if (await planner.isBusy(cluster.name)) return busy;
   try {
-    const plan = await planner.plan(cluster, upgrade);
+    const plan = await planner.plan(run);
     const { kind, refusals, steps } = plan;
     return {
       verdict: kind,
       // This supplies `from` and `risks`.
       ...approvalTerms(plan),
-      refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: trainRemedy(remedy) })),
+      refusals: refusals.map(({ code, message, remedy }) => ({
+        code,
+        message,
+        remedy: trainRemedy(remedy, run),
+      })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };
   } catch (error) {

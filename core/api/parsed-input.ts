@@ -102,6 +102,11 @@ const stages = {
     feedFor: number,
     acceptance: flag,
   }),
+  Maintenance: run('Maintenance', {
+    task: optional(text),
+    nodes: optional(list(text)),
+    ...all(flag, 'ifPending', 'switchBack'),
+  }),
 };
 
 const formationFields = { ...all(text, 'seed', 'version'), ...all(list(text), 'expand', 'remove') };
@@ -114,11 +119,6 @@ const inputs = {
     cutover: object({ approval: flag, maxWritePause: number }),
     approveFinalize: flag,
   }),
-  Maintenance: run('Maintenance', {
-    task: optional(text),
-    nodes: optional(list(text)),
-    ...all(flag, 'ifPending', 'switchBack'),
-  }),
   NodeDrain: run('NodeDrain', { node: text }),
   Pipeline: object({
     cluster,
@@ -129,7 +129,9 @@ const inputs = {
   ReleaseTrain: object({
     spec: object({
       ...sharedFields,
-      ...all(text, 'name', 'to'),
+      name: text,
+      to: optional(text),
+      maintenance: optional(object(runFields)),
       waves: list(
         object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }),
         1,

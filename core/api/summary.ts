@@ -11,6 +11,7 @@ import {
   phaseOf,
 } from '../run/status.js';
 import { statusOf, storedProgress, type Train, type TrainEnding } from '../train/state.js';
+import { trainTarget } from '../train/operation.js';
 
 /**
  * The result of a run, and the response to its `summary` query. Later releases can add fields, but do not remove or
@@ -135,7 +136,7 @@ function summarizeTrain(train: Train, workflowId: string): TrainSummary {
     apiVersion: 'rollgate/v1',
     kind: 'TrainSummary',
     train: train.spec.name,
-    target: train.spec.to,
+    target: trainTarget(train.spec),
     workflowId,
     runId: train.id,
     outcome: status === 'completed' || status === 'incomplete' || status === 'aborted' ? status : 'running',

@@ -129,7 +129,7 @@ function earlierStagesText(state: RunState, pipeline: PipelineState): string {
   }
   return pipeline.onFailure === 'stay'
     ? `. Earlier stages (${done.join(', ')}) are not rolled back because the pipeline sets onFailure: stay.`
-    : `. Earlier stages (${done.join(', ')}) made no changes that need to be rolled back.`;
+    : `. Earlier stages (${done.join(', ')}) made no changes that a rollback undoes.`;
 }
 
 /**

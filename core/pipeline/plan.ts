@@ -1,4 +1,5 @@
 import { type GrowthPlanInput, planGrowth } from '../kinds/cluster-growth/plan.js';
+import { type MaintenancePlanInput, planMaintenance } from '../kinds/maintenance/plan.js';
 import { planMigration } from '../kinds/major-upgrade/plan.js';
 import { planRollingUpgrade } from '../kinds/rolling-upgrade/plan.js';
 import { planStorageChange, type StoragePlanInput } from '../kinds/storage-change/plan.js';
@@ -10,6 +11,7 @@ import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { StageRunState } from '../run/state.js';
 import type {
   ClusterGrowthSpec,
+  MaintenanceSpec,
   RollingUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
@@ -20,8 +22,10 @@ import {
   projectCluster,
   projectGrowth,
   type Projection,
+  projectMaintenance,
   projectPair,
   projectStorage,
+  withRestarts,
 } from './projection.js';
 import { describeStageRollback, pointOfNoReturnIn } from './reversibility.js';
 
@@ -31,6 +35,7 @@ export type ObservedStage =
   | { readonly versionSwitch: VersionSwitchSpec; readonly seen: PlanFacts }
   | { readonly growth: ClusterGrowthSpec; readonly seen: GrowthPlanInput }
   | { readonly storageChange: StorageChangeSpec; readonly seen: StoragePlanInput }
+  | { readonly maintenance: MaintenanceSpec; readonly seen: MaintenancePlanInput }
   | { readonly migration: StorageMigrationSpec; readonly seen: PairFacts };
 
 /**
@@ -90,6 +95,10 @@ function planStage(
     ];
     const cures = [...(before.cures ?? []), ...(seen.prospect?.cures ?? [])];
     return { name: storageChange.name, kind: 'StorageChange', plan, after: { ...before, storages, cures } };
+  }
+  if ('maintenance' in stage) {
+    const plan = planMaintenance(projectMaintenance(before, stage.seen));
+    return { name: stage.maintenance.name, kind: 'Maintenance', plan, after: withRestarts(before, plan) };
   }
   const facts = projectCluster(before, stage.seen);
   if ('versionSwitch' in stage) {

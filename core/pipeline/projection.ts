@@ -1,9 +1,11 @@
 import type { GrowthPlanInput } from '../kinds/cluster-growth/plan.js';
+import type { MaintenancePlanInput } from '../kinds/maintenance/plan.js';
 import type { MigrationPlanInput } from '../kinds/major-upgrade/plan.js';
 import { describeStorage } from '../kinds/storage-change/kind.js';
 import type { StoragePlanInput } from '../kinds/storage-change/plan.js';
 import { changingNodes } from '../kinds/storage-change/run.js';
 import type { PlanFacts } from '../plan/input.js';
+import type { Plan } from '../plan/plan.js';
 import { versionOfPrimary } from '../plan/same-software.js';
 import { setsLevelByCommand } from '../plan/supported-levels.js';
 import { compareVersions, series } from '../plan/version-path.js';
@@ -36,19 +38,34 @@ export interface Projection {
   readonly level?: string;
   /** The nodes that are added or rebuilt. */
   readonly joined?: readonly NodeId[];
+  /** The nodes that a maintenance restarts, and that thereby apply their pending settings. */
+  readonly restarted?: readonly NodeId[];
   /** The codes of the blockers that are resolved. */
   readonly cures?: readonly string[];
   /** The storage changes, oldest first. */
   readonly storages?: readonly ChangingNode[];
 }
 
+/** Records the nodes that a stage's plan restarts. */
+export function withRestarts(projection: Projection, { steps }: Plan): Projection {
+  const nodes = steps.flatMap(({ action }) =>
+    action.kind === 'restart' || action.kind === 'restart-primary' ? action.node : [],
+  );
+  return { ...projection, restarted: [...(projection.restarted ?? []), ...nodes] };
+}
+
 export const projectCluster = (projection: Projection, facts: PlanFacts): PlanFacts =>
   projectVersion(projection, projectMembers(projection, facts));
 
 /** Adds the joined nodes, and drops the blockers that the earlier stages resolve. */
-function projectMembers({ joined = [], cures = [] }: Projection, facts: PlanFacts): PlanFacts {
+function projectMembers(
+  { joined = [], cures = [], restarted = [] }: Projection,
+  facts: PlanFacts,
+): PlanFacts {
   const { view, cluster } = facts;
-  const remains = ({ code, node = '' }: Obstacle): boolean => !cures.includes(code) && !joined.includes(node);
+  // A blocker about differing settings can name either node, so any restart may resolve it.
+  const remains = ({ code, node = '', resolvedByRestart }: Obstacle): boolean =>
+    !cures.includes(code) && !joined.includes(node) && !(resolvedByRestart && restarted.length > 0);
   const becomesSynchronous = view.obstacles.some(
     (o) => o.acceptAs === 'asynchronous-replication' && cures.includes(o.code),
   );
@@ -119,6 +136,21 @@ export function projectGrowth(
       ...facts,
       installed: { ...facts.installed, ...Object.fromEntries(unchanged) },
       notes: [...(facts.notes ?? []), ...(projection.storages ? [note] : [])],
+    },
+  };
+}
+
+export function projectMaintenance(projection: Projection, seen: MaintenancePlanInput): MaintenancePlanInput {
+  const restarted = [...(projection.restarted ?? []), ...(projection.joined ?? [])];
+  const { restarts } = seen;
+  return {
+    ...seen,
+    facts: projectCluster(projection, seen.facts),
+    restarts: restarts && {
+      ...restarts,
+      pending: { ...restarts.pending, ...Object.fromEntries(restarted.map((id) => [id, known([])])) },
+      first: restarts.first.filter((id) => !restarted.includes(id)),
+      obstacles: restarts.obstacles.filter(({ node = '' }) => !restarted.includes(node)),
     },
   };
 }

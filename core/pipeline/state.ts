@@ -22,7 +22,12 @@ export interface PipelineState {
   stages: {
     readonly name: string;
     readonly kind:
-      'RollingUpgrade' | 'VersionSwitch' | 'StorageMigration' | 'ClusterGrowth' | 'StorageChange';
+      | 'RollingUpgrade'
+      | 'VersionSwitch'
+      | 'StorageMigration'
+      | 'ClusterGrowth'
+      | 'StorageChange'
+      | 'Maintenance';
     /** The target version, feature level or cluster, or a short description of the change. */
     readonly to: string;
     /** The ID used to name the stage's temporary objects and probe journals. */

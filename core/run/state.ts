@@ -501,7 +501,12 @@ export type RunState =
 
 /** The state of a run that a pipeline can have as a stage. */
 export type StageRunState =
-  UpgradeRunState | SwitchRunState | MigrationRunState | GrowthRunState | StorageRunState;
+  | UpgradeRunState
+  | SwitchRunState
+  | MigrationRunState
+  | GrowthRunState
+  | StorageRunState
+  | MaintenanceRunState;
 
 /** The state of a stage that can be rolled back after it has completed. */
 export type UndoableRunState = UpgradeRunState | SwitchRunState | GrowthRunState;

@@ -12,6 +12,7 @@ import {
 } from './state.js';
 import { counted } from '../format.js';
 import { clipText, clusterStatusLabels, shortList } from './text.js';
+import { trainTarget, wordsOf } from './operation.js';
 
 /*
  * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
@@ -94,7 +95,7 @@ function whyClusterRequestRejected(
       ? undefined
       : `cannot retry cluster ${cluster} because it has not failed (status: ${clusterStatusLabels[status]})`;
   if (isFinished(status))
-    return `cluster ${cluster} is already ${status === 'skipped' ? 'skipped' : 'on the target version'}`;
+    return `cluster ${cluster} is already ${status === 'skipped' ? 'skipped' : 'up to date'}`;
   return reason.trim() === '' ? `skipping cluster ${cluster} requires --reason` : undefined;
 }
 
@@ -105,15 +106,15 @@ function whyClusterRequestRejected(
 function whyUpdateRejected(train: Train, { spec, fleet }: TrainDocuments): string | undefined {
   const current = train.spec;
   if (spec.name !== current.name) return `the document defines train ${spec.name}, not ${current.name}`;
-  if (spec.to !== current.to || fleet.system !== train.fleet.system)
-    return `cannot change the train's target from ${train.fleet.system} ${current.to} to ${fleet.system} ${spec.to}; abort this train and start a new train`;
+  if (trainTarget(spec) !== trainTarget(current) || fleet.system !== train.fleet.system)
+    return `cannot change the train's target from ${train.fleet.system} ${trainTarget(current)} to ${fleet.system} ${trainTarget(spec)}; abort this train and start a new train`;
   const startedClusters = train.fleet.clusters.filter(
     (c) => storedProgress(train, c.name).status !== 'pending',
   );
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, c.wave]));
   const moved = startedClusters.filter((c) => waveOf.get(c.name) !== c.wave).map((c) => c.name);
   if (moved.length > 0)
-    return `cannot remove a cluster or move it to another wave if its upgrade has already started (${shortList(moved)}); to exclude a cluster, use rollgate train skip`;
+    return `cannot remove a cluster or move it to another wave if its run has already started (${shortList(moved)}); to exclude a cluster, use rollgate train skip`;
   const lastStarted = current.waves.findLastIndex(
     ({ name }) => getOwn(train.progress.waves, name) !== undefined,
   );
@@ -158,7 +159,7 @@ export function applyTrainControl(
       const { clusters = [], wave = '' } = progress.approval ?? {};
       // Store the hash of each plan summary (`terms`), so that a changed plan needs a new approval.
       for (const name of clusters) requested.approved[name] = storedProgress(train, name).terms?.hash ?? '';
-      return `approved the upgrade of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
+      return `approved the ${wordsOf(train.spec).noun} of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
     }
     case 'skip':
       requested.skipped[cluster] = { ...origin, reason: clipText(origin.reason, 120) };

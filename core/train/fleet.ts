@@ -4,6 +4,7 @@ import { resolveConcurrency } from './concurrency.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
 import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from './state.js';
 import { shortList } from './text.js';
+import { runSettingsOf, wordsOf } from './operation.js';
 
 /*
  * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact
@@ -91,7 +92,7 @@ export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly Cluste
   if (systems.length > 1)
     add(
       ['only'],
-      `a train can upgrade only one system, but the clusters run ${systems.join(' and ')}`,
+      `a train can include only one system, but the clusters run ${systems.join(' and ')}`,
       `Select one system, for example with only: { system: ${systems[0] ?? ''} }`,
     );
   const unmatched = chosen.filter((c) => !spec.waves.some((wave) => matchesWave(c, wave))).map((c) => c.name);
@@ -106,11 +107,11 @@ export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly Cluste
   for (const [i, name] of metrics.entries())
     if (metrics.indexOf(name) < i)
       add(['halt', 'metrics', i, 'name'], `duplicate metric name ${name}`, 'Give each metric a unique name.');
-  if (spec.halt.writeGap !== undefined && !spec.upgrade.probe.enabled)
+  if (spec.halt.writeGap !== undefined && !runSettingsOf(spec).probe.enabled)
     add(
       ['halt', 'writeGap'],
       'halt.writeGap requires the write probe, which is disabled',
-      'Set upgrade.probe.enabled to true, or remove halt.writeGap.',
+      `Set ${wordsOf(spec).noun}.probe.enabled to true, or remove halt.writeGap.`,
     );
   return problems;
 }

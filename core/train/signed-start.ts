@@ -8,8 +8,7 @@ export const unsignedStartRefusal = {
   code: 'POLICY_VIOLATED',
   message:
     'policy.preventSelfApproval requires a signed start, but a release train cannot sign its runs, even with --signing-key',
-  remedy:
-    'Remove the cluster from the train, and upgrade it separately with "rollgate upgrade" and --signing-key.',
+  remedy: 'Remove the cluster from the train, and start its run separately with --signing-key.',
 } as const;
 
 /** @throws `POLICY_VIOLATED` if a train could never start the run of one of its clusters. */

@@ -4,6 +4,7 @@ import {
   calendarFields,
   Duration,
   Labels,
+  MaintenanceSpec,
   Name,
   RollingUpgradeSpec,
   VersionText,
@@ -11,7 +12,7 @@ import {
 } from '../spec.js';
 import { maxConcurrentRuns, parseConcurrency } from './concurrency.js';
 
-/* The schema of the `ReleaseTrain` document, which describes an upgrade of many clusters in waves. */
+/* The schema of the `ReleaseTrain` document, which describes an upgrade or maintenance of many clusters in waves. */
 
 const Percentage = z.string().regex(/^([1-9]\d?|100)%$/, 'an integer, or a whole percentage from 1% to 100%');
 
@@ -81,7 +82,14 @@ const RunSettings = RollingUpgradeSpec.omit({
  */
 export const ReleaseTrainSpec = z.strictObject({
   name: Name,
-  to: VersionText.describe('The target version for all clusters, such as "17.10".'),
+  to: VersionText.optional().describe(
+    'The target version for all clusters, such as "17.10". Required unless `maintenance` is set.',
+  ),
+  maintenance: MaintenanceSpec.omit({ name: true, cluster: true, nodes: true, windows: true, freezes: true })
+    .optional()
+    .describe(
+      'Maintenance settings that apply to every cluster. If set, the release train restarts the nodes or runs a task instead of upgrading.',
+    ),
   only: z
     .strictObject({
       system: z

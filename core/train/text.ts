@@ -7,7 +7,7 @@ export const clusterStatusLabels = {
   pending: 'not started',
   starting: 'starting',
   running: 'in progress',
-  done: 'upgraded',
+  done: 'completed',
   already: 'already up to date',
   failed: 'failed',
   refused: 'plan refused',

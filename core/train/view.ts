@@ -11,6 +11,7 @@ import type {
 } from './state.js';
 import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionReason } from './state.js';
 import { clipText, clusterStatusLabels, shortList } from './text.js';
+import { describeGoal, describeVersions, trainTarget, wordsOf } from './operation.js';
 
 /*
  * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the
@@ -56,11 +57,11 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
   const clusters = clustersOf(train);
   const head = [
     line(
-      `Release train ${spec.name}: upgrade ${counted(clusters.length, `${fleet.system} cluster`)} to ${spec.to}`,
+      `Release train ${spec.name}: ${describeGoal(spec, counted(clusters.length, `${fleet.system} cluster`))}`,
       'title',
     ),
     line(
-      `${headline(train)} · ${clusters.filter(isOnTarget).length} of ${counted(clusters.length, 'cluster')} on ${spec.to}`,
+      `${headline(train)} · ${clusters.filter(isOnTarget).length} of ${counted(clusters.length, 'cluster')} ${wordsOf(spec).reached}`,
       tones[progress.status],
     ),
   ];
@@ -150,14 +151,14 @@ export function viewOfApproval(
   train: Train,
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
 ): ViewBlock[] {
-  const { name, to, waves } = train.spec;
+  const { name, maintenance, waves } = train.spec;
   const settings = waves
     .filter((w) => w.name === wave)
     .map((w) => describeWaveSettings({ ...w, approval: false }));
-  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...settings].join(', ')}`;
+  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...(maintenance ? [trainTarget(train.spec)] : []), ...settings].join(', ')}`;
   const rows = clusters.map((cluster) => {
     const { from = '?', risks = ['none'] } = storedProgress(train, cluster).terms ?? {};
-    return { cells: [cluster, `${from} → ${to}`, risks.join(', ')], tone: 'plain' as const };
+    return { cells: [cluster, describeVersions(train.spec, from), risks.join(', ')], tone: 'plain' as const };
   });
   return [
     { kind: 'lines', lines: [line(title, 'title'), line(`Plan hash: ${hash}`, 'quiet')] },
@@ -221,7 +222,7 @@ export function summarizeTrain(train: Train): string {
   const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
   const waveText = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
   const [subject] = waits.flatMap(({ kind }) => waitSubjects[kind] ?? []);
-  return `${capitalized(status)}${waveText}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${subject === undefined ? '' : ` (waiting for ${subject})`}`;
+  return `${capitalized(status)}${waveText}, ${done} of ${counted(clusters.length, 'cluster')} ${wordsOf(train.spec).done}${subject === undefined ? '' : ` (waiting for ${subject})`}`;
 }
 
 const waitLabels: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
@@ -315,7 +316,7 @@ export function waveState(
 }
 
 /** Returns the status line of one cluster. */
-export function clusterStatusLine({ wanted }: Train, cluster: ShownCluster): ViewLine {
+export function clusterStatusLine({ spec, wanted }: Train, cluster: ShownCluster): ViewLine {
   const { name, status, why = '', waits, gapMs, lost, busySince } = cluster;
   switch (status) {
     case 'pending':
@@ -328,10 +329,10 @@ export function clusterStatusLine({ wanted }: Train, cluster: ShownCluster): Vie
     case 'running':
       return waits
         ? line(waits.why, waits.phase === 'blocked' ? 'bad' : 'attention')
-        : line('upgrading', 'busy');
+        : line(wordsOf(spec).doing, 'busy');
     case 'done':
       return line(
-        `upgraded${lost === undefined ? '' : `, ${counted(lost, 'write')} lost`}${gapMs === undefined ? '' : `, longest write gap ${gapMs} ms`}`,
+        `${wordsOf(spec).done}${lost === undefined ? '' : `, ${counted(lost, 'write')} lost`}${gapMs === undefined ? '' : `, longest write gap ${gapMs} ms`}`,
         'good',
       );
     case 'already':
@@ -361,7 +362,7 @@ function probeLines(train: Train): ViewLine[] {
   const writes = sumProbeResults(train);
   if (!writes) return [];
   const { runs, acknowledged, lost, gapMs, gapOf } = writes;
-  const text = `Probe writes during ${counted(runs, 'upgrade')}: ${acknowledged} acknowledged, ${lost} lost; longest write gap ${gapMs} ms (${gapOf})`;
+  const text = `Probe writes during ${counted(runs, train.spec.maintenance ? 'run' : 'upgrade')}: ${acknowledged} acknowledged, ${lost} lost; longest write gap ${gapMs} ms (${gapOf})`;
   return [line(text, lost > 0 ? 'bad' : 'plain')];
 }
 

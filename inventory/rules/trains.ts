@@ -1,34 +1,31 @@
-import { messageOf } from '../../core/index.js';
+import { type ClusterSpec, documentOf, messageOf } from '../../core/index.js';
 import type { TrainActivities, TrainPorts } from '../../core/ports/train.js';
 import type { TrainDocuments } from '../../core/train/state.js';
-import { buildUpgradeSpec } from '../../core/train/upgrade.js';
+import { buildRunSpec } from '../../core/train/upgrade.js';
 import { unpack } from '../../temporal/train-payload.js';
 import { asJson, hasEntry } from '../definitions.js';
 import type { ReadInventory } from '../directory.js';
 import { unexpectedInput, unknownEntry } from '../rejections.js';
 import { document } from './documents.js';
 import { entry, listOf, type Rule, type Scope } from './rule.js';
+import { wordsOf } from '../../core/train/operation.js';
 
 /*
  * A release train runs for weeks and pins nothing. Each definition is compared with the current inventory when the
  * train uses it, so an outdated cluster does not prevent the train from pausing its runs or ending.
  */
 
-async function admitUpgrade(
-  spec: TrainDocuments['spec'],
-  name: string,
-  cluster: unknown,
-  scope: Scope,
-): Promise<void> {
+async function admitRun(spec: TrainDocuments['spec'], cluster: unknown, scope: Scope): Promise<void> {
   await scope.admitCluster(cluster, 'pack', 'plan');
-  await document(asJson(buildUpgradeSpec(spec, name, false)), 'spec.upgrade', scope);
+  const run = buildRunSpec(spec, cluster as ClusterSpec, false);
+  await document(asJson(documentOf(run)), `spec.${wordsOf(spec).noun}`, scope);
 }
 
 /** Checks all documents of a train that is about to start. */
 export async function admitTrain({ spec, packs }: TrainDocuments, scope: Scope): Promise<void> {
   await listOf(entry('metric check'))(spec.halt.metrics, 'spec.halt.metrics', scope);
   await listOf(entry('notification target'))(spec.notify, 'spec.notify', scope);
-  for (const cluster of packs.flatMap(unpack)) await admitUpgrade(spec, cluster.name, cluster, scope);
+  for (const cluster of packs.flatMap(unpack)) await admitRun(spec, cluster, scope);
 }
 
 /** Checks the parts of an `actForTrain` input that its action uses. */
@@ -37,9 +34,8 @@ export const trainAction: Rule = (input, path, scope) => {
   switch (action.kind) {
     case 'plan':
     case 'start':
-      return admitUpgrade(
+      return admitRun(
         spec,
-        action.cluster,
         unpack(pack).find(({ name }) => name === action.cluster),
         scope,
       );

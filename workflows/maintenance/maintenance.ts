@@ -21,6 +21,7 @@ import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, attemptPrepare, ensurePlan, initialProgress, needsPrepare } from '../engine/prepare.js';
 import { setNodeStatus, startRollback } from '../engine/record.js';
 import { createRun, newState, type Procedure } from '../engine/run.js';
+import type { Stage } from '../engine/stage.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import {
   nodesOutOfService,
@@ -193,3 +194,5 @@ const procedure: Procedure<MaintenanceRunState> = {
   whyReconcileFirst,
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };
+
+export const maintenanceStage: Stage<MaintenanceRunState> = { procedure, initialState, run: runMaintenance };

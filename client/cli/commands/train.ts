@@ -14,6 +14,7 @@ import { byOption, fileOption, type FollowOptions, parseCount, timeoutOption } f
 import { exitCodes } from '../print-error.js';
 import { renderView } from '../run-frame.js';
 import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
+import { trainTarget } from '../../../core/train/operation.js';
 
 /*
  * Implements `rollgate train`, which monitors and controls release trains. A release train upgrades many
@@ -23,7 +24,7 @@ import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
 
 export function trainCommand(cli: Cli): Command {
   const train = new Command('train').description(
-    'Monitor and control a release train (fleet upgrade).\n\nA release train upgrades many clusters in waves. To plan or start a train, pass its files to "rollgate plan" or "rollgate start".',
+    'Monitor and control a release train (fleet upgrade or maintenance).\n\nA release train upgrades or maintains many clusters in waves. To plan or start a train, pass its files to "rollgate plan" or "rollgate start".',
   );
   const queries = [statusCommand(cli), watchCommand(cli), listCommand(cli), reportCommand(cli)];
   const controls = [
@@ -44,7 +45,7 @@ const descriptions = {
   resume:
     'Resume a paused or halted release train.\n\nRuns that an operator paused with "rollgate pause" remain paused.',
   retry:
-    'Retry the upgrade of one cluster.\n\nThe release train starts a new run for a cluster that failed, was skipped, or did not pass its preflight checks.',
+    'Retry the run of one cluster.\n\nThe release train starts a new run for a cluster that failed, was skipped, or did not pass its preflight checks.',
   skip: 'Skip a cluster.\n\nThe release train continues with the other clusters and finishes with the status "incomplete".',
   abort: 'Stop a release train.\n\nNo new runs start. The train stops after the runs in progress finish.',
 };
@@ -186,7 +187,7 @@ const updateCommand = (cli: Cli): Command =>
       .option('--train <name>', 'Select a ReleaseTrain document by name')
       .option(
         '--ignore-finished',
-        'Exit with code 0 if the train has finished or was aborted, and its target version is unchanged',
+        'Exit with code 0 if the train has finished or was aborted, and its target is unchanged',
       ),
   ).action(
     cli.action(async (invocation, options: UpdateOptions) => {
@@ -199,7 +200,7 @@ const updateCommand = (cli: Cli): Command =>
         if (!options.ignoreFinished || !hasCode(error, 'CONTROL_REFUSED')) throw error;
         const train = await handle.status();
         if (train.progress.endedAt === undefined && !train.wanted.aborted) throw error;
-        return ignoreUpdate(invocation, train, specs.train.to);
+        return ignoreUpdate(invocation, train, trainTarget(specs.train));
       }
     }),
   );
@@ -207,10 +208,10 @@ const updateCommand = (cli: Cli): Command =>
 /** Reports that a finished train was not updated. A new target is an error, because no train would apply it. */
 function ignoreUpdate(invocation: Invocation, { spec, wanted }: Train, to: string): number {
   const ending = `${spec.name} ${wanted.aborted ? 'was aborted' : 'has finished'}`;
-  if (to !== spec.to)
+  if (to !== trainTarget(spec))
     throw new RollgateError(
       'CONTROL_REFUSED',
-      `cannot change the target from ${spec.to} to ${to}: release train ${ending}`,
+      `cannot change the target from ${trainTarget(spec)} to ${to}: release train ${ending}`,
       'Give the ReleaseTrain document a new name, and start it as a new train.',
     );
   invocation.data(
@@ -229,11 +230,11 @@ const approveCommand = (cli: Cli): Command =>
   addAuditOptions(
     subcommand(
       'approve',
-      'Approve the wave that is waiting for approval.\n\nWithout --plan-hash, rollgate shows the planned upgrades and prompts for confirmation.',
+      'Approve the wave that is waiting for approval.\n\nWithout --plan-hash, rollgate shows the planned runs and prompts for confirmation.',
     ),
   )
     .option('--wave <name>', 'Name of the wave to approve')
-    .option('--plan-hash <hash>', 'Plan hash that was displayed when you reviewed the upgrades in this wave')
+    .option('--plan-hash <hash>', 'Plan hash that was displayed when you reviewed the runs in this wave')
     .action(
       cli.action(async (invocation, name: string, { by, reason, wave, planHash: given }: ApproveOptions) => {
         const handle = await invocation.client.getTrain(name);
@@ -275,6 +276,6 @@ async function confirmWave(
   throw new RollgateError(
     'USAGE',
     '"train approve" requires --plan-hash when standard input is not a terminal',
-    `Review the planned upgrades, then run: rollgate train approve ${handle.name} --wave ${approval.wave} --plan-hash ${approval.hash}`,
+    `Review the planned runs, then run: rollgate train approve ${handle.name} --wave ${approval.wave} --plan-hash ${approval.hash}`,
   );
 }

@@ -4,6 +4,7 @@ import { describeWaveSettings } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
 import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
+import { describeGoal, describeVersions } from '../../../core/train/operation.js';
 
 /*
  * A release train upgrades many clusters to one version in ordered groups (waves). Its plan has a verdict for
@@ -47,7 +48,7 @@ export function viewOfTrainPlan(
   const completion =
     plan.endsAt === undefined
       ? line(
-          'The release train cannot finish: maintenance windows and change freezes leave no time to upgrade some clusters within the next year',
+          'The release train cannot finish: maintenance windows and change freezes leave no time for some clusters within the next year',
           'bad',
         )
       : line(
@@ -63,7 +64,7 @@ export function viewOfTrainPlan(
       kind: 'lines',
       lines: [
         line(
-          `Plan for release train ${plan.train}: upgrade ${counted(clusters.length, `${plan.system} cluster`)} to ${to}`,
+          `Plan for release train ${plan.train}: ${describeGoal(plan, counted(clusters.length, `${plan.system} cluster`))}`,
           'title',
         ),
         line(`${headlines[plan.kind]}: ${tally.join(', ')}`, plan.kind === 'refused' ? 'bad' : 'good'),
@@ -90,7 +91,8 @@ export function viewOfTrainPlan(
       rows: clusters.slice(0, limit).map((c) => {
         const { label, tone } = verdicts[c.verdict];
         const codes = [...new Set(c.refusals.map((r) => r.code))].join(', ');
-        const versions = c.verdict === 'done' ? to : `${c.from.join(', ') || '?'} → ${to}`;
+        const versions =
+          c.verdict === 'done' && !plan.maintenance ? to : describeVersions(plan, c.from.join(', ') || '?');
         const verdict = `${label}${codes === '' ? '' : `: ${codes}`}${c.isLate ? '; expected to miss the deadline' : ''}`;
         return {
           cells: [c.name, c.wave, versions, formatStart(c, c.earliest), formatStart(c, c.likely), verdict],

@@ -36,4 +36,11 @@ export const maintenance: RunKind<MaintenanceRunState> = {
     `${direction === 'forward' ? '' : 'cancellation of '}${describeMaintenance(spec.maintenance)}`,
   undo: () => 'returns all nodes to service and ends the run; applied settings and tasks are not undone',
   nodes: ({ nodes }) => restartTable(nodes, 'version', (n) => n.version),
+  stage: {
+    isUndoable: () => false,
+    keeps: () => 'does not undo applied settings and tasks',
+    to: (spec) => describeMaintenance(spec.maintenance),
+    aim: (to) => to,
+    undo: () => 'a rollback cancels this stage',
+  },
 };

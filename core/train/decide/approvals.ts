@@ -5,6 +5,7 @@ import { shortList } from '../text.js';
 import { addAction, type Draft, logEvent, planInputDigester, progressOf, updateCluster } from './draft.js';
 import { hasUnrelatedRun } from './index-clusters.js';
 import { queueNotification } from './messages.js';
+import { describeGoal, trainTarget, wordsOf } from '../operation.js';
 
 /*
  * Obtains an operator's approval for a wave of a release train. All clusters in the wave are planned first
@@ -36,7 +37,7 @@ function hasApprovedPlan(draft: Draft, cluster: string): boolean {
 export function requestPlan(draft: Draft, member: TrainCluster): void {
   const { name: cluster } = member;
   const { attempt = 1 } = progressOf(draft, cluster);
-  const title = `Plan the upgrade of ${cluster}`;
+  const title = `Plan the ${wordsOf(draft.train.spec).noun} of ${cluster}`;
   const inputDigest = planInputDigester(draft)(member);
   addAction(draft, { kind: 'plan', title, cluster, attempt, of: inputDigest, at: draft.at });
 }
@@ -80,11 +81,14 @@ export function collectApproved(
 function requestApproval(draft: Draft, { name: wave }: WaveSpec, clusters: readonly string[]): void {
   const { train, progress } = draft;
   const plans = clusters.flatMap((name) => planOf(draft, name) ?? []);
-  const hash = draft.digest(JSON.stringify([train.spec.to, wave, plans.map((p) => p.hash)])).slice(0, 16);
+  const hash = draft
+    .digest(JSON.stringify([trainTarget(train.spec), wave, plans.map((p) => p.hash)]))
+    .slice(0, 16);
   const previous = train.progress.approval;
   progress.approval = { wave, hash, clusters, since: previous?.hash === hash ? previous.since : draft.at };
   const risks = [...new Set(plans.flatMap((p) => p.risks ?? []))];
-  const text = `wave ${wave} requires approval to upgrade ${shortList(clusters)} from ${shortList([...new Set(plans.map((p) => p.from))])} to ${train.spec.to}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
+  const from = train.spec.maintenance ? '' : ` from ${shortList([...new Set(plans.map((p) => p.from))])}`;
+  const text = `wave ${wave} requires approval to ${describeGoal(train.spec, shortList(clusters) + from)}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
   const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
   progress.waits.push({ kind: 'approval', text, commands });
   if (previous?.hash === hash) return;

@@ -10,6 +10,7 @@ import type {
 } from '../state.js';
 import { getOwn, statusOf, storedProgress } from '../state.js';
 import { clipText } from '../text.js';
+import { runSettingsOf } from '../operation.js';
 
 /**
  * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
@@ -113,7 +114,8 @@ export const calendarsDigest = (draft: Draft, cluster: TrainCluster): string =>
  * the downgrade setting. Other settings do not invalidate an approval.
  */
 export function planInputDigester(draft: Draft): (cluster: TrainCluster) => string {
-  const { accept, downgrade = false } = draft.train.spec.upgrade;
+  const { accept } = runSettingsOf(draft.train.spec);
+  const { downgrade = false } = draft.train.spec.upgrade;
   const accepted = draft.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
   return ({ digest }) => digest + accepted;
 }

@@ -6,15 +6,16 @@ import { shortList } from '../text.js';
 import { currentStatus, type Draft, formatTrainTime, iso, zoneOf } from './draft.js';
 import { queueNotification } from './messages.js';
 import { createSlotFinder, medianRunMs } from './start-slots.js';
+import { runSettingsOf } from '../operation.js';
 
 /*
  * Estimates when a release train will finish, by simulating the upgrade (run) of each cluster, wave by wave,
  * with the concurrency limits, anti-affinity labels and maintenance windows.
  */
 
-/** Estimates the duration of a run before any has been measured: one minute plus the soak period per node. */
-export const estimateRunMs = ({ upgrade }: ReleaseTrainSpec, { nodes }: TrainCluster): number =>
-  nodes * (60_000 + upgrade.soak);
+/** Estimates the duration of a run before any has been measured: per node, the soak period and one minute, or five with a task. */
+export const estimateRunMs = (spec: ReleaseTrainSpec, { nodes }: TrainCluster): number =>
+  nodes * ((spec.maintenance?.task === undefined ? 60_000 : 300_000) + runSettingsOf(spec).soak);
 
 /**
  * Returns the start and end of each run in Unix milliseconds, assuming no failures and immediate approvals. A

@@ -14,6 +14,7 @@ import { syncRuns } from './sync-runs.js';
 import { trimFailures } from './trim-failures.js';
 import { updateProgress } from './update-progress.js';
 import { advanceWave } from './wave.js';
+import { wordsOf } from '../operation.js';
 
 /*
  * The entry point for the decisions of a release train, which upgrades many clusters in waves, with one run
@@ -168,7 +169,7 @@ function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
 
 function summarizeStatuses(draft: Draft, clusters: readonly TrainCluster[]): string {
   const labels = {
-    done: 'upgraded',
+    done: wordsOf(draft.train.spec).done,
     already: 'already up to date',
     skipped: 'skipped',
     failed: 'failed',

@@ -7,6 +7,7 @@ import { noPlan, recordPlan } from './approvals.js';
 import { type Draft, logEvent, markRefused, planInputDigester, progressOf, updateCluster } from './draft.js';
 import { hasUnrelatedRun } from './index-clusters.js';
 import { applySyncOutcome } from './sync-runs.js';
+import { wordsOf } from '../operation.js';
 
 /*
  * A release train upgrades many clusters, with one run (upgrade workflow) each. This module updates each
@@ -89,11 +90,14 @@ function applyStartOutcome(
   if (outcome.kind === 'started') {
     const { runId, startedAt } = outcome;
     updateCluster(draft, cluster, { status: 'running', runId, startedAt, calendars, why: undefined });
-    logEvent(draft, `Started the upgrade of ${cluster}`);
+    logEvent(draft, `Started the ${wordsOf(draft.train.spec).noun} of ${cluster}`);
   } else if (outcome.kind === 'unknown') {
     // The cluster remains `starting` until its run is observed or the request expires.
     updateCluster(draft, cluster, { why: outcome.why });
-    logEvent(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
+    logEvent(
+      draft,
+      `Could not confirm that the ${wordsOf(draft.train.spec).noun} of ${cluster} started: ${outcome.why}`,
+    );
   } else if (outcome.kind === 'late') requeue(draft, cluster);
   else if (outcome.kind === 'busy') waitForUnrelatedRun(draft, cluster);
   else if (outcome.kind === 'open' || outcome.kind === 'ended') applyRun(draft, cluster, outcome);
@@ -145,7 +149,8 @@ function applyOpenRun(draft: Draft, cluster: string, run: Extract<RunObservation
   const { runId, startedAt } = run;
   const waits = run.waits && { ...run.waits, why: clipText(run.waits.why) };
   const hasPhaseChanged = waits?.phase !== previous.waits?.phase;
-  if (previous.status !== 'running') logEvent(draft, `The upgrade of ${cluster} is already in progress`);
+  if (previous.status !== 'running')
+    logEvent(draft, `The ${wordsOf(draft.train.spec).noun} of ${cluster} is already in progress`);
   else if (waits && hasPhaseChanged) logEvent(draft, `${cluster}: ${waits.why}`);
   const running = { status: 'running', runId, startedAt, waits } as const;
   updateCluster(draft, cluster, { ...running, busySince: undefined, why: undefined });
@@ -190,7 +195,7 @@ function applyRunNotStarted(draft: Draft, cluster: string, run: RunObservation, 
 const endings = {
   failed: 'the run failed',
   aborted: 'the run was aborted',
-  'rolled-back': 'the cluster was rolled back to its previous version',
+  'rolled-back': 'the run was rolled back',
   'cut-off': 'the run was terminated before it finished',
   completed: 'the run completed',
 } as const;
@@ -230,8 +235,8 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
   if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);
   const elapsed = duration(Math.round(tookMs / 1000) * 1000);
   const texts = {
-    done: `was upgraded in ${elapsed}`,
-    already: 'already runs the target version',
+    done: `was ${wordsOf(draft.train.spec).done} in ${elapsed}`,
+    already: draft.train.spec.maintenance ? 'has no pending restart' : 'already runs the target version',
     refused: `failed its plan checks: ${reason}`,
     failed: `failed: ${reason}`,
   };

@@ -16,6 +16,7 @@ import { antiAffinityKeys } from './forecast.js';
 import { hasUnrelatedRun, type IndexedDraft } from './index-clusters.js';
 import { createSlotFinder, medianRunMs, type StartSlot } from './start-slots.js';
 import { startWithinMs } from './update-progress.js';
+import { wordsOf } from '../operation.js';
 
 /*
  * Starts the upgrades (runs) in the current wave of a release train, within the wave's concurrency limit, its
@@ -90,7 +91,7 @@ function startEligible(
   if (conflicting.length > 0)
     progress.waits.push({
       kind: 'apart',
-      text: `cannot start upgrading ${shortList(conflicting.map((c) => c.name))} while another cluster with the same ${[...new Set(conflicting.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being upgraded`,
+      text: `cannot start ${wordsOf(draft.train.spec).doing} ${shortList(conflicting.map((c) => c.name))} while another cluster with the same ${[...new Set(conflicting.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being ${wordsOf(draft.train.spec).done}`,
     });
   if (outsideWindow.length > 0) waitForWindow(draft, outsideWindow);
 }
@@ -113,7 +114,7 @@ function requestStart(draft: Draft, wave: WaveSpec, member: TrainCluster, { to }
   updateCluster(draft, cluster, { status: 'starting', startedAt: at });
   addAction(draft, {
     kind: 'start',
-    title: `Start the upgrade of ${cluster}`,
+    title: `Start the ${wordsOf(draft.train.spec).noun} of ${cluster}`,
     cluster,
     attempt,
     isApproved: wave.approval,
@@ -131,7 +132,7 @@ function waitForWindow(draft: Draft, outsideWindow: readonly { name: string; slo
     Number.isFinite(from)
       ? {
           kind: 'window',
-          text: `the upgrade of ${names} cannot start until ${formatTrainTime(draft, from)}, because the current time is ${reason}`,
+          text: `the ${wordsOf(draft.train.spec).noun} of ${names} cannot start until ${formatTrainTime(draft, from)}, because the current time is ${reason}`,
           until: iso(from),
         }
       : {

@@ -33,6 +33,7 @@ import {
 } from '../markup.js';
 import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
+import { describeGoal, wordsOf } from '../../../core/train/operation.js';
 
 /*
  * The HTML report of a release train, which upgrades a fleet of clusters in waves, with one run per cluster.
@@ -64,7 +65,9 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
       <p class="kicker">rollgate · release train</p>
       <h1>
         ${spec.name}
-        <span class="versions">${counted(clusters.length, `${fleet.system} cluster`)} to ${spec.to}</span>
+        <span class="versions"
+          >${describeGoal(spec, counted(clusters.length, `${fleet.system} cluster`))}</span
+        >
       </h1>
       <p class="outcome o-${statusColors[progress.status]}"><b>${headline(train)}</b></p>
       <p class="meta">
@@ -129,7 +132,12 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
       ]
     : tile('Writes', '—', 'not measured: no run with a write probe has finished');
   const tone = upgradedCount === clusters.length ? 'good' : '';
-  const upgraded = tile(`Clusters on ${spec.to}`, `${upgradedCount} of ${clusters.length}`, behind, tone);
+  const upgraded = tile(
+    `Clusters ${wordsOf(spec).reached}`,
+    `${upgradedCount} of ${clusters.length}`,
+    behind,
+    tone,
+  );
   return keyFigures([upgraded, measured, durationTile({ startedAt, endedAt: progress.endedAt }, asOf)]);
 }
 

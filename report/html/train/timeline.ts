@@ -25,7 +25,7 @@ interface Lane {
 }
 
 const barLabels: Readonly<Record<Bar['kind'], string>> = {
-  done: 'Upgraded',
+  done: 'Completed',
   running: 'In progress',
   failed: 'Failed',
   blocked: 'Blocked',

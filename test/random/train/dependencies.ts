@@ -1,4 +1,5 @@
 import type { TrainDeps } from '../../../activities/train.js';
+import type { RunInput } from '../../../core/run/input.js';
 import type { Plan } from '../../../core/index.js';
 import { calendarOf } from '../../../core/schedule/calendar.js';
 import type { ClusterSpec } from '../../../core/spec.js';
@@ -37,7 +38,11 @@ export function simulatedDeps(world: World, { judge, train, packs }: Actor, acti
       countEvent(world, clock.now < back.receivers ? 'message not delivered' : `message ${message.kind}`);
       return clock.now < back.receivers ? Promise.reject(unavailable) : Promise.resolve();
     },
-    plan({ cluster: { name }, upgrade: { to } }) {
+    plan(input) {
+      const {
+        cluster: { name },
+        upgrade: { to },
+      } = input as RunInput;
       const cluster = clusterOf(name);
       const kind = planOf(cluster, to);
       if (kind === 'done') judge.foundDone(name);
@@ -51,7 +56,8 @@ export function simulatedDeps(world: World, { judge, train, packs }: Actor, acti
     },
     runs: {
       look: (ask, mark) => temporal(() => observeSimulatedRun(world, clusterOf(ask.cluster), ask, mark)),
-      start({ cluster: document, upgrade }, mark) {
+      start(input, mark) {
+        const { cluster: document, upgrade } = input as RunInput;
         const cluster = clusterOf(document.name);
         const calendars = [calendarOf(upgrade), calendarOf(document)];
         const judgeRun = judge.starts(doing, train(), cluster.name, calendars);

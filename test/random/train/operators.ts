@@ -4,6 +4,7 @@ import { withRandomEdit } from './documents.js';
 import type { Execution } from './execution.js';
 import { endRun, openRunOf, planOf, reconsider, resumeByHand, startRun } from './runs.js';
 import { type Cluster, countEvent, type Run, withWorker, type World } from './world.js';
+import { trainTarget } from '../../../core/train/operation.js';
 
 /* Simulates the operators of a release train, and the random incidents that affect it. */
 
@@ -26,7 +27,7 @@ export function actAsOperator(world: World, train: Execution): void {
     if (run && isPaused) resumeByHand(world, run);
     if ((status !== 'failed' && status !== 'refused') || dice.chance(0.1)) continue;
     cluster.isBroken = false;
-    train.ask(planOf(cluster, shown.spec.to) === 'refused' || dice.chance(0.2) ? 'skip' : 'retry', {
+    train.ask(planOf(cluster, trainTarget(shown.spec)) === 'refused' || dice.chance(0.2) ? 'skip' : 'retry', {
       cluster: name,
     });
   }

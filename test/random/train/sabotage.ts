@@ -1,4 +1,5 @@
 import { act, type TrainDeps } from '../../../activities/train.js';
+import type { RunInput } from '../../../core/run/input.js';
 import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';
 import { applyDecision, type Train } from '../../../core/train/state.js';
@@ -118,7 +119,11 @@ export const controls: readonly (readonly [InvariantViolation['rule'], string, S
     'runs start without their windows',
     withRuns((runs) => ({
       start: (input, mark, notAfter) =>
-        runs.start({ ...input, upgrade: { ...input.upgrade, windows: undefined } }, mark, notAfter),
+        runs.start(
+          { ...input, upgrade: { ...(input as RunInput).upgrade, windows: undefined } },
+          mark,
+          notAfter,
+        ),
     })),
   ],
   [

@@ -9,6 +9,7 @@ import {
 } from '../../../client/index.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
+import { lenientRunSettings } from '../../support/train/trains.js';
 
 let stage: ClientFixture;
 let client: RollgateClient;
@@ -81,6 +82,52 @@ describe('R-SAGA-6: release trains through the client', () => {
       (all) => all.some((run) => run.endedAt !== undefined),
     );
     expect(runs.map((run) => run.workflow)).toEqual(['completed']);
+  });
+
+  it('restarts a cluster after its approval, and only in a maintenance window', async () => {
+    const restart = (hours: number, fields = {}): TrainSpecs => {
+      const [from, to] = [hours, hours + 3].map((h) =>
+        new Date(Date.now() + h * 3_600_000).toISOString().slice(11, 16),
+      );
+      const maintenance = { ...lenientRunSettings, approvals: { before: ['switchover'] }, ...fields };
+      return specs({
+        to: undefined,
+        upgrade: undefined,
+        maintenance,
+        windows: [{ from, to, timezone: 'UTC' }],
+      });
+    };
+    const [open, closed] = [restart(-1), restart(6)];
+    expect(await client.planTrain(closed)).toMatchObject({ kind: 'possible', to: 'rolling restart' });
+    const train = await client.startTrain(closed);
+    await until(train.status, (t) => t.progress.approval !== undefined);
+    const approval = await rollgate(['train', 'approve', train.name], { client, answer: 'y' });
+    await until(train.status, (t) => t.progress.waits.some(({ kind }) => kind === 'window'));
+    expect(stage.model.effects).toEqual([]);
+    await expect(train.update(restart(-1, { ifPending: true }))).rejects.toMatchObject({
+      code: 'CONTROL_REFUSED',
+    });
+
+    await train.update(open);
+    await until(train.status, (t) => t.progress.clusters[stage.cluster.name]?.waits !== undefined);
+    const run = await client.get(stage.cluster.name);
+    await train.update(closed);
+    const { plan } = await until(
+      () => run.status(),
+      (s) => s.calendars !== undefined,
+    );
+    await run.approve({ step: 'switchover/default', planHash: plan?.hash });
+    await until(
+      () => run.status(),
+      (s) => s.status.kind === 'waiting-for-window',
+    );
+    expect(stage.model.primary?.id).toBe('a');
+
+    await train.update(open);
+    expect((await train.wait()).progress.status).toBe('completed');
+    expect((await run.status()).nodes.filter((n) => n.restartedAt === undefined)).toEqual([]);
+    const status = await rollgate(['train', 'status', train.name], { client });
+    expect(approval.stdout + status.stdout).not.toMatch(/upgrad|undefined/);
   });
 
   it("reports the outcome after a failure, a termination or reuse of the train's name", async () => {

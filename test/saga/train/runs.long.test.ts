@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, it } from 'vitest';
 import { phaseOf, type RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
 import { storedProgress, type Train } from '../../../core/train/state.js';
-import { buildUpgradeSpec } from '../../../core/train/upgrade.js';
+import { buildRunSpec } from '../../../core/train/upgrade.js';
 import { stateAtEnd } from '../../../temporal/executions.js';
 import {
   barrier,
@@ -118,10 +118,7 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
 
   it('failure 3: a stalled worker starts no run after the deadline', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
-    const input = {
-      cluster: cluster.document,
-      upgrade: buildUpgradeSpec(trainSpec('late'), cluster.name, false),
-    };
+    const input = buildRunSpec(trainSpec('late'), cluster.document, false);
     const mark = { train: 'late', trainId: 'late', to: '1.1', attempt: 1 };
     await expect(stage.runs.start(input, mark, Date.now() - 1)).rejects.toSatisfy(isGrpcDeadlineError);
     const runId = await stage.runs.start(input, mark, Date.now() + 60_000);

@@ -83,8 +83,8 @@ export interface Harness {
   ): Promise<TestRun>;
   /**
    * Starts a pipeline with one stage per target. A version is an upgrade, `level 2` is a version switch, and
-   * `B` is the migration to the model's target cluster. `add b c` and `rebuild b` are cluster growths, and
-   * `storage` is a storage change.
+   * `B` is the migration to the model's target cluster. `add b c` and `rebuild b` are cluster growths,
+   * `storage` is a storage change, and `restart` is a rolling restart.
    */
   pipe(
     model: Model | MigrationModel,
@@ -440,6 +440,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         };
         if (verb === 'add' || verb === 'rebuild')
           return { cluster, growth: ClusterGrowthSpec.parse({ ...common, [verb]: nodes, ...others.growth }) };
+        if (verb === 'restart') return { cluster, maintenance: MaintenanceSpec.parse(common) };
         if (verb === 'storage') {
           const fields = {
             to: { engine: 'new' },

@@ -30,7 +30,7 @@ const running = (model: Model): string[] =>
     .map((n) => `${n.id} ${n.version} ${Object.values(storageAt(model, n.id)).join('+')}`);
 const all = (ids: string, state: string): string[] => ids.split(' ').map((id) => `${id} ${state}`);
 
-describe.concurrent('R-SWITCH-5: cluster growth and storage changes as pipeline stages', () => {
+describe.concurrent('R-SWITCH-5: cluster growth, storage changes and maintenance as pipeline stages', () => {
   it.each([
     [
       ['add b c d', '1.1', 'storage'],
@@ -92,6 +92,24 @@ describe.concurrent('R-SWITCH-5: cluster growth and storage changes as pipeline 
     const state = await piped(model, ['1.1', 'rebuild c', '1.2']);
     expect(outcomes(state)).toEqual(['rolled-back', 'completed', 'rolled-back']);
     expect(running(model)).toEqual(all('a b c', '1.0 old'));
+  });
+
+  it('rolls back the stages on both sides of a completed restart', async () => {
+    const model = withSpares('d');
+    model.disks.unusable.add('d');
+    const state = await piped(model, ['add d', 'restart', '1.1', 'storage']);
+    expect(outcomes(state)).toEqual(['rolled-back', 'completed', 'rolled-back', 'rolled-back']);
+    expect(running(model)).toEqual(all('a b c', '1.0 old'));
+  });
+
+  it('ignores a blocker that a restart resolves only in the stages after the restart', async () => {
+    const model = new Model();
+    model.obstacles = [{ code: 'DIFFERS', message: 'm', remedy: 'r', resolvedByRestart: true }];
+    model.afterEffect = (effect) => {
+      if (effect === 'start c 1.0') model.obstacles = [];
+    };
+    expect(currentFailure(await piped(model, ['1.1', 'restart']))?.code).toBe('PLAN_REFUSED');
+    expect(outcomes(await piped(model, ['restart', '1.1']))).toEqual(['completed', 'completed']);
   });
 
   it('stops if a failed rebuild leaves its node without data', async () => {

@@ -82,9 +82,11 @@ describe('R-PLAN-1: planning a release train', () => {
         specs,
         {
           isBusy: (cluster) => Promise.resolve(verdicts[cluster] === 'busy'),
-          plan: (cluster, upgrade) => {
+          plan: (run) => {
+            const { cluster } = run;
             const verdict = verdicts[cluster.name] ?? 'possible';
-            if (verdict === 'busy' || upgrade.cluster !== cluster.name) throw new Error('not to be planned');
+            if (verdict === 'busy' || !('upgrade' in run) || run.upgrade.cluster !== cluster.name)
+              throw new Error('not to be planned');
             return verdict instanceof Error ? Promise.reject(verdict) : Promise.resolve(planOf(verdict));
           },
         },

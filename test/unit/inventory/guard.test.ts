@@ -191,6 +191,7 @@ describe('a release train', () => {
     ['address', {}, foreign],
     ['spec.notify[0]', { notify: [{ slack: 'env:ORDERS' }] }, cluster],
     ['spec.halt.metrics[0]', { halt: { metrics: [metric] } }, cluster],
+    ['spec.maintenance.checks[0]', { to: undefined, maintenance: { checks: [foreignCheck] } }, cluster],
     ['spec.upgrade.checks[0]', { upgrade: { checks: [foreignCheck] } }, cluster],
   ])('is not started with a foreign %s', async (path, fields, member) => {
     const result = trainStartOf(packTrain(train(fields), [member]));

@@ -22,7 +22,7 @@ describe('R-PROOF-1: the report of a release train', () => {
         'Wave 1: canary: Soak period, 2027-01-12 09:20:00 – 11:20:00, 2 h 0 min',
         'db-2: Failed, 2027-01-12 11:40:00 – 12:00:00, 20 min 0 s',
         'Halted, 2027-01-12 12:00:00 – 13:10:00, 1 h 10 min',
-        'db-2: Upgraded, 2027-01-12 13:10:00 – 13:30:00, 20 min 0 s',
+        'db-2: Completed, 2027-01-12 13:10:00 – 13:30:00, 20 min 0 s',
         'Awaiting approval, 2027-01-12 13:30:00 – 15:40:00, 2 h 10 min',
         'approve by ada, 2027-01-12 15:40:00',
       ]),
@@ -32,7 +32,7 @@ describe('R-PROOF-1: the report of a release train', () => {
   test("shows what the train is waiting for and each cluster's probe results", () => {
     expect(textOf(trains.halted)).toMatch(/Halted until [^:]*: db-2.*rollgate train resume/);
     expect(textOf(trains.completed)).toContain(
-      'db-1 small upgraded 2027-01-12 11:20:00 20 min 0 s 1,000 0 412 ms',
+      'db-1 small completed 2027-01-12 11:20:00 20 min 0 s 1,000 0 412 ms',
     );
   });
 

@@ -59,6 +59,17 @@ describe('R-SPEC-2: parsing a ReleaseTrain', () => {
     ).toEqual(['0.yaml:10 spec: unknown key "labels" → Did you mean metadata.labels?']);
   });
 
+  test.each([
+    ['maintenance: {}', []],
+    ['', ['spec.to']],
+    ["to: '17.10'\n  maintenance: {}", ['spec.to']],
+    ['maintenance: {}\n  upgrade: { soak: 1h }', ['spec.upgrade']],
+    ['maintenance: { task: patch }', ['spec.maintenance.task']],
+  ])('checks the operation %j', (keys, paths) => {
+    const found = problems(eightLines.replace("to: '17.10'", keys), five);
+    expect(found.map((problem) => / (spec\S*):/.exec(problem)?.[1])).toEqual(paths);
+  });
+
   test('reads a numeric label as text', () => {
     const specs = parse(eightLines.replace('[staging]', '{ tier: 3 }'), [
       clusterText('staging', { tier: 3 }),
