@@ -10,6 +10,7 @@ import { createStorageActivities } from './storage.js';
 import { createWindowActivities } from './windows.js';
 import { createInPlaceActivities } from './in-place/index.js';
 import { createMaintenanceActivities } from './maintenance/index.js';
+import { createTaskActivities } from './maintenance/task.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
@@ -26,6 +27,7 @@ export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createFormationChanging(deps),
   ...createGrowthActivities(deps),
   ...createStorageActivities(deps),
+  ...createTaskActivities(deps),
   ...createMaintenanceActivities(deps),
   ...createInPlaceActivities(deps),
   ...createMigrationReading(deps),

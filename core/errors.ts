@@ -30,6 +30,11 @@ export const errorCatalogue = {
   HOST_START_FAILED: { exit: 1, retryable: false },
   HOST_INSTALL_FAILED: { exit: 1, retryable: false },
   HOST_PREPARING: { exit: 1, retryable: false },
+  HOST_NOT_READY: { exit: 1, retryable: false },
+  TASK_UNSUPPORTED: { exit: 1, retryable: false },
+  TASK_FAILED: { exit: 1, retryable: false },
+  TASK_TIMED_OUT: { exit: 1, retryable: false },
+  TASK_CHANGED_VERSION: { exit: 1, retryable: false },
   HOST_UNKNOWN: { exit: 1, retryable: true },
   DATA_HELD: { exit: 1, retryable: false },
   // A retry has a newer fencing token.

@@ -26,6 +26,7 @@ const requiredMethods: { readonly [P in PortName]: readonly (keyof NodeHost[P])[
   network: ['enableQuickack'],
   scratch: ['node', 'fetchBinaries'],
   majors: ['upgraded', 'home', 'check', 'install', 'select', 'enable', 'reload'],
+  tasks: ['preflight', 'startJob', 'jobState'],
   copies: ['copyTo', 'moveTo', 'removeScratch'],
 };
 

@@ -16,11 +16,12 @@ export async function inspectMaintenance(
   const system = systemForPlan(deps, cluster);
   const view = await system.observe(cluster, ctx);
   const { task: name = '' } = maintenance;
+  const selected = cluster.nodes.map(({ id }) => id).filter((id) => maintenance.nodes?.includes(id) ?? true);
   const [facts, restarts, task] = await Promise.all([
     // The run installs no version and saves no backup.
     gatherFacts(deps, cluster, view, undefined, ctx, false),
     system.restarts?.inspect(cluster, ctx),
-    Object.hasOwn(cluster.tasks ?? {}, name) ? inspectTask(deps, cluster, name, view, ctx) : undefined,
+    Object.hasOwn(cluster.tasks ?? {}, name) ? inspectTask(deps, cluster, name, selected, ctx) : undefined,
   ]);
   return { facts, maintenance, restarts, task };
 }

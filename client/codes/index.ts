@@ -7,6 +7,7 @@ import { planCodes } from './plans.js';
 import { postgresCodes } from './postgres.js';
 import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
+import { taskCodes } from './tasks.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
@@ -15,6 +16,7 @@ export const codes: Codes = {
   ...runCodes,
   ...planCodes,
   ...hostCodes,
+  ...taskCodes,
   ...postgresCodes,
   ...patroniCodes,
   ...etcdCodes,

@@ -1,5 +1,6 @@
 import type { ErrorCode } from '../../core/index.js';
 import type { CodeExplanation } from './explanation.js';
+import { taskErrorCodes } from './tasks.js';
 
 /**
  * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
@@ -99,6 +100,7 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
     means: 'The package manager or the custom install command failed to install the version.',
     help: 'Fix the installation error on the host, such as a locked package database or a full disk. Then run `rollgate retry CLUSTER`.',
   },
+  ...taskErrorCodes,
   HOST_PREPARING: {
     means:
       "A run that forms a cluster or adds nodes has not finished preparing this node's data directory. The node must not be started on incomplete data.",

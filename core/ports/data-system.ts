@@ -27,6 +27,7 @@ import type { RetentionFacet } from './retention.js';
 import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
 import type { ConsumersFacet } from './consumers.js';
+import type { DcsFacet } from './dcs.js';
 import type { RestartFacet } from './restart.js';
 
 /**
@@ -107,6 +108,8 @@ export interface DataSystem {
    * replicas are the only known consumers.
    */
   readonly consumers?: ConsumersFacet;
+  /** Accesses the DCS of a cluster manager, so that a maintenance task can preserve its quorum. */
+  readonly dcs?: DcsFacet;
   /**
    * Runs preflight checks for stopping, modifying and starting nodes, and for creating rollgate's temporary
    * test tables or keys. Each check must use the same binary, user, host, file and login as the real

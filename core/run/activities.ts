@@ -49,6 +49,7 @@ import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { MigrationFacet } from '../ports/migration.js';
 import type { InPlaceChangingActivities, InPlaceReadingActivities } from './in-place-activities.js';
+import type { TaskChangingActivities, TaskReadingActivities } from './task-activities.js';
 
 /*
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
@@ -201,7 +202,8 @@ export type WatchedWriters =
   | { readonly kind: 'unwatched' };
 
 /** Activities that change nothing. */
-export interface ReadingActivities extends NodeReadingActivities, InPlaceReadingActivities {
+export interface ReadingActivities
+  extends NodeReadingActivities, TaskReadingActivities, InPlaceReadingActivities {
   /**
    * Observes the cluster. With `hosts`, the result includes blockers from hosts, proxies and dependent
    * services.
@@ -291,7 +293,8 @@ export interface ReadingActivities extends NodeReadingActivities, InPlaceReading
  * Activities that make changes. Each checks the state, acts only if necessary, and verifies the result. A
  * test ensures that a crash scenario covers every entry of {@link changingActivities}.
  */
-export interface ChangingActivities extends NodeChangingActivities, InPlaceChangingActivities {
+export interface ChangingActivities
+  extends NodeChangingActivities, TaskChangingActivities, InPlaceChangingActivities {
   /** Locks the nodes against other runs, including runs that use a different cluster name. */
   holdData(input: Target & LockScope): Promise<readonly SkippedNode[] | undefined>;
   /**
@@ -490,6 +493,10 @@ export const changingActivities = Object.keys({
   admitNode: true,
   withdrawNode: true,
   noteProven: true,
+  vacateHost: true,
+  runTaskJob: true,
+  rebootHost: true,
+  reclaimHost: true,
   exportStorage: true,
   makeStorage: true,
   compareStorage: true,

@@ -28,6 +28,7 @@ import type { PolicyState, Verification } from '../policy/state.js';
 import type { DataProgress } from './progress.js';
 import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
 import type { NodeWork } from '../kinds/maintenance/next-step.js';
+import type { TaskProgress } from './task-activities.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -91,6 +92,8 @@ export interface NodeProgress {
   kept?: string;
   /** During a storage change, the storage that the node is currently using. */
   storage?: string;
+  /** The progress of the maintenance task on the node's host. */
+  task?: TaskProgress;
 }
 
 /**

@@ -37,6 +37,7 @@ import { requireStopped, readStatus } from './service/process.js';
 import { startNode } from './service/start.js';
 import { runTool, whyToolFails } from './tool.js';
 import { ShellUnavailable, unknownHost } from './errors.js';
+import { createTasks } from './tasks/tasks.js';
 
 interface InstalledHostDeps {
   /**
@@ -195,6 +196,7 @@ export function createInstalledHost({
       },
       network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
       majors: createMajors(node, bind),
+      tasks: createTasks(bind),
       // A scratch node is a temporary node on the worker, in which this node's backup is verified.
       scratch: {
         node: (name) => scratchNode(scratch, node, name),

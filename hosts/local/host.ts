@@ -26,6 +26,7 @@ import { makeScratchDirectory, removeScratch, scratchNode } from './scratch.js';
 import { startNode } from './start.js';
 import { stopNode } from './stop.js';
 import { runTool, whyToolFails } from './tool.js';
+import { createLocalTasks } from './tasks.js';
 
 interface LocalHostDeps {
   readonly now?: () => Date;
@@ -100,6 +101,7 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
         writeMode: (record, ctx) => onReadyHost(bind(ctx), (local) => changeMode(local, record)),
       },
       exec: { run: (tool, ctx) => onReadyHost(bind(ctx), (local) => runTool(local, tool)) },
+      tasks: createLocalTasks(layout),
       // A scratch node works on a temporary copy of the data. Its binaries are already on this host.
       scratch: {
         node: (name) => scratchNode(node, name),

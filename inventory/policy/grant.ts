@@ -35,6 +35,8 @@ export interface Grant {
   readonly levels?: { readonly from: string; readonly to: string };
   /** The settings and decisions that the approvals of an in-place upgrade apply to. */
   readonly inPlace?: { readonly document: object; readonly layout: object };
+  /** The maintenance task, and the nodes on which the plan runs it. */
+  readonly task?: { readonly name?: string; readonly nodes: readonly string[] };
   readonly risks: readonly string[];
   readonly gated: readonly GatedStep[];
   /** All names of the key that signed the start, and the time in the signed text. */

@@ -147,6 +147,13 @@ const planFacts = (plan: Plan, spec: RunSpec): Omit<Grant, 'run' | 'cluster' | '
   firstStep: plan.steps[0]?.id,
   nodes: plan.nodes.map(({ id, role, from, to, joins }) => ({ id, role, from, to, joins })),
   levels: plan.levels,
+  task:
+    'maintenance' in spec
+      ? {
+          name: spec.maintenance.task,
+          nodes: plan.steps.flatMap(({ action }) => ('node' in action ? action.node : [])),
+        }
+      : undefined,
   inPlace:
     'inPlace' in spec && plan.inPlace ? { document: spec.inPlace, layout: plan.inPlace.layout } : undefined,
   risks: documentOf(spec).accept,

@@ -6,6 +6,7 @@ import type { BackupWorkerActivities } from '../../core/run/activities.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { Grant, GrantKind } from './grant.js';
 import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
+import type { TaskTarget } from '../../core/run/task-activities.js';
 
 /** What an activity needs in addition to a grant and the approval of `start`. */
 export interface Requirements {
@@ -77,6 +78,14 @@ const inPlace =
     unplanned: isDeepStrictEqual({ document, layout }, grant?.inPlace) ? undefined : 'these upgrade settings',
   });
 
+const plannedTask = ({ task, node }: TaskTarget, grant?: Grant): Requirements => ({
+  kinds: ['Maintenance'],
+  // An update can outlast the maintenance window in which its node was drained.
+  open: 'since-approval',
+  unplanned:
+    grant?.task?.name === task && grant.task.nodes.includes(node) ? undefined : `task ${task} on ${node}`,
+});
+
 const rules: Rules = {
   holdData: 'exempt',
   releaseData: 'exempt',
@@ -142,6 +151,11 @@ const rules: Rules = {
   admitNode: joining,
   withdrawNode: joining,
   noteProven: { kinds: ['ClusterGrowth'] },
+
+  vacateHost: plannedTask,
+  runTaskJob: plannedTask,
+  rebootHost: plannedTask,
+  reclaimHost: plannedTask,
 
   exportStorage: storage,
   makeStorage: storage,

@@ -113,6 +113,10 @@ export const inputRules = {
   direction: word,
   group: word,
   how: word,
+  bootId: word,
+  job: word,
+  part: word,
+  task: word,
   name: word,
   node: word,
   seed: word,
@@ -178,5 +182,6 @@ export const inputRules = {
   refused: inert,
   reported: inert,
   startedAt: inert,
+  services: inert,
   message: inert,
 };

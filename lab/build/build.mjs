@@ -7,7 +7,7 @@ const stamp = 'dist/lab/sources.sha256';
 const { include } = JSON.parse(readFileSync('tsconfig.build.json', 'utf8'));
 const sources = include
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => `${folder}/${path}`))
-  .filter((path) => /\.(c?ts|mjs|sh|css)$/.test(path));
+  .filter((path) => /\.(c?ts|mjs|sh|py|css)$/.test(path));
 const hash = createHash('sha256');
 for (const path of [...sources.sort(), 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']) {
   hash.update(path).update(readFileSync(path));

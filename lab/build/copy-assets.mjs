@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 
 const assetsIn = (directory) =>
-  readdirSync(directory, { recursive: true }).filter((path) => /\.(sh|css)$/.test(path));
+  readdirSync(directory, { recursive: true }).filter((path) => /\.(sh|py|css)$/.test(path));
 for (const directory of ['shell', 'hosts', 'routers', 'systems', 'report', 'discovery']) {
   for (const path of assetsIn(directory)) cpSync(`${directory}/${path}`, `dist/${directory}/${path}`);
 }

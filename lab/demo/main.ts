@@ -5,6 +5,7 @@ import { playEtcd } from './etcd.js';
 import { playFormation } from './formation.js';
 import { playGrow } from './grow.js';
 import { playMachines } from './machines.js';
+import { playMaintenance } from './maintenance.js';
 import { playMajor } from './major.js';
 import { playMigration } from './migration.js';
 import { playOwnService } from './own-service.js';
@@ -26,6 +27,7 @@ import { playValkey } from './valkey.js';
  * - `pg-upgrade`: the same upgrade in place. `--only faults` or `--only pause` runs one of its two parts.
  * - `machines`: an upgrade with SSH, apt and systemd.
  * - `patroni`: an upgrade without client errors behind PgBouncer.
+ * - `maintenance`: a rolling restart, then package updates and reboots under Patroni.
  * - `grow`: adding replicas to a standalone PostgreSQL server.
  * - `own-service`: upgrading a custom service through an adapter.
  * - `valkey`: upgrading three shards.
@@ -53,6 +55,7 @@ const demos: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   machines: { cluster: 'orders', play: playMachines },
   grow: { cluster: 'orders', play: playGrow },
   patroni: { cluster: 'orders', play: playPatroni },
+  maintenance: { cluster: 'orders', play: playMaintenance },
   'own-service': { cluster: 'shelf', play: playOwnService },
   valkey: { cluster: 'sessions', play: playValkey },
   train: { cluster: 'orders', play: playTrain },
@@ -66,7 +69,7 @@ if (!chosen || positionals.length > 1) {
   );
   process.exitCode = 2;
 } else if (
-  ['machines', 'patroni', 'grow', 'major', 'pg-upgrade'].includes(name) &&
+  ['machines', 'patroni', 'maintenance', 'grow', 'major', 'pg-upgrade'].includes(name) &&
   process.env['LAB_SSH_CONFIG'] === undefined
 ) {
   process.exitCode = await runWithMachines('dist/lab/demo/main.js', process.argv.slice(2));

@@ -1,4 +1,4 @@
-import { awaitedApproval } from '../../core/run/status.js';
+import { awaitedApproval, currentFailure, type RunFailure } from '../../core/run/status.js';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -21,6 +21,8 @@ interface FollowOptions {
   readonly kills: number;
   /** Runs when a step needs approval. If it returns false, the demo approves the step. */
   readonly onApproval?: (handle: RunHandle, state: RunState) => Promise<boolean>;
+  /** Runs once for each failure that blocks the run, and must retry, roll back or abort. */
+  readonly onBlocked?: (handle: RunHandle, failure: RunFailure) => Promise<void>;
 }
 
 /** The environment of a demo: a Temporal server with its UI, and a worker with fault injection. */
@@ -120,7 +122,7 @@ export async function runDemo(
           const path = `namespaces/${namespace}/workflows/${encodeURIComponent(`rollgate/${handle.cluster}`)}`;
           console.log(`  Temporal UI: ${temporal.uiUrl}/${path}`);
         }
-        const ended = await followToEnd(handle, interrupt, options.onApproval);
+        const ended = await followToEnd(handle, interrupt, options);
         const fired = kills();
         const state = { ...ended, faults: fired.slice(reportedKills) };
         reportedKills = fired.length;
@@ -158,16 +160,22 @@ export async function retryUntilWorkerReady<T>(plan: () => Promise<T>): Promise<
 async function followToEnd(
   handle: RunHandle,
   interrupt: AbortSignal,
-  onApproval: FollowOptions['onApproval'],
+  { onApproval, onBlocked }: FollowOptions,
 ): Promise<RunState> {
   const newEvents = createEventTracker();
   let handledStep: string | undefined;
+  let handledFailureAt: string | undefined;
   for (;;) {
     if (interrupt.aborted) throw new RollgateError('WAIT_TIMED_OUT', 'interrupted', 'Start the demo again.');
     const state = await statusOrNothing(handle);
     if (state) {
       for (const { at, text } of newEvents(state.timeline)) console.log(`  ${at.slice(11, 23)}  ${text}`);
       if (isOver(state)) return handle.result();
+      const failure = state.status.kind === 'blocked' ? currentFailure(state) : undefined;
+      if (failure && failure.at !== handledFailureAt) {
+        handledFailureAt = failure.at;
+        await onBlocked?.(handle, failure);
+      }
       const waiting = awaitedApproval(state);
       if (waiting && waiting.step !== handledStep) {
         handledStep = waiting.step;

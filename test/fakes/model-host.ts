@@ -100,6 +100,7 @@ export function modelHost(model: Model): HostLookup {
         write: () => Promise.resolve(),
         remove: () => Promise.resolve(),
       },
+      tasks: model.tasks?.on(id),
       exec: { run: noFiles },
       copies: { copyTo: noFiles, moveTo: noFiles, removeScratch: noFiles },
       data: {

@@ -92,6 +92,7 @@ export function modelSystem(model: Model): DataSystem {
       : { switchover: model.transfers ? modelTransferFacet(model) : fencing(model) }),
     ...roleFacets(model),
     inPlace: model.inPlace,
+    dcs: model.tasks?.dcs,
     restarts: model.restarts,
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),

@@ -44,6 +44,7 @@ import { modelSystem } from './model-system.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { InPlaceFacet } from '../../core/ports/in-place.js';
 import type { RestartFacet } from '../../core/ports/restart.js';
+import type { ModelTasks } from './model-tasks.js';
 
 export interface ModelNode {
   id: string;
@@ -146,6 +147,7 @@ export class Model {
   readonly disks: ModelDisks = newDisks();
   restarts: RestartFacet | undefined;
   inPlace: InPlaceFacet | undefined;
+  tasks: ModelTasks | undefined;
   /** The `routing` section of the cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
   /** Whether the router reports all nodes as not managed. */

@@ -10,6 +10,7 @@ import { createInstalledHost } from '../../hosts/installed/host.js';
 import { createStubHost, type StubHost } from '../support/machines/stub-host.js';
 import { installedNode } from '../support/machines/installed-node.js';
 import { createRedHat, rpmrebuildStub, type RedHat } from '../support/machines/red-hat.js';
+import { endOfJob, parseTask } from '../support/hosts/tasks.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -191,4 +192,19 @@ it('installs a new major version and its extensions without restarting the old s
   const packages = ['postgresql17-server', 'postgresql18-server', 'postgresql18-contrib'];
   expect(await runOnHost('rpm', '-q', '--qf', '%{VERSION} ', ...packages)).toBe('17.5 18.4 18.4 ');
   expect(existsSync(join(redHat.root, 'restarted'))).toBe(false);
+});
+
+it('a task updates other packages, and holds back the server with its siblings', async () => {
+  const { tasks, software } = host(node);
+  const update = async (id: string, packages: unknown, on = tasks) => {
+    await on.startJob(id, parseTask({ update: packages }), 'update', ctx);
+    return endOfJob(on, id, ctx);
+  };
+  expect(await update('all', 'all')).toMatchObject({ exitCode: 0, changes: [] });
+  expect(await update('named', ['postgresql17-contrib'])).toMatchObject({ exitCode: 1, changes: [] });
+  expect(await software.installedVersion(ctx)).toBe('17.5');
+  const etcdHost = host({ ...node, host: { ...node.host, package: { kind: 'dnf', name: 'etcd' } } });
+  expect(await update('other', 'all', etcdHost.tasks)).toMatchObject({
+    changes: names.map((name) => `${name} 17.5-1PGDG.rhel9 → 17.10-1PGDG.rhel9`),
+  });
 });

@@ -8,7 +8,7 @@ import type { Run } from '../engine/run.js';
 import { preflightRestart, sameVersionStep } from '../nodes/restarts.js';
 import { rejoin, startReplica, stopNode, takeOutOfService } from '../nodes/upgrade-node.js';
 import { requireNoNewRisks } from './new-risks.js';
-import { afterTask, beforeTask, runTask } from './task.js';
+import { afterTask, beforeTask, requireStartable, runTask } from './task.js';
 
 export type MaintenanceRun = Run<MaintenanceRunState>;
 
@@ -49,7 +49,7 @@ export async function resumeNode(
     work.stage = 'starting';
   }
   // A rollback must not start a version that the unfinished task installed.
-  if (work.stage === 'task') await preflightRestart(run, node);
+  if (work.stage === 'task') await requireStartable(run, node);
   await startReplica(run, step);
   if (kind === 'maintain') await afterTask(run, node);
   if (isForward) await requireNoNewRisks(run, node);

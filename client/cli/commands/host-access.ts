@@ -3,6 +3,7 @@ import type { z } from 'zod';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { routeRule, sudoers } from '../../../hosts/installed/access.js';
 import { majorSudoers } from '../../../hosts/installed/major/commands.js';
+import { taskSudoers } from '../../../hosts/installed/tasks/commands.js';
 import { hostSettings, routingSettings } from '../../../registry/settings.js';
 import { PostgresSettings } from '../../../systems/postgres/settings.js';
 import { loadSpecs } from '../../../spec/index.js';
@@ -147,7 +148,8 @@ export function collectAccess(
     byHost.set(key, access);
     return access;
   };
-  for (const { nodes, artifacts, routing, settings, system } of clusters) {
+  for (const cluster of clusters) {
+    const { nodes, artifacts, routing, settings, system } = cluster;
     const { manager, patroni } = PostgresSettings.safeParse(settings).data ?? {};
     // With this setting, a switchover briefly enables TCP quickack on the host's network routes to speed up
     // Patroni's requests to etcd. `routeRule` permits the `ip` command that changes the routes.
@@ -158,6 +160,7 @@ export function collectAccess(
       const { data: host } = hostSettings.installed.safeParse(node.host);
       if (!host) continue;
       add(host.machine, (sshUser) => sudoers(sshUser, host, artifacts)).nodes.push(node.id);
+      add(host.machine, (sshUser) => taskSudoers(sshUser, host.package, cluster));
       if (major && system === 'postgres') {
         const change = { to: major.to, artifacts, isSupervised: manager === 'patroni' };
         add(host.machine, (sshUser) => majorSudoers(sshUser, host, change, major.extensions));

@@ -30,6 +30,7 @@ import { primaryRestartGates } from './gates.js';
 import { describeMaintenance } from './kind.js';
 import { maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
 import { choosesPrimary } from '../../plan/capabilities.js';
+import { reportedVersion } from '../../gates/checks.js';
 
 /** The result of the preflight checks of a task. `effects` describes its actions on each node. */
 export interface TaskPreflight {
@@ -77,6 +78,7 @@ export function planMaintenance(observed: MaintenancePlanInput): Plan {
       ];
   const refusals = [
     ...requestRefusals(observed),
+    ...changedVersionRefusals(facts),
     // The other failed checks explain why a node could not be queried.
     ...(clusterRefusals.length > 0 ? clusterRefusals : unknownRefusals(observed)),
   ];
@@ -130,6 +132,27 @@ function withoutIdleApprovals(input: PlanInput, maintenance: MaintenanceSpec): P
   ]);
   const before = maintenance.approvals.before.filter((step) => !possible.includes(step));
   return { ...input, change: { ...input.change, approvals: { ...maintenance.approvals, before } } };
+}
+
+/** Recovery starts the nodes that an earlier run left stopped, and its task may have replaced their binaries. */
+function changedVersionRefusals({ view, installed, cutOff = [] }: PlanFacts): Refusal[] {
+  return view.groups
+    .filter(({ id, primaries }) => cutOff.includes(id) && primaries.length > 0)
+    .flatMap(({ nodes }) => {
+      const running = nodes.flatMap((node) => reportedVersion(node) ?? []);
+      return nodes.flatMap((node) => {
+        const observation = installed[node.id];
+        const version = observation && valueOf(observation);
+        if (reportedVersion(node) !== undefined || version === undefined || running.includes(version))
+          return [];
+        return {
+          code: 'TASK_CHANGED_VERSION',
+          node: node.id,
+          message: `${node.id} is stopped and has version ${version} installed, but its group runs ${[...new Set(running)].join(', ')}`,
+          remedy: 'Reinstall the previous version on the host, or use `rollgate upgrade`.',
+        };
+      });
+    });
 }
 
 function requestRefusals({

@@ -10,6 +10,7 @@ import type { NodeNetwork } from './network.js';
 import type { NodeCopies, NodeScratch } from './scratch.js';
 import type { NodeSoftware } from './software.js';
 import type { NodeWatchdog } from './watchdog.js';
+import type { NodeTasks } from './tasks.js';
 
 /**
  * The interfaces (ports) that a host kind implements for one node. A system lists the optional ports that it
@@ -42,6 +43,8 @@ export interface NodePorts {
   readonly copies?: NodeCopies;
   /** Installs a second major version and switches the service to it. */
   readonly majors?: NodeMajors;
+  /** Runs the package updates, commands and reboots of maintenance tasks. */
+  readonly tasks?: NodeTasks;
 }
 
 export type PortName = keyof NodePorts;
@@ -67,6 +70,7 @@ const portNames = [
   'scratch',
   'copies',
   'majors',
+  'tasks',
 ] as const;
 
 /** The methods of every placeholder for a missing port throw an error. */

@@ -10,6 +10,7 @@ import { shelfCrashes } from './shelf.js';
 import { shelfNodeCrashes } from './shelf-nodes.js';
 import type { CrashScenario } from './scenario.js';
 import { postgresInPlaceCrashes } from './postgres-in-place.js';
+import { maintenanceCrashes } from './maintenance.js';
 
 /** All crash scenarios (see `scenario.ts`) that run on local processes, by name. */
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
@@ -26,4 +27,7 @@ export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
 };
 
 /** The crash scenarios that need the test machines (`with-machines.sh`). */
-export const machineCrashScenarios: Readonly<Record<string, CrashScenario>> = patroniCrashes();
+export const machineCrashScenarios: Readonly<Record<string, CrashScenario>> = {
+  ...patroniCrashes(),
+  ...maintenanceCrashes(),
+};

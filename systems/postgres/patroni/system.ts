@@ -17,6 +17,7 @@ import { backlogObstacles } from '../upgrade/promotion/unarchived.js';
 import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
 import { createStandbyStart } from '../standby/standby-start.js';
 import { createPatroniClient } from './client.js';
+import { createPatroniDcs } from './dcs.js';
 import { readPatroni } from './facts.js';
 import { growthUnderPatroni } from './growth.js';
 import { inPlaceWithManagers } from './in-place/in-place.js';
@@ -108,6 +109,7 @@ export function withPatroni(
       growth: anyGrowth,
       manager: patroniAsManager({ client, sessions }),
     }),
+    dcs: createPatroniDcs(deps.host),
     inPlace: inPlaceWithManagers({ ...deps, sessions, launch, client }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
     // Limit the WAL that the primary retains for a replica while it joins.

@@ -299,6 +299,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     // A host lookup receives only the node, so put the cluster name in the node's host settings.
     return {
       ...cluster,
+      ...(model.tasks && { tasks: model.tasks.definitions }),
       nodes: cluster.nodes.map((n) => ({ ...n, host: { kind: 'model', cluster: name } })),
     };
   };

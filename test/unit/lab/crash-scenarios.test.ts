@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest';
 import { changingActivities, changingMigrationActivities } from '../../../core/index.js';
-import { crashScenarios } from '../../../lab/scenario/crash/index.js';
+import { crashScenarios, machineCrashScenarios } from '../../../lab/scenario/crash/index.js';
 
 it('R-SAGA-1: a crash scenario covers every mutating activity', () => {
   // Each scenario runs twice: test/runs drops replies, and test/full kills workers.
-  const disturbed = new Set(Object.values(crashScenarios).flatMap((s) => s.activities));
+  const disturbed = new Set(
+    Object.values({ ...crashScenarios, ...machineCrashScenarios }).flatMap((s) => s.activities),
+  );
   const all = [...changingActivities, ...changingMigrationActivities];
   expect(all.filter((activity) => !disturbed.has(activity))).toEqual([]);
 });
