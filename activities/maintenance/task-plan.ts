@@ -40,7 +40,10 @@ export function observeDcs(
   ctx: EffectContext,
 ): Promise<DcsObservation> {
   const { cluster, node } = target;
-  const dcs = mayInterrupt(taskOf(target), dcsNames) ? deps.system(cluster).dcs : undefined;
+  // An excluded package with a similar name, such as `etcd-client`, does not protect the member.
+  const dcs = mayInterrupt({ ...taskOf(target), exclude: [] }, dcsNames)
+    ? deps.system(cluster).dcs
+    : undefined;
   return observed(async () => (await dcs?.members(cluster, node, ctx)) ?? [], ctx);
 }
 
@@ -90,7 +93,10 @@ export async function inspectTask(
   );
   return {
     obstacles: [...failures.flat(), ...results.flatMap(({ obstacles }) => obstacles)],
-    notes: [...new Set(results.flatMap(({ notes }) => notes))],
+    notes: [
+      `on each host, task ${name} ${describeTask(task).join('; ')}`,
+      ...new Set(results.flatMap(({ notes }) => notes)),
+    ],
     effects: Object.fromEntries(results.map(({ node, effects }) => [node, effects])),
   };
 }

@@ -8,7 +8,7 @@ import {
   RollgateError,
 } from '../../core/index.js';
 import { dcsObstacles, locateMembers, relatedServices } from '../../core/kinds/maintenance/shared-host.js';
-import type { HostFacts, JobState } from '../../core/ports/node/tasks.js';
+import type { HostFacts } from '../../core/ports/node/tasks.js';
 import type {
   TaskChangingActivities,
   TaskReadingActivities,
@@ -19,9 +19,7 @@ import { type ActivityDependencies, changing, pollInActivity, reading } from '..
 import { awaitSafeToStop } from '../node-safety.js';
 import { requireNoBlockers } from '../preflight.js';
 import { inspectTask, observeDcs, taskOf } from './task-plan.js';
-
-/** A unit that hangs keeps systemd in its startup phase indefinitely, so that phase is awaited only for this long. */
-const bootPhaseMs = 120_000;
+import { awaitHost, awaitJob, describeOutput, NotYet, retryUntil } from './task-waits.js';
 
 /** Creates the activities that run a maintenance task on one host. `workflows/maintenance/task.ts` has their order. */
 export const createTaskActivities = (
@@ -40,8 +38,14 @@ export const createTaskActivities = (
     async verifyTaskHost(input, ctx) {
       const { node, version, job, timeoutMs } = input;
       const host = hostOf(deps, input);
+      // A rollback can arrive while systemd delays the requested shutdown.
+      const deadline = performance.now() + Math.min(timeoutMs, taskOf(input).timeouts.reboot / 2);
+      const requireNoPendingReboot = (facts: HostFacts): void => {
+        if (facts.bootId === input.bootId && performance.now() < deadline)
+          throw new NotYet('a reboot was requested');
+      };
       const { bootId, rebootReasons = [] } =
-        (await awaitHost(host, taskOf(input).timeouts.reboot, ctx)) ?? {};
+        (await awaitHost(host, taskOf(input).timeouts.reboot, ctx, requireNoPendingReboot)) ?? {};
       if (job !== undefined) await awaitJob(host, job, 'task', timeoutMs, ctx);
       const installed = await host.software.installedVersion(ctx);
       if (installed === version) return { bootId, rebootReasons };
@@ -138,99 +142,6 @@ const unacknowledged = ({ accept }: TaskTarget, obstacles: readonly Obstacle[]):
   obstacles.flatMap(({ acceptAs, ...obstacle }) =>
     acceptAs !== undefined && accept.includes(acceptAs) ? [] : obstacle,
   );
-
-/** The reason why {@link retryUntil} must keep waiting. */
-class NotYet extends Error {}
-
-/** Repeats `attempt` while it throws `NotYet` or a transient error. The timeout includes earlier activity attempts. */
-async function retryUntil<T>(
-  timeoutMs: number,
-  ctx: EffectContext,
-  attempt: () => Promise<T>,
-  timedOut: (reason: string) => RollgateError,
-): Promise<T> {
-  const tryOnce = async (): Promise<{ value: T } | { waitingFor: string }> => {
-    try {
-      return { value: await attempt() };
-    } catch (error) {
-      const isTransient =
-        error instanceof RollgateError && error.retryable && error.code !== 'EFFECT_OVERTAKEN';
-      if (error instanceof NotYet || isTransient) return { waitingFor: messageOf(error) };
-      throw error;
-    }
-  };
-  const options = { timeoutMs: timeoutMs - (ctx.spentMs ?? 0), pollMs: 500 };
-  const result = await pollInActivity(tryOnce, (last) => 'value' in last, options, ctx);
-  if ('value' in result) return result.value;
-  throw timedOut(result.waitingFor);
-}
-
-/** Waits until the host has booted and passes `check`. Returns `undefined` if it supports only commands. */
-function awaitHost(
-  { node, tasks }: NodeHost,
-  timeoutMs: number,
-  ctx: EffectContext,
-  check?: (facts: HostFacts) => Promise<void>,
-): Promise<HostFacts | undefined> {
-  let bootingSince: number | undefined;
-  const attempt = async (): Promise<HostFacts | undefined> => {
-    const facts = await tasks.inspect?.(ctx);
-    if (!facts) return undefined;
-    if (facts.phase === 'stopping') throw new NotYet('the host is shutting down');
-    await check?.(facts);
-    bootingSince ??= performance.now();
-    if (facts.phase === 'booting' && performance.now() - bootingSince < Math.min(bootPhaseMs, timeoutMs / 2))
-      throw new NotYet('the host is still booting');
-    return facts;
-  };
-  return retryUntil(
-    timeoutMs,
-    ctx,
-    attempt,
-    (reason) =>
-      new RollgateError(
-        'HOST_NOT_READY',
-        `the host of ${node.id} did not come back within ${duration(timeoutMs)}: ${reason}`,
-        'Check the console of the host, and retry the step when the host is up. The run changes no other host until then.',
-      ),
-  );
-}
-
-type StartedJob = Exclude<JobState, { kind: 'absent' }>;
-
-const describeOutput = (job: StartedJob | undefined): string =>
-  job?.output ? `. Last lines of ${job.log}:\n${job.output}` : '';
-
-/** Waits for a job to end. If the job does not exist, calls `start` or else returns `undefined`. */
-function awaitJob(
-  { node, tasks }: NodeHost,
-  id: string,
-  name: string,
-  timeoutMs: number,
-  ctx: EffectContext,
-  start?: () => Promise<void>,
-): Promise<StartedJob | undefined> {
-  const attempt = async (): Promise<StartedJob | undefined> => {
-    let state = await tasks.jobState(id, ctx);
-    if (state.kind === 'absent' && start) {
-      await start();
-      state = await tasks.jobState(id, ctx);
-    }
-    if (state.kind === 'running') throw new NotYet(`it is still running${describeOutput(state)}`);
-    return state.kind === 'absent' ? undefined : state;
-  };
-  return retryUntil(
-    timeoutMs,
-    ctx,
-    attempt,
-    (reason) =>
-      new RollgateError(
-        'TASK_TIMED_OUT',
-        `the ${name} on the host of ${node.id} did not finish within ${duration(timeoutMs)}: ${reason}`,
-        `Retry the step to keep waiting. rollgate does not terminate the ${name}; if it hangs, terminate it on the host first.`,
-      ),
-  );
-}
 
 /** A package script or a boot may have started the node, or a supervisor that is about to start it. */
 async function ensureStopped(

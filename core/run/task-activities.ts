@@ -27,9 +27,12 @@ export interface TaskProgress {
 export interface TaskReadingActivities {
   /** Repeats the plan's checks for one node, and returns `TaskProgress.services`. */
   preflightTask(input: TaskTarget): Promise<readonly string[]>;
-  /** Waits until the host is up and `job` has ended, and verifies that `version` is still installed. */
+  /**
+   * Waits until the host is up and `job` has ended, and verifies that `version` is still installed. `bootId` is set
+   * if a reboot was requested.
+   */
   verifyTaskHost(
-    input: TaskTarget & { version: string; job?: string | undefined },
+    input: TaskTarget & { version: string; bootId?: string | undefined; job?: string | undefined },
   ): Promise<{ readonly bootId?: string | undefined; readonly rebootReasons: readonly string[] }>;
   /** Waits for the services and DCS members on the host, and describes their states. */
   awaitHostServices(input: TaskTarget & { services: readonly string[] }): Promise<readonly string[]>;

@@ -1,4 +1,3 @@
-import { uuid4 } from '@temporalio/workflow';
 import { counted, formatMs, listed } from '../../core/format.js';
 import type { TaskSpec } from '../../core/kinds/maintenance/task-spec.js';
 import type { JobPart } from '../../core/ports/node/tasks.js';
@@ -6,7 +5,7 @@ import type { MaintenanceRunState } from '../../core/run/state.js';
 import type { TaskProgress, TaskReadingActivities, TaskTarget } from '../../core/run/task-activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
-import { failInternal, toRunFailure } from '../engine/failure.js';
+import { failInternal, now, toRunFailure } from '../engine/failure.js';
 import { addEvent, progressOf } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
 
@@ -56,7 +55,7 @@ export async function runTask(run: TaskRun, node: NodeId): Promise<void> {
 
 /** Verifies that the node can start after a finished or abandoned task, and that it is still drained. */
 export async function requireStartable(run: TaskRun, node: NodeId): Promise<void> {
-  const { rebootReasons } = await verifyHost(run, node);
+  const { rebootReasons } = await verifyHost(run, node, taskProgress(run, node).bootId);
   if (rebootReasons.length > 0 && definitionOf(run).update !== undefined)
     addEvent(run, 'step', `The host of ${node} still requires a reboot: ${listed(rebootReasons, 3)}`, node);
   await actLong('reclaimHost', `Renew the lock and the drain of ${node}`, targetOf(run, node));
@@ -71,9 +70,14 @@ export async function afterTask(run: TaskRun, node: NodeId): Promise<void> {
   if (states.length > 0) addEvent(run, 'step', `Checked the host of ${node}: ${states.join(', ')}`, node);
 }
 
-function verifyHost(run: TaskRun, node: NodeId): ReturnType<TaskReadingActivities['verifyTaskHost']> {
+function verifyHost(
+  run: TaskRun,
+  node: NodeId,
+  bootId?: string,
+): ReturnType<TaskReadingActivities['verifyTaskHost']> {
   const input = {
     ...targetOf(run, node),
+    bootId,
     version: progressOf(run, node).to,
     job: taskProgress(run, node).job,
   };
@@ -97,7 +101,7 @@ async function runJob(run: TaskRun, node: NodeId, part: JobPart): Promise<void> 
     // An update may have to repair the package database, in which the version is unreadable until then.
     if (part === 'command') await verifyHost(run, node);
     await vacate(run, node);
-    progress.job = `${node}-${part}-${uuid4()}`;
+    progress.job = [now().replace(/[-:]/g, ''), run.target.runId.slice(-8), node, part].join('-');
     addEvent(
       run,
       'step',

@@ -5,11 +5,12 @@ import { ModelTasks } from '../../fakes/model-tasks.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { parseTask } from '../../support/hosts/tasks.js';
 import { startGuarded } from '../../support/policy/guarded-run.js';
+import { createKey } from '../../support/policy/keys.js';
 
 it.each([
   ['listed', 'completed', ['command b', 'reboot b']],
   ['edited', 'failed', []],
-])('a worker with an inventory and a policy receives a %s command', async (command, outcome, log) => {
+])('a worker with an inventory and a policy receives the %s command', async (command, outcome, log) => {
   const model = new Model();
   model.tasks = new ModelTasks(model, { command: ['listed'], reboot: 'always' });
   const trusted = { ...model.cluster('c'), tasks: model.tasks.definitions, policy: { allowedRisks: [] } };
@@ -26,7 +27,7 @@ it.each([
   const run = await startGuarded(
     'maintenance',
     { cluster, maintenance },
-    { deps: modelDependencies(model), clusters: [trusted] },
+    { deps: modelDependencies(model), clusters: [trusted], keyFile: createKey('bob').file },
   );
   expect([outcomeOf(await run.idle()), model.tasks.log]).toEqual([outcome, log]);
 });

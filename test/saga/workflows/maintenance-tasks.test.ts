@@ -100,6 +100,21 @@ describe.concurrent('a maintenance task', () => {
     expect(tasks.log).toEqual(['b', 'c'].flatMap(allParts));
   });
 
+  it('waits for a delayed shutdown before a rollback starts the node', async () => {
+    const { model, tasks, start, after } = setUp();
+    tasks.facts['b'] = { bootId: 'old' };
+    after('reboot b', () => (model.node('b').running = false));
+    const run = await start();
+    await run.until('the reboot is requested', () => tasks.log.includes('reboot b'));
+    await run.update('rollback');
+    await run.until('the rollback starts', (s) => s.direction === 'back');
+    let polls = 0;
+    Object.defineProperty(tasks.facts['b'], 'bootId', { get: () => (++polls < 3 ? 'old' : 'new') });
+    await run.until('b starts', () => model.node('b').running);
+    expect(polls).toBeGreaterThanOrEqual(3);
+    expect(outcomeOf(await run.result())).toBe('rolled-back');
+  });
+
   it('does not reboot if another DCS member has failed during the task', async () => {
     const { tasks, startUntilBlocked, after } = setUp();
     after('command b', () => tasks.unhealthyMembers.add('c'));
