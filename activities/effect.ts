@@ -211,6 +211,7 @@ type Facet =
   | 'migration'
   | 'standbyStart'
   | 'growth'
+  | 'seeding'
   | 'storage'
   | 'inPlace';
 

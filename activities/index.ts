@@ -2,6 +2,7 @@ import type { Activities } from '../core/index.js';
 import { createChangingActivities } from './changing.js';
 import type { ActivityDependencies } from './effect.js';
 import { createFormationChanging, createFormationReading } from './formation.js';
+import { createSeedActivities } from './seed.js';
 import { createGrowthActivities } from './growth.js';
 import { createMigrationChanging, createMigrationReading } from './migration.js';
 import { createProbeStallActivities } from './probe-stalls.js';
@@ -26,6 +27,7 @@ export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createFormationReading(deps),
   ...createFormationChanging(deps),
   ...createGrowthActivities(deps),
+  ...createSeedActivities(deps),
   ...createStorageActivities(deps),
   ...createTaskActivities(deps),
   ...createMaintenanceActivities(deps),

@@ -484,6 +484,9 @@ export type ClusterFormationSpec = z.infer<typeof ClusterFormationSpec>;
 export const ClusterGrowthSpec = z.strictObject({
   name: Name,
   cluster: Name.describe('The `metadata.name` of the Cluster document, which must include the new nodes.'),
+  seed: NodeName.optional().describe(
+    'A standalone server of a custom service, which is stopped and converted into the first member before any nodes are added. Default: none.',
+  ),
   add: z
     .array(NodeName)
     .default([])

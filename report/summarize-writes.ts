@@ -30,11 +30,11 @@ export function measurementOf(state: RunState): Summary['measurement'] {
 }
 
 /**
- * Returns whether the run is a cluster formation that never starts a probe. The probe starts in the `prepare`
+ * Returns whether the run converts a standalone node and never starts a probe. The probe starts in the `prepare`
  * step, which runs only if the membership changes.
  */
 function neverProbed(state: RunState): boolean {
-  if (!('formation' in state)) return false;
+  if (!('formation' in state) && !('seed' in state)) return false;
   const { steps, timeline, plan, direction, status } = state;
   const started = steps.some((s) => s.id === 'prepare') || timeline.some((e) => e.kind === 'probe');
   if (started || status.kind === 'ended') return !started;

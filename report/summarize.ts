@@ -95,12 +95,35 @@ export function summarize(state: RunState): Summary {
 }
 
 type FormationFields =
-  'seed' | 'stages' | 'mode' | 'checkpoint' | 'checkpoints' | 'keptStandalone' | 'snapshot';
+  | 'seed'
+  | 'stages'
+  | 'mode'
+  | 'checkpoint'
+  | 'checkpoints'
+  | 'keptStandalone'
+  | 'snapshot'
+  | 'expansion'
+  | 'membership';
 
 /**
- * Returns the fields specific to cluster formation, which converts a standalone node (the seed) to a cluster.
+ * Returns the fields of a formation or growth, which can convert a standalone node (the seed) to a cluster.
  */
 function summarizeFormation(state: RunState): Partial<Pick<Summary, FormationFields>> {
+  if (state.kind === 'ClusterGrowth') {
+    const { seed, membership, spec } = state;
+    if (!seed) return membership ? { membership } : {};
+    const { mode, checkpoints, expansion } = seed;
+    const checkpoint = seed.checkpoint === '' ? undefined : seed.checkpoint;
+    return {
+      membership,
+      seed: spec.growth.seed,
+      mode,
+      checkpoint,
+      checkpoints,
+      expansion,
+      keptStandalone: seed.kept,
+    };
+  }
   if (!('formation' in state)) return {};
   const { spec, formation } = state;
   const { snapshot } = formation;

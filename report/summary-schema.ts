@@ -65,12 +65,9 @@ const Backup = z.strictObject({
     ),
 });
 
-/** The top-level fields that only a cluster formation has. See R-FORM. */
+/** The top-level fields that only a cluster formation or growth has. See R-FORM. */
 const formationFields = {
-  seed: z
-    .string()
-    .optional()
-    .describe('Cluster formation only. The standalone node from which the cluster is formed.'),
+  seed: z.string().optional().describe('The standalone node from which the cluster is formed.'),
   stages: z
     .array(z.string())
     .optional()
@@ -79,7 +76,7 @@ const formationFields = {
     .enum(['standalone', 'preparing', 'seeded', 'cluster'])
     .optional()
     .describe(
-      'Cluster formation only. The conversion state of the original standalone node, as recorded in `<data directory>.rollgate-mode.json`. Omitted if the file was not read.',
+      'The conversion state of the original standalone node, as recorded in `<data directory>.rollgate-mode.json`. Omitted if the file was not read.',
     ),
   checkpoint: z
     .string()
@@ -91,6 +88,25 @@ const formationFields = {
     .array(z.strictObject({ name: z.string(), at: Time }))
     .optional()
     .describe('The cluster formation milestones that this run reached, in order.'),
+  expansion: z
+    .strictObject({ target: z.string().optional(), done: Count, total: Count })
+    .optional()
+    .describe(
+      'In a growth with a seed, the node that is being added and the number of nodes that have joined.',
+    ),
+  membership: z
+    .array(
+      z.strictObject({
+        group: z.string(),
+        leader: z.string().optional(),
+        term: Count.optional(),
+        members: z.array(z.strictObject({ node: z.string(), applied: Count.optional() })),
+      }),
+    )
+    .optional()
+    .describe(
+      'In the growth of a consensus cluster, the last observed leader, term, members and applied indexes.',
+    ),
   keptStandalone: z
     .string()
     .optional()

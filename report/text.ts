@@ -1,3 +1,5 @@
+import { describeMembership } from '../core/kinds/cluster-growth/membership.js';
+import { describeExpansion } from '../core/kinds/cluster-growth/seed.js';
 import { aligned, formatBytes, formatMs, plural } from '../core/format.js';
 import { storageComparisons } from '../core/kinds/storage-change/kind.js';
 import { stepName } from '../core/plan/step-name.js';
@@ -88,6 +90,7 @@ export function renderText(summary: Summary): string {
     textTable(nodeTable(summary), ['Shard', 'Node', 'Cluster', 'Role', 'Version', 'Status', 'Duration', '']),
     labeled('Compared', storageComparisons(summary.gates)),
     labeled('Formation', formationLines(summary)),
+    labeled('Members', describeMembership(summary.membership)),
     labeled('Upgrade', migrationLines(summary)),
     labeled('Validation', validationLines(summary)),
     labeled('Cutover', cutoverLines(summary)),
@@ -236,11 +239,12 @@ const backupLines = ({ backups }: Summary): string[] =>
  * it.
  */
 function formationLines(summary: Summary): string[] {
-  const { seed, mode, checkpoint, checkpoints = [], snapshot, keptStandalone, stages = [] } = summary;
+  const { seed, mode, checkpoint, checkpoints = [], snapshot, keptStandalone, stages, expansion } = summary;
   if (seed === undefined) return [];
   return [
     `mode ${mode ?? 'unknown'}, checkpoint ${checkpoint ?? 'none'}`,
-    `stages ${stages.join(', ')}`,
+    ...(stages ? [`stages ${stages.join(', ')}`] : []),
+    ...(expansion ? [describeExpansion(expansion)] : []),
     ...checkpoints.map((c) => `  ${formatClock(c.at)}  ${c.name}`),
     ...(snapshot
       ? [

@@ -108,8 +108,8 @@ export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Ite
     };
 }
 
-export function* growthMistakes({ add, rebuild }: ClusterGrowthSpec): Iterable<Mistake> {
-  const references = nodeReferences({ add, rebuild });
+export function* growthMistakes({ seed, add, rebuild }: ClusterGrowthSpec): Iterable<Mistake> {
+  const references = nodeReferences({ seed: seed ?? [], add, rebuild });
   if (references.length === 0)
     yield {
       path: [],

@@ -112,7 +112,8 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     option: '--growth',
     example: 'postgres/growth.yaml',
     check: growthMistakes,
-    checkAgainst: ({ add, rebuild }, cluster) => unknownNodes(nodeReferences({ add, rebuild }), cluster),
+    checkAgainst: ({ seed, add, rebuild }, cluster) =>
+      unknownNodes(nodeReferences({ seed: seed ?? [], add, rebuild }), cluster),
   },
   StorageChange: {
     collection: 'storageChanges',

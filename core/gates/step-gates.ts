@@ -263,7 +263,12 @@ export function restartGates(
  * See R-FORM 5.
  */
 export const growthGates = (
-  { node, group, to, joinsAs }: { node: NodeId; group: GroupId; to: string; joinsAs: 'learner' | 'replica' },
+  {
+    node,
+    group,
+    to,
+    joinsAs,
+  }: { node: NodeId; group: GroupId; to: string; joinsAs: 'learner' | 'replica' | 'voter' },
   { learnerLag, soak }: { learnerLag: number; soak: number },
 ) =>
   ({

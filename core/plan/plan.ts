@@ -1,4 +1,5 @@
 import type { GrowthPreflight } from '../ports/growth.js';
+import type { SeedProgress } from '../kinds/cluster-growth/seed.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { SpecialReplica, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
@@ -171,7 +172,11 @@ export interface Plan {
    * System-specific details for adding nodes. `install` lists the nodes on which the cluster's version is not
    * yet installed.
    */
-  readonly growth?: Pick<GrowthPreflight, 'joinsAs' | 'before'> & {
+  readonly growth?: Pick<GrowthPreflight, 'joinsAs' | 'before' | 'removesPrimary'> & {
+    /** Set if a started node is added as a voter, or members restart, before the node can catch up. */
+    readonly enrolls?: true;
+    /** The progress of converting the standalone server, if the document names one. */
+    readonly seed?: SeedProgress;
     readonly install: readonly NodeId[];
     /** The nodes that an earlier run only partially added. */
     readonly begun?: readonly NodeId[];

@@ -17,6 +17,7 @@ import type {
 } from '../view.js';
 import type { EffectContext, SecretResolver } from './context.js';
 import type { GrowthFacet } from './growth.js';
+import type { SeedFacet } from './seed.js';
 import type { DataMode } from './node/data.js';
 import type { HostLookup, PortName } from './node/host.js';
 import type { LaunchSpec } from './node/lifecycle.js';
@@ -158,6 +159,8 @@ export interface DataSystem {
   readonly retention?: RetentionFacet;
   /** Adds nodes and rebuilds replicas. */
   readonly growth?: GrowthFacet;
+  /** Converts a standalone server into the first member of a growing cluster. */
+  readonly seeding?: SeedFacet;
   /** Moves a node's data to new storage. */
   readonly storage?: StorageFacet;
 }

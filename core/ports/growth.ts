@@ -35,9 +35,13 @@ export interface GrowthPreflight {
   readonly cures: readonly string[];
   readonly notes: readonly string[];
   /** The role of a node between `start` and `admit`. */
-  readonly joinsAs: 'learner' | 'replica';
-  /** Descriptions of `fill` and `admit` for the plan. */
-  readonly effects: Readonly<Record<'fill' | 'admit', readonly string[]>>;
+  readonly joinsAs: 'learner' | 'replica' | 'voter';
+  /** Set if `prepareRemoval` moves the leadership away from a node, so that a rollback needs no switchover. */
+  readonly removesPrimary?: true;
+  /** Descriptions for the plan. `enroll` and `restartMembers` are called only if `enroll` is present. */
+  readonly effects: Readonly<Record<'fill' | 'admit', readonly string[]>> & {
+    readonly enroll?: readonly string[];
+  };
   /**
    * The original state that `retire` needs for a rollback. It is stored in the workflow history, so it must
    * not contain secrets.
@@ -48,6 +52,14 @@ export interface GrowthPreflight {
 /** The one node that is being added or rebuilt, with the settings and original state that apply to it. */
 export interface Joining extends GrowthOptions, Pick<GrowthPreflight, 'before'> {
   readonly node: NodeId;
+  /** Present if the preflight result sets `removesPrimary`. */
+  readonly limits?: MemberLimits;
+}
+
+/** The time limits for a member to stop, and to be healthy again after its start. */
+export interface MemberLimits {
+  readonly stopMs: number;
+  readonly startMs: number;
 }
 
 /**
@@ -87,6 +99,17 @@ export interface GrowthFacet {
    * @throws `HOST_START_FAILED`.
    */
   start(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
+  /** After `start`, adds the node as a voter and copies the data to it. The cluster may have no quorum. */
+  enroll?(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
+  /** After `enroll` or `retire`, restarts the members if they need that to apply the change. */
+  restartMembers?(
+    cluster: ClusterSpec,
+    joining: Joining,
+    change: 'added' | 'removed',
+    ctx: EffectContext,
+  ): Promise<void>;
+  /** Before a join is reverted with `retire`, ensures that the cluster has a quorum and another primary. */
+  prepareRemoval?(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
   /** Makes a node that has caught up a full member, such as a voter or a synchronous standby. */
   admit(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import type { SeedCheckpoint, SeedProgress } from '../kinds/cluster-growth/seed.js';
 import type { StorageViews } from '../kinds/storage-change/run.js';
 import type { Plan } from '../plan/plan.js';
 import type { Joining, GrowthRequest } from '../ports/growth.js';
@@ -39,6 +40,9 @@ export interface JoiningNode {
   readonly resumeHint: string;
 }
 
+/** The standalone server that a growth converts into the first member. */
+export type SeedTarget = RunTarget & Pick<JoiningNode, 'stopMs' | 'resumeHint'> & { readonly seed: NodeId };
+
 type JoinTarget = RunTarget & JoiningNode;
 /** `of` is the node to change, with its target storage. */
 type StorageTarget = RunTarget & { readonly of: ChangingNode };
@@ -72,6 +76,16 @@ export interface NodeReadingActivities {
  * next one.
  */
 export interface NodeChangingActivities {
+  /** Does the work that leads to the checkpoint. `content` describes the data after its verification. */
+  advanceSeed(
+    input: SeedTarget & { checkpoint: SeedCheckpoint },
+  ): Promise<SeedProgress & { readonly content?: string }>;
+  /** Discards an unfinished conversion, or completes a swap that can no longer be reverted. */
+  revertSeed(input: SeedTarget): Promise<SeedProgress>;
+  /** Stores the progress of the growth in the seed's mode file. */
+  recordExpansion(
+    input: SeedTarget & Pick<SeedProgress, 'expansion'> & { checkpoint?: string },
+  ): Promise<SeedProgress>;
   /** Stops the node and moves its data aside to `kept`. A new node is only checked to be unused. */
   clearNode(input: JoinTarget): Promise<{ readonly kept?: string }>;
   /** Registers the node with the cluster and provides its initial data. */
@@ -80,6 +94,10 @@ export interface NodeChangingActivities {
    * Starts the node. `hasCaughtUp` means that it caught up in an earlier attempt and may already be a voter.
    */
   startJoiner(input: JoinTarget): Promise<{ readonly hasCaughtUp: boolean }>;
+  /** Replaces `startJoiner` if the plan sets `enrolls`. Without learners, it also adds and fills the node. */
+  enrollNode(input: JoinTarget): Promise<{ readonly hasCaughtUp: boolean }>;
+  /** Restarts the members, so that they connect to the enrolled node. */
+  restartMembers(input: JoinTarget): Promise<void>;
   /** Makes a node that has caught up a full member, such as a voter or a synchronous standby. */
   admitNode(input: JoinTarget): Promise<void>;
   /** Removes a node that was fully or partially added. `isOut` means that it is no longer a member. */

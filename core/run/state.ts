@@ -1,3 +1,5 @@
+import type { GroupMembership } from '../kinds/cluster-growth/membership.js';
+import type { SeedProgress } from '../kinds/cluster-growth/seed.js';
 import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
 import type { FormationState } from '../kinds/cluster-formation/state.js';
@@ -454,6 +456,12 @@ export interface GrowthRunState extends RunRecord {
    * starts to join them, it reports them in `leftUndone`.
    */
   inherited?: readonly NodeId[];
+  /** A joining node that may already vote or lead. The cluster may have no quorum until it has joined. */
+  enrolling?: NodeId;
+  /** The progress of converting the standalone server, and the checkpoints that this run reached. */
+  seed?: SeedProgress & { checkpoints: { readonly name: string; readonly at: string }[] };
+  /** The last observed leader, term and members of each consensus group. */
+  membership?: GroupMembership[];
 }
 
 /** The state of a rolling restart or maintenance task. */

@@ -25,6 +25,7 @@ const ModeFile = z.strictObject({
   wasRunning: z.boolean().optional(),
   /** The location of a rebuilt node's previous data. */
   kept: z.string().optional(),
+  expansion: z.strictObject({ target: z.string().optional(), done: z.int(), total: z.int() }).optional(),
 }) satisfies z.ZodType<ModeRecord>;
 
 interface ModeLocation extends DataDirectory {

@@ -32,6 +32,8 @@ export interface Grant {
   readonly isRefused: boolean;
   readonly firstStep?: string;
   readonly nodes: readonly Pick<PlanNode, 'id' | 'role' | 'from' | 'to' | 'joins'>[];
+  /** The standalone server that a growth converts. */
+  readonly seed?: string;
   readonly levels?: { readonly from: string; readonly to: string };
   /** The settings and decisions that the approvals of an in-place upgrade apply to. */
   readonly inPlace?: { readonly document: object; readonly layout: object };

@@ -146,6 +146,7 @@ const planFacts = (plan: Plan, spec: RunSpec): Omit<Grant, 'run' | 'cluster' | '
   isRefused: plan.kind === 'refused',
   firstStep: plan.steps[0]?.id,
   nodes: plan.nodes.map(({ id, role, from, to, joins }) => ({ id, role, from, to, joins })),
+  seed: 'growth' in spec ? spec.growth.seed : undefined,
   levels: plan.levels,
   task:
     'maintenance' in spec

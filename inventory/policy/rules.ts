@@ -3,7 +3,8 @@ import type { CheckedActivities } from '../../activities/effect.js';
 import { nodeSpec } from '../../core/index.js';
 import type { ApprovalPoint } from '../../core/policy/spec.js';
 import type { BackupWorkerActivities } from '../../core/run/activities.js';
-import type { JoiningNode } from '../../core/run/node-activities.js';
+import type { BackupWorkerActivities, ReconcileInput } from '../../core/run/activities.js';
+import type { JoiningNode, SeedTarget } from '../../core/run/node-activities.js';
 import type { Grant, GrantKind } from './grant.js';
 import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
 import type { TaskTarget } from '../../core/run/task-activities.js';
@@ -68,6 +69,11 @@ function levelChange(to: string, grant?: Grant): Requirements {
 const joining = ({ joining: { node } }: JoiningNode, grant?: Grant): Requirements => ({
   kinds: ['ClusterGrowth'],
   unplanned: (plannedNode(grant, node)?.joins ?? 'no') === 'no' ? `adding or rebuilding ${node}` : undefined,
+});
+
+const seeding = ({ seed }: SeedTarget, grant?: Grant): Requirements => ({
+  kinds: ['ClusterGrowth'],
+  unplanned: seed === grant?.seed ? undefined : `converting ${seed}`,
 });
 
 const inPlace =
@@ -147,6 +153,15 @@ const rules: Rules = {
 
   clearNode: (input, grant) => ({ ...joining(input, grant), open: 'recently' }),
   fillNode: joining,
+  enrollNode: joining,
+  restartMembers: joining,
+  // An interrupted conversion must finish regardless of the schedule, because the server is down.
+  advanceSeed: (input, grant) => ({
+    ...seeding(input, grant),
+    open: input.checkpoint === 'mode-preparing-written' ? 'recently' : undefined,
+  }),
+  recordExpansion: seeding,
+  revertSeed: 'exempt',
   startJoiner: joining,
   admitNode: joining,
   withdrawNode: joining,

@@ -1,6 +1,7 @@
 import type { CheckContext } from '../../core/hooks/state.js';
 import type { SideFenceEvidence, TableRange } from '../../core/kinds/major-upgrade/migration.js';
 import type { GrowthRequest, Joining } from '../../core/ports/growth.js';
+import type { ModeRecord } from '../../core/ports/node/data.js';
 import type { ChangingNode } from '../../core/ports/storage.js';
 import type { TemporaryChange } from '../../core/run/ledger.js';
 import type { OverrideRequest, Position } from '../../core/view.js';
@@ -85,7 +86,11 @@ export const inputRules = {
     target: text,
     node: word,
   }),
-  joining: objectOr(fields<Joining>({ ...growthOptions, node: word, before: nested(text) }), words),
+  joining: objectOr(
+    fields<Joining>({ ...growthOptions, node: word, before: nested(text), limits: nested(number) }),
+    words,
+  ),
+  expansion: fields<NonNullable<ModeRecord['expansion']>>({ target: word, done: number, total: number }),
   wanted: fields<GrowthRequest>({
     ...growthOptions,
     members: words,

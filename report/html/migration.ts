@@ -1,3 +1,5 @@
+import { describeMembership } from '../../core/kinds/cluster-growth/membership.js';
+import { describeExpansion } from '../../core/kinds/cluster-growth/seed.js';
 import { counted, formatBytes, formatCount, formatMs } from '../../core/format.js';
 import { indexesText } from '../../core/kinds/major-upgrade/view.js';
 import { formatClock, formatElapsed, sideLabel } from '../format.js';
@@ -122,7 +124,17 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
  * Renders the progress of converting a standalone node (the seed) to a cluster, and the snapshot used for it.
  */
 export function formationSection(summary: Summary): Markup | undefined {
-  const { seed, stages = [], mode, checkpoint, checkpoints = [], snapshot, keptStandalone, run } = summary;
+  const {
+    seed,
+    stages,
+    expansion,
+    mode,
+    checkpoint,
+    checkpoints = [],
+    snapshot,
+    keptStandalone,
+    run,
+  } = summary;
   if (seed === undefined) return undefined;
   const rows = checkpoints.map(({ name, at }, i) => ({
     Checkpoint: code(name),
@@ -135,7 +147,8 @@ export function formationSection(summary: Summary): Markup | undefined {
       'Seed node': seed,
       Mode: mode ?? 'unknown',
       Checkpoint: checkpoint ?? 'none',
-      'Requested stages': stages.join(', '),
+      'Requested stages': stages?.join(', '),
+      Progress: expansion && describeExpansion(expansion),
       Snapshot: snapshot && `${snapshot.content}, ${formatBytes(snapshot.bytes)}`,
       'Content hash': snapshot?.hash,
     }),
@@ -145,3 +158,6 @@ export function formationSection(summary: Summary): Markup | undefined {
       caption(html`The original data of the standalone node is kept at ${code(keptStandalone)}.`),
   );
 }
+
+export const membershipSection = ({ membership }: Summary): Markup | undefined =>
+  membership && section('Members', list(describeMembership(membership)));

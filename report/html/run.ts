@@ -23,7 +23,7 @@ import {
 } from './overview.js';
 import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
-import { formationSection, migrationSection } from './migration.js';
+import { formationSection, membershipSection, migrationSection } from './migration.js';
 import { page } from './page.js';
 import { switchesSection, switchoversSection, writesSection } from './switchovers.js';
 import { timelineSection } from './timeline/timeline.js';
@@ -37,9 +37,10 @@ export const runSections = (summary: Summary, state: RunState): Markup =>
   ${causeBox(summary)} ${waitingBox(summary)} ${windowsBox(summary)}
   ${unobservedBox(summary)}${followUpsBox(summary)} ${figures(summary)}${shardsSection(summary)}
   ${timelineSection(summary, state)} ${nodesSection(summary)} ${formationSection(summary)}
-  ${migrationSection(summary)} ${switchoversSection(summary)} ${switchesSection(summary)}
-  ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)} ${overridesSection(summary)}
-  ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)} ${guaranteesSection(summary)}`;
+  ${membershipSection(summary)} ${migrationSection(summary)} ${switchoversSection(summary)}
+  ${switchesSection(summary)} ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)}
+  ${overridesSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
+  ${guaranteesSection(summary)}`;
 
 /**
  * Renders a run's `report.html`. `state` supplies the chart data that the summary omits: replication lag

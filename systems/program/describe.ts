@@ -129,7 +129,13 @@ export function offeredCapabilities(
     compare: has('compare'),
     // The continuous test writes during a run need only `write` and `read`, which every adapter implements.
     probe: true,
-    membership: has('add') && has('promote') && has('remove'),
+    // Only cluster growth has alternatives to learners and live membership changes.
+    membership:
+      has('add') &&
+      has('promote') &&
+      has('remove') &&
+      !lacks(description, 'learners') &&
+      !lacks(description, 'live-membership'),
     // `attach` points a replica at the primary, and `drain` moves partition leadership off a node before it
     // stops.
     ...(has('attach') && { attaches: true }),

@@ -15,17 +15,16 @@ import { withOnly } from '../../core/with-only.js';
 import { growthByMembership } from '../growth-by-membership.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
-import type { Describe } from './describe.js';
+import { type Describe, lacks } from './describe.js';
 import { nodesIn } from './groups.js';
 import { launch } from './launch.js';
+import { withAlternatives } from './limited-growth.js';
 import type { Verb } from './protocol.js';
 
 interface Dependencies extends AdapterDependencies, Pick<DataSystem, 'observe'> {
   readonly describe: Describe;
   readonly membership: MembershipFacet;
 }
-
-const neededVerbs: readonly Verb[] = ['add', 'promote', 'remove'];
 
 /**
  * The limits for a started node to report its cluster, and for a node to stop. A node that reports the wrong
@@ -45,7 +44,9 @@ const emptyStartNote =
  * removes a node and moves its data aside, for a rebuild or a rollback.
  */
 export function createGrowth(deps: Dependencies): GrowthFacet {
-  const growth = createGroupGrowth(deps);
+  const growth = withAlternatives(deps, createGroupGrowth(deps), async (cluster, { node }, ctx) => {
+    await verifyJoined({ ...deps, cluster, ctx }, node);
+  });
   const groupOf = (cluster: ClusterSpec, node: NodeId): ClusterSpec =>
     withOnly(cluster, nodesIn(cluster, nodeSpec(cluster, node).group));
   return {
@@ -80,6 +81,11 @@ export function createGrowth(deps: Dependencies): GrowthFacet {
     retire: (cluster, joining, ...rest) => growth.retire(groupOf(cluster, joining.node), joining, ...rest),
     fill: (cluster, joining, ctx) => growth.fill(groupOf(cluster, joining.node), joining, ctx),
     start: (cluster, joining, ctx) => growth.start(groupOf(cluster, joining.node), joining, ctx),
+    enroll: (cluster, joining, ctx) => growth.enroll(groupOf(cluster, joining.node), joining, ctx),
+    restartMembers: (cluster, joining, ...rest) =>
+      growth.restartMembers(groupOf(cluster, joining.node), joining, ...rest),
+    prepareRemoval: (cluster, joining, ctx) =>
+      growth.prepareRemoval(groupOf(cluster, joining.node), joining, ctx),
     admit: (cluster, joining, ctx) => growth.admit(groupOf(cluster, joining.node), joining, ctx),
   };
 }
@@ -94,7 +100,11 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
   return {
     ...growth,
     async inspect(cluster, request, ctx) {
-      const { system, verbs } = await deps.describe(cluster, ctx);
+      const description = await deps.describe(cluster, ctx);
+      const { system, verbs } = description;
+      const neededVerbs: Verb[] = lacks(description, 'learners')
+        ? ['add', 'remove']
+        : ['add', 'promote', 'remove'];
       const preflight = await growth.inspect(cluster, request, ctx);
       const missing = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
       if (missing.length === 0) return preflight;
@@ -102,7 +112,7 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
         code: 'GROWTH_UNSUPPORTED',
         message: `cannot add nodes because the ${system} adapter does not implement ${missing.join(', ')}`,
         remedy:
-          'Implement "add", "promote" and "remove" in the adapter (see docs/reference/adapter.md), then restart the workers.',
+          'Implement the missing operations (see docs/reference/adapter.md), then restart the workers. If the service has no learners, list "learners" under "lacks" instead of implementing "promote".',
       };
       return { ...preflight, obstacles: [obstacle] };
     },
@@ -125,7 +135,7 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `the adapter's "add" operation made ${spec.id} a voter before the node had any data. rollgate started the node. If the node is needed for a quorum, writes are blocked until it catches up`,
-        `When the cluster has a quorum, roll back the run to remove ${spec.id}. Then change "add" to create a learner, and verify the change with rollgate adapter test.`,
+        `When the cluster has a quorum, roll back the run to remove ${spec.id}. Then change "add" to create a learner or list "learners" under "lacks", and verify the change with rollgate adapter test.`,
       );
     },
   };

@@ -207,7 +207,33 @@ export const responses = {
   rejoin: z.strictObject({}).describe('Allow a drained node to become a leader again.'),
   raise: z.strictObject({}).describe('Commit a log entry that raises the feature level on all nodes.'),
   lower: z.strictObject({}).describe('Commit a log entry that lowers the feature level on all nodes.'),
-  add: z.strictObject({}).describe('Add a node to the cluster as a learner (non-voting member).'),
+  add: z
+    .strictObject({})
+    .describe(
+      'Add a node to the cluster as a learner (non-voting member), or as a voter if the service lacks learners.',
+    ),
+  fill: z
+    .strictObject({})
+    .describe(
+      'Copy the data to a running, empty node that was added as a voter. The cluster may have no quorum.',
+    ),
+  inspect: z
+    .strictObject({
+      format: z
+        .enum(['standalone', 'cluster'])
+        .describe('Whether the directory belongs to a standalone server or to a cluster member.'),
+      digest: Id.optional().describe(
+        'Digest of the user data, which must be the same in both formats. Required unless `quick` is true.',
+      ),
+      content: Text.optional().describe('Human-readable summary of the data, such as `1042 keys`.'),
+      obstacles: z.array(Blocker).max(100).default([]).describe('Conditions that block the conversion.'),
+    })
+    .describe("Check a data directory. Always runs on the node's host."),
+  seed: z
+    .strictObject({})
+    .describe(
+      "Convert an offline standalone directory into the data of a single-member cluster. Always runs on the node's host.",
+    ),
   promote: z.strictObject({}).describe('Promote a learner to a voting member.'),
   remove: z.strictObject({}).describe('Remove a member from the cluster.'),
   compare: z
@@ -314,6 +340,8 @@ const MemberChange = z.object({
   at: z.string().describe("The member's address in the cluster file."),
 });
 
+const DirectoryRequest = z.object({ directory: z.string().describe("Absolute path on the node's host.") });
+
 const EngineRequest = z.object({ engine: z.string().describe('Name of the storage engine to operate on.') });
 
 /**
@@ -351,6 +379,17 @@ export const requests = {
   raise: z.object({ level: z.string() }),
   lower: z.object({ level: z.string() }),
   add: MemberChange,
+  fill: MemberChange.extend({
+    member: z
+      .string()
+      .describe('ID of the node to fill. The request is addressed to the member to copy from.'),
+  }),
+  inspect: DirectoryRequest.extend({
+    quick: z
+      .boolean()
+      .describe('If true, a running server may be using the directory, which must not be changed or locked.'),
+  }),
+  seed: DirectoryRequest,
   promote: MemberChange,
   remove: MemberChange,
   compare: z.object({

@@ -4,7 +4,7 @@ import { type AdapterContext, callAdapter } from './adapter.js';
 import type { Arguments } from './protocol.js';
 
 type ChangeVerb =
-  'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
+  'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'fill' | 'promote' | 'remove';
 
 /**
  * Requests a cluster-wide change from a custom service's adapter. The activity's fencing token is checked on

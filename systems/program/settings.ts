@@ -15,6 +15,13 @@ export const ProgramSettings = z.strictObject({
     .describe(
       'Adapter executable and its arguments. rollgate appends the operation name, such as observe, as the last argument.',
     ),
+  nodeAdapter: z
+    .array(z.string().min(1))
+    .min(1)
+    .optional()
+    .describe(
+      'Adapter executable and its arguments on the host of a standalone node, for the operations inspect and seed. Default: the value of adapter.',
+    ),
   runs: z
     .enum(['worker', 'node'])
     .default('worker')
@@ -43,7 +50,7 @@ export const ProgramSettings = z.strictObject({
     'Timeout for adapter calls such as observe, write and read. Calls that reconfigure the cluster have separate timeouts. Default: 2s.',
   ),
   storageWithin: Duration.default(3_600_000).describe(
-    'Timeout for each adapter call in a storage change, such as an export. Default: 1h.',
+    'Timeout for each adapter call that processes all of the data: fill, inspect, seed, and the calls of a storage change. Default: 1h.',
   ),
   maxLag: z
     .int()

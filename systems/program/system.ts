@@ -14,6 +14,7 @@ import type { VerifiedPids } from './obstacles.js';
 import { createProbe } from './probe.js';
 import { replicaReadObstacles } from './replica-reads.js';
 import { createScratch } from './scratch.js';
+import { createSeeding } from './seed/facet.js';
 import { checkSessionMode } from './session.js';
 import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
@@ -74,6 +75,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     versionSwitch: createVersionSwitch(deps, observeCluster),
     membership,
     growth: createGrowth({ ...deps, describe, membership, observe: observeCluster }),
+    seeding: createSeeding(deps, describe),
     storage: createStorage(deps, describe),
     backup: { save: createSave(deps, observeCluster), compare: createCompare(deps, observeCluster) },
   };

@@ -1,6 +1,6 @@
 import { growthGates } from '../../core/gates/step-gates.js';
-import type { JoiningNode } from '../../core/run/node-activities.js';
-import type { GrowthRunState } from '../../core/run/state.js';
+import { quorumDependsOn } from '../../core/kinds/cluster-growth/kind.js';
+import type { JoiningNode, RunTarget } from '../../core/run/node-activities.js';
 import type { NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actLong } from '../engine/activities.js';
@@ -9,12 +9,15 @@ import { passGates } from '../engine/gates.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { targetNodes } from '../engine/loop.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
-import { interruptible, type Run, targetWith } from '../engine/run.js';
+import { checkInterrupt, interruptible, targetWith } from '../engine/run.js';
 import { pushUndo, routingId, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { trackDrain, rejoin } from '../nodes/upgrade-node.js';
 import { sameVersionStep } from '../nodes/restarts.js';
 import { withProgress } from '../engine/progress.js';
+import { lockNodes } from '../engine/safeguards.js';
+import { type GrowthRun, resumeCommand } from './growth-run.js';
+import { recordExpansion } from './seed.js';
 
 /*
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
@@ -33,8 +36,6 @@ import { withProgress } from '../engine/progress.js';
  * if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
-export type GrowthRun = Run<GrowthRunState>;
-
 export const joinMethod = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
   state.spec.growth.rebuild.includes(node) ? 'rebuild' : 'add';
 
@@ -47,28 +48,14 @@ export const joinerId = (node: NodeId): string => `joiner/${node}`;
  */
 function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
+  const { before = {}, removesPrimary } = run.state.plan?.growth ?? {};
+  const limits = { stopMs: timeouts.stop, startMs: timeouts.start + timeouts.rejoin };
   return {
-    joining: { node, synchronous, maxRate, before: run.state.plan?.growth?.before ?? {} },
+    joining: { node, synchronous, maxRate, before, ...(removesPrimary && { limits }) },
     how: joinMethod(run, node),
     stopMs: timeouts.stop,
     resumeHint: resumeCommand(run),
   };
-}
-
-/** Returns the command that resumes this work in a new run. */
-export function resumeCommand({ state }: GrowthRun): string {
-  const { rebuild, add, synchronous, accept } = state.spec.growth;
-  const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, values]) =>
-    values.length > 0 ? [`--${flag}`, ...values] : [],
-  );
-  // Make the default explicit, because it changes once the cluster has more than one node.
-  const isSynchronous =
-    synchronous ?? (state.plan?.nodes.filter((n) => n.joins === 'no').length === 1 && rebuild.length === 0);
-  return [
-    'rollgate grow FILE',
-    ...lists,
-    ...(isSynchronous && state.plan?.growth?.joinsAs === 'replica' ? ['--synchronous'] : []),
-  ].join(' ');
 }
 
 /**
@@ -79,37 +66,23 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const { growth } = state.spec;
   const step = sameVersionStep(run, node);
-  const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
+  const gates = gatesOf(run, node);
   // A retry after the admission skips to the health checks.
   if (!state.members.includes(node)) {
-    await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
-    await repeatPreflight(run, step.to);
-    targetNodes(run, [...state.members, node]);
-    // Activities verify each node's recorded (pinned) identity. This node's data is about to be replaced, so
-    // forget the identity of its database server until `pinIdentities` records the new one.
-    unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
-    await initializeData(run, node, step.to);
-    const input = { ...run.target, ...joinInput(run, node) };
-    addEvent(run, 'step', `Starting ${node} and waiting for it to catch up`, node);
-    const { hasCaughtUp } = await interruptible(run, () =>
-      withProgress(run, actLong('startJoiner', `Start ${node}`, input)),
-    );
-    // A node that caught up in an earlier attempt may already be a voter, so the learner gates do not apply.
-    if (!hasCaughtUp)
-      await passGates(run, {
-        what: `${node} catches up`,
-        timeoutMs: growth.catchUp,
-        node,
-        gates: gates.learning,
-      });
-    await act('admitNode', `Make ${node} a full cluster member`, input);
-    // The node is now a member, but still drained. If the run ends here, cleanup must enable its traffic
-    // instead of removing it.
-    state.members.push(node);
-    forgetChange(run, joinerId(node));
-    trackDrain(run, node);
-    addEvent(run, 'step', `${node} joined the cluster`, node);
+    // Once the node may vote, the cluster may be unhealthy until the join is complete.
+    if (state.enrolling !== node) {
+      await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
+      await repeatPreflight(run, step.to);
+      await recordExpansion(run, { target: node });
+      targetNodes(run, [...state.members, node]);
+      // Activities verify each node's recorded (pinned) identity. This node's data is about to be replaced, so
+      // forget the identity of its database server until `pinIdentities` records the new one.
+      unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
+      await initializeData(run, node, step.to);
+    }
+    await startAndAdmit(run, node);
   }
+  await recordExpansion(run, { checkpoint: `member-added/${node}` });
   await passGates(run, {
     what: `${node} is serving requests`,
     timeoutMs: growth.timeouts.start,
@@ -119,6 +92,79 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
   await pinIdentities(run, run.target.cluster);
   // Verify replication, enable client traffic, and monitor the node for the soak period.
   await rejoin(run, step);
+}
+
+const gatesOf = (run: GrowthRun, node: NodeId) =>
+  growthGates(
+    { ...sameVersionStep(run, node), joinsAs: run.state.plan?.growth?.joinsAs ?? 'replica' },
+    run.state.spec.growth,
+  );
+
+/** A membership change that includes a copy or restarts can exceed the default time limit. */
+const membershipCaller = ({ state }: GrowthRun) => (state.plan?.growth?.removesPrimary ? actLong : act);
+
+/** Admits a node that an earlier run left enrolled, because the cluster may need it for a quorum. */
+export async function resumeJoin(run: GrowthRun, node: NodeId): Promise<void> {
+  await lockNodes(run);
+  pushUndo(run, { id: joinerId(node), kind: 'withdraw-node', node });
+  await startAndAdmit(run, node);
+}
+
+async function startAndAdmit(run: GrowthRun, node: NodeId): Promise<void> {
+  const { state } = run;
+  targetNodes(run, [...state.members, node]);
+  const input = { ...run.target, ...joinInput(run, node) };
+  const { hasCaughtUp } = await (state.plan?.growth?.enrolls ? enroll : start)(run, input);
+  // A node that caught up in an earlier attempt may already be a voter, so the learner gates do not apply.
+  if (!hasCaughtUp)
+    await passGates(run, {
+      what: `${node} catches up`,
+      timeoutMs: state.spec.growth.catchUp,
+      node,
+      gates: gatesOf(run, node).learning,
+    });
+  await membershipCaller(run)('admitNode', `Make ${node} a full cluster member`, input);
+  // The node is now a member, but still drained. If the run ends here, cleanup must enable its traffic
+  // instead of removing it.
+  state.members.push(node);
+  state.enrolling = undefined;
+  forgetChange(run, joinerId(node));
+  trackDrain(run, node);
+  addEvent(run, 'step', `${node} joined the cluster`, node);
+}
+
+function start(run: GrowthRun, input: RunTarget & JoiningNode) {
+  const { node } = input.joining;
+  addEvent(run, 'step', `Starting ${node} and waiting for it to catch up`, node);
+  return interruptible(run, () => withProgress(run, actLong('startJoiner', `Start ${node}`, input)));
+}
+
+/** Starts a node of a service without learners or live membership changes, and connects it to the members. */
+async function enroll(run: GrowthRun, input: RunTarget & JoiningNode) {
+  const { state } = run;
+  const { node } = input.joining;
+  checkInterrupt(run);
+  state.enrolling = node;
+  setNodeStatus(run, node, 'joining');
+  const isVoter = state.plan?.growth?.joinsAs === 'voter';
+  const action = isVoter
+    ? `Starting ${node}, adding it as a voter and copying the data to it`
+    : `Starting ${node}`;
+  // Canceling the copy would prolong the outage, because the removal needs the node's vote.
+  const isNeeded = quorumDependsOn(state) === node;
+  addEvent(
+    run,
+    'step',
+    isNeeded ? `${action}; writes stop until it has joined, and a rollback or abort waits for that` : action,
+    node,
+  );
+  const call = () => actLong('enrollNode', `Start and add ${node}`, input);
+  const result = await (isNeeded ? call() : interruptible(run, call));
+  if (state.plan?.means?.restartsAfterMembershipChange) {
+    addEvent(run, 'step', `Restarting each member to apply the addition of ${node}`, node);
+    await actLong('restartMembers', 'Restart each member', input);
+  }
+  return result;
 }
 
 function repeatPreflight(run: GrowthRun, version: string): Promise<void> {
@@ -177,11 +223,18 @@ export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> 
     trackDrain(run, node);
     await act('drainNode', `Drain ${node}`, { ...target, node });
   }
-  const { isOut: isRemoved, kept } = await act('withdrawNode', `Remove ${node} from the cluster`, {
-    ...target,
-    ...joinInput(run, node),
-  });
+  if (state.plan?.means?.restartsAfterMembershipChange)
+    addEvent(run, 'step', `Removing ${node}; if it was added, the other members restart afterward`, node);
+  const { isOut: isRemoved, kept } = await membershipCaller(run)(
+    'withdrawNode',
+    `Remove ${node} from the cluster`,
+    {
+      ...target,
+      ...joinInput(run, node),
+    },
+  );
   state.members = state.members.filter((id) => id !== node);
+  if (state.enrolling === node) state.enrolling = undefined;
   state.inherited = state.inherited?.filter((id) => id !== node);
   targetNodes(run, state.members);
   forgetChange(run, joinerId(node));
@@ -196,6 +249,7 @@ export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> 
   }
   Object.assign(progressOf(run, node), { roleAfter: 'none', lag: undefined, restartedAt: undefined });
   addEvent(run, 'step', `Removed ${node} from the cluster`, node);
+  await recordExpansion(run, { checkpoint: `member-removed/${node}` });
   // A rebuilt node was a member before the run, so the operator must finish its rebuild.
   if (joinMethod(run, node) === 'add') return;
   state.leftUndone.push({

@@ -11,6 +11,7 @@ import { documentFromFlags, requireNodes } from '../document-from-flags.js';
  */
 
 interface GrowOptions extends ConfirmOptions {
+  readonly seed?: string;
   readonly add?: readonly string[];
   readonly rebuild?: readonly string[];
   readonly synchronous?: boolean;
@@ -24,6 +25,10 @@ export function growCommand(cli: Cli): Command {
       'Add nodes to a running cluster, or rebuild replicas.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress.',
     )
     .argument('<file>', 'Cluster file, including the new nodes')
+    .option(
+      '--seed <node>',
+      'Standalone server of a custom service to convert into the first member; requires downtime',
+    )
     .option('--add <node...>', 'Empty nodes to add to the cluster')
     .option('--rebuild <node...>', 'Replicas to rebuild; their existing data is moved aside, not deleted')
     .option(
@@ -39,9 +44,21 @@ export function growCommand(cli: Cli): Command {
   return addConfirmOptions(command).action(
     cli.gracefulAction(async (invocation, file: string, options: GrowOptions) => {
       const cluster = await loadCluster(invocation, file, 'ClusterGrowth');
-      const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
-      requireNodes(cluster, [...add, ...rebuild], `Add an entry for each new node to spec.nodes in ${file}.`);
-      const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
+      const { seed, add = [], rebuild = [], synchronous, maxRate, restart } = options;
+      requireNodes(
+        cluster,
+        [seed ?? [], add, rebuild].flat(),
+        `Add an entry for each new node to spec.nodes in ${file}.`,
+      );
+      const fields = {
+        name: 'grow',
+        ...(seed !== undefined && { seed }),
+        add,
+        rebuild,
+        synchronous,
+        maxRate,
+        restart,
+      };
       const growth = documentFromFlags(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
       return confirmAndLaunch(invocation, { cluster, growth }, 'Apply this plan?', options);
     }),

@@ -55,7 +55,8 @@ export function formationRefusals(input: FormationPlanInput, steps: readonly Pla
       {
         code: 'FORMATION_UNSUPPORTED',
         message: `cluster formation is not supported for ${input.cluster.system}`,
-        remedy: 'Use `rollgate grow` to add nodes without downtime.',
+        remedy:
+          'Use `rollgate grow` to add nodes. If a standalone server of a custom service must be converted first, pass `--seed NODE`.',
       },
     ];
   }

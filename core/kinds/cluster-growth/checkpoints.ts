@@ -10,6 +10,10 @@ export const checkpoints = {
   clearing: 'preparing',
   cleared: 'preparing',
   filled: 'seeded',
+  // These three apply only to a service without learners or live membership changes.
+  adding: 'seeded',
+  added: 'seeded',
+  'members-restarted': 'seeded',
   'caught-up': 'seeded',
   admitted: 'cluster',
   proven: 'cluster',

@@ -73,6 +73,8 @@ export interface ModeRecord {
    * that state.
    */
   readonly wasRunning?: boolean;
-  /** The location of a rebuilt node's previous data. */
+  /** The location of a rebuilt or converted node's previous data. */
   readonly kept?: string;
+  /** On the seed of a growth, the node that is being added and the number of nodes that have joined. */
+  readonly expansion?: { readonly target?: string; readonly done: number; readonly total: number };
 }

@@ -1,0 +1,36 @@
+import type { Draft } from '../../plan/steps.js';
+import type { NodeId, Obstacle } from '../../view.js';
+import { type SeedProgress, seedSteps } from './seed.js';
+
+/** The work that a growth must do before the cluster can be expected to accept writes. */
+export interface GrowthStart {
+  readonly seed?: SeedProgress;
+  /** A node that an earlier run may have added as a voter without finishing its join. */
+  readonly resumes?: NodeId;
+  /** The blockers for the conversion of the seed. */
+  readonly obstacles: readonly Obstacle[];
+}
+
+export const needsConversion = ({ seed }: GrowthStart): boolean =>
+  seed !== undefined && seed.mode !== 'cluster';
+
+/** If this is true, the plan cannot require a healthy cluster. */
+export const hasStartSteps = (start: GrowthStart): boolean =>
+  needsConversion(start) || start.resumes !== undefined;
+
+/** Returns the steps that precede `prepare`. */
+export function startSteps({ seed, resumes }: GrowthStart, seedNode = ''): Draft[] {
+  if (resumes === undefined) return seed ? seedSteps(seedNode, seed.mode) : [];
+  return [
+    {
+      id: `resume/${resumes}`,
+      title: `Finish the interrupted join of ${resumes}`,
+      action: { kind: 'join', node: resumes },
+      reversibility: 'take-out',
+      gates: ['caught-up'],
+      effects: [
+        `completes the membership change for ${resumes} first, because the cluster may need its vote to accept writes`,
+      ],
+    },
+  ];
+}

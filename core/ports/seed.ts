@@ -1,0 +1,23 @@
+import type { ClusterSpec } from '../spec.js';
+import type { NodeId, Obstacle } from '../view.js';
+import type { EffectContext } from './context.js';
+
+type Operation<T> = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) => Promise<T>;
+
+/**
+ * Converts the data of a stopped standalone server into the data of a cluster's first member (the seed). The
+ * caller invokes `copy`, `convert`, `verify` and `swap` in order. Each can be repeated, and only `swap` changes
+ * the data directory. After `COPIES_DIFFER`, the caller starts again with `copy`.
+ */
+export interface SeedFacet {
+  /** Returns the blockers for a conversion that has not started. The server may be running. Read-only. */
+  readonly inspect: Operation<readonly Obstacle[]>;
+  readonly copy: Operation<void>;
+  readonly convert: Operation<void>;
+  /** Verifies that the conversion preserved the data, and returns a description of the data. */
+  readonly verify: Operation<string>;
+  /** Moves the converted copy into place, and returns the path at which the original data is retained. */
+  readonly swap: Operation<string>;
+  /** Deletes the copy. Returns false, and changes nothing, if `swap` can no longer be reverted. */
+  readonly discard: Operation<boolean>;
+}
