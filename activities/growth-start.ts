@@ -59,7 +59,8 @@ export async function inspectStart(
       `Pass \`--add ${others}\` for empty nodes, or remove them from the cluster file.`,
     );
   const obstacles: readonly Obstacle[] = record ? [] : await system.seeding.inspect(cluster, id, ctx);
-  return { seed, obstacles };
+  const status = await observed(() => deps.host(node).lifecycle.status(system.launch(cluster, id), ctx), ctx);
+  return { seed, obstacles, isSeedStopped: valueOf(status)?.kind === 'stopped' };
 }
 
 /**

@@ -2,6 +2,7 @@ import { type EffectContext, findNode, type NodeId, RollgateError, valueOf } fro
 import { whyLagExceeds } from '../core/gates/checks.js';
 import { waitUntil } from '../util/poll.js';
 import { type Check, fails, passes, unsupported } from './check.js';
+import { checkDeclaredMembership } from './declared-members.js';
 import type { Harness } from './harness.js';
 
 /**
@@ -19,12 +20,17 @@ const rejoinPolls = 10;
  */
 export const members: Check = {
   name: 'members',
-  claim: 'a member can be removed, added back as a learner, and promoted',
+  claim: 'a member can be removed and added back',
   disruption: 'removes a replica from the cluster and adds it back',
   async run(harness) {
     const { system, cluster, ctx, timeouts } = harness;
     const { membership } = system;
-    if (!membership || !(await harness.capabilities()).membership)
+    const offered = await harness.capabilities();
+    if (system.growth && (offered.noLearners ?? offered.restartsAfterMembershipChange))
+      return checkDeclaredMembership(harness, system.growth, (node, callCtx) =>
+        awaitCatchUp(harness, node, callCtx),
+      );
+    if (!membership || !offered.membership)
       return unsupported('the adapter does not support membership changes');
     const { requireSpareReplica } = await harness.waitHealthy();
     const id = requireSpareReplica();
@@ -57,7 +63,7 @@ export const members: Check = {
     if (added !== 'learner') {
       return fails(
         `expected ${id} to be a learner after "add", but it is ${added === undefined ? 'not a member' : `a ${added}`}`,
-        'Make "add" create a learner (non-voting member), because a new node has no data yet.',
+        'Make "add" create a learner (non-voting member), because a new node has no data yet. If the service has no learners, list "learners" under "lacks" in the "describe" response.',
       );
     }
     await join(harness, id, ctx);
@@ -71,12 +77,17 @@ async function join(harness: Harness, id: NodeId, ctx: EffectContext): Promise<v
   const { system, cluster } = harness;
   await system.membership?.addLearner(cluster, id, ctx);
   await system.membership?.startMember(cluster, id, ctx);
+  await awaitCatchUp(harness, id, ctx);
+  await system.membership?.promoteLearner(cluster, id, ctx);
+}
+
+function awaitCatchUp(harness: Harness, id: NodeId, ctx: EffectContext): Promise<boolean> {
+  const { system, cluster } = harness;
   const isCaughtUp = async (): Promise<boolean> => {
     const node = findNode(await system.observe(cluster, ctx), id);
     // Require a lag of 0. The empty string is the unit for a message that is not used here.
     return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
   };
   // `harness.until` would throw after a cancellation, when this function runs as an undo action.
-  await waitUntil(isCaughtUp, harness.recovery, ctx);
-  await system.membership?.promoteLearner(cluster, id, ctx);
+  return waitUntil(isCaughtUp, harness.recovery, ctx);
 }

@@ -145,7 +145,8 @@ export const etcdCodes: Codes = {
     help: 'Restore the data from a backup.',
   },
   NOT_STANDALONE: {
-    means: 'The data directory belongs to a multi-member cluster, not to a standalone node.',
+    means:
+      'The data directory is empty or belongs to a cluster, or the cluster file lists other existing nodes besides the seed.',
     help: 'Add members to the existing cluster instead, or correct the data directory in the cluster file.',
   },
   VERSION_MISMATCH: {

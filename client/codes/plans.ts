@@ -172,8 +172,8 @@ export const planCodes: Codes = {
   },
   FORMATION_UNSUPPORTED: {
     means:
-      'Cluster formation (converting a single node to a cluster) is supported only for etcd on hosts of kind `local`.',
-    help: 'Keep the existing node running and add nodes with `rollgate grow FILE --add NODE NODE`.',
+      '`rollgate form` supports only etcd on hosts of kind `local`. `rollgate grow --seed` supports only custom services whose adapter implements `inspect` and `seed`.',
+    help: 'Keep the existing node running and add nodes with `rollgate grow FILE --add NODE NODE`. If the data of a custom service must be converted first, implement both operations and pass `--seed NODE`.',
   },
   SWITCHOVER_UNSUPPORTED: {
     means: 'The operation must stop the primary, but the system does not support switchover.',
@@ -242,6 +242,20 @@ export const planCodes: Codes = {
     means:
       'A node replicates from the primary of another group, or one group contains the primaries of several shards.',
     help: "In the cluster file, set each node's `group` to the name of its shard.",
+  },
+  NO_LEARNERS: {
+    means:
+      'The service has no learners, so a new node counts toward the quorum before it has data. A cluster with one member accepts no writes until the second member is filled.',
+    help: 'Choose a time at which writes can stop for as long as a copy of the data takes, and acknowledge the risk.',
+    accept: 'quorum-loss-while-joining',
+    see: 'docs/standalone-to-cluster.md#services-without-learners',
+  },
+  MEMBERS_RESTART: {
+    means:
+      'The service applies a membership change only after a restart. rollgate restarts every member, including the leader, after each change, and writes can stop during each restart.',
+    help: 'Choose a time at which clients tolerate the restarts, and acknowledge the risk.',
+    accept: 'membership-restarts',
+    see: 'docs/standalone-to-cluster.md#restarts-after-a-membership-change',
   },
   LEADERS_STAY: {
     means:

@@ -7,12 +7,12 @@ import {
   VersionSwitchSpec,
 } from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
-import { createShelfCluster, type ShelfCluster } from '../shelf/cluster.js';
+import { createShelfCluster, optionalFeatures, type ShelfCluster } from '../shelf/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
 export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
   readonly sample?: Parameters<typeof createShelfCluster>[0];
-  /** Overrides fields of the RollingUpgrade spec. */
+  /** Overrides fields of the RollingUpgrade spec. With `growth`, the upgrade is the second run. */
   readonly upgrade?: Record<string, unknown>;
   /** If set, the scenario runs a VersionSwitch with these fields. */
   readonly versionSwitch?: Record<string, unknown>;
@@ -27,6 +27,24 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
   /** If set, the scenario drains this node. */
   readonly drain?: NodeId;
 }
+
+/** Grows a standalone server with one key, and without any optional feature, to three members. */
+export const fromStandalone = (growth?: object) =>
+  ({
+    sample: { nodes: 1, spares: 2, standalone: true, lacks: optionalFeatures },
+    growth: {
+      seed: 'n1',
+      add: ['n2', 'n3'],
+      restart: false,
+      accept: ['quorum-loss-while-joining', 'membership-restarts'],
+      probe: { writers: 2, interval: '500ms' },
+      ...growth,
+    },
+    before: async (sample) => {
+      await sample.admin('n1', 'put', 'color', 'green');
+      return sample.cluster;
+    },
+  }) satisfies ShelfScenario;
 
 /**
  * Runs a scenario on shelf, the sample custom service, through its adapter. The default is an upgrade to
@@ -56,7 +74,7 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
             maintenance: MaintenanceSpec.parse({ ...common, ...scenario.maintenance }),
           });
         if (node !== undefined) return client.drain({ cluster, node });
-        if (growth && (starts++ === 0 || !storageChange))
+        if (growth && (starts++ === 0 || !(storageChange ?? upgrade)))
           return client.startGrowth({
             cluster,
             growth: ClusterGrowthSpec.parse({ ...common, restart: true, ...growth }),

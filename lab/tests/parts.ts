@@ -56,6 +56,7 @@ export const hostScriptTests: readonly string[] = [
   'systems/etcd/first-start',
   'systems/etcd/from-package',
   'systems/postgres',
+  'systems/program/seed-workspace',
 ].map((path) => `test/unit/${path}`);
 
 export const needsLinux = (file: string): boolean =>

@@ -83,6 +83,7 @@ export async function addAndFill(group: GroupContext, { verbs }: Description, no
     );
   }
   if (!verbs.includes('fill')) return;
+  group.ctx.heartbeat({ kind: 'fill', node });
   const fill = async (): Promise<boolean> => {
     // An earlier call may have succeeded, and the node may have acknowledged writes since.
     if (await hasRecovered(group, node)) return true;

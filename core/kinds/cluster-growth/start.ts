@@ -5,6 +5,7 @@ import { type SeedProgress, seedSteps } from './seed.js';
 /** The work that a growth must do before the cluster can be expected to accept writes. */
 export interface GrowthStart {
   readonly seed?: SeedProgress;
+  readonly isSeedStopped?: boolean;
   /** A node that an earlier run may have added as a voter without finishing its join. */
   readonly resumes?: NodeId;
   /** The blockers for the conversion of the seed. */

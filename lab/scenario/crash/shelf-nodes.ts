@@ -1,6 +1,6 @@
 import { type NodeId, awaitedApproval } from '../../../core/index.js';
 import type { ShelfCluster } from '../../shelf/cluster.js';
-import { runShelfScenario, type ShelfScenario } from '../shelf.js';
+import { fromStandalone, runShelfScenario, type ShelfScenario } from '../shelf.js';
 import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
 
 interface NodeCrash extends CrashExpectation {
@@ -11,6 +11,8 @@ interface NodeCrash extends CrashExpectation {
   readonly members?: readonly NodeId[];
   /** The only storage engine that each member may have at the end. */
   readonly engine: string;
+  /** `false` if the run ends before the probe starts. */
+  readonly proven?: false;
 }
 
 const joining = ['clearNode', 'fillNode', 'startJoiner', 'admitNode'] as const;
@@ -41,6 +43,23 @@ const crashes: Readonly<Record<string, NodeCrash>> = {
     outcome: 'rolled-back',
     members: ['n1'],
     engine: 'bolt',
+  },
+  'own-seed-back': {
+    title: 'a standalone server without learners grows to three nodes and is rolled back to one',
+    activities: ['advanceSeed', 'recordExpansion', 'enrollNode', 'restartMembers', 'withdrawNode'],
+    scenario: { ...fromStandalone({ approvals: { before: ['finish'] } }), during: rollBackAt('finish') },
+    outcome: 'rolled-back',
+    members: ['n1'],
+    engine: 'bolt',
+  },
+  'own-seed-swapped': {
+    title: 'a rollback after the swap starts the seed as a single member',
+    activities: ['revertSeed'],
+    scenario: { ...fromStandalone({ approvals: { before: ['serve/n1'] } }), during: rollBackAt('serve/n1') },
+    outcome: 'rolled-back',
+    members: ['n1'],
+    engine: 'bolt',
+    proven: false,
   },
   'own-rebuild': {
     title: 'an initial member of a custom service is rebuilt',
@@ -85,6 +104,7 @@ export const shelfNodeCrashes = (): Record<string, CrashScenario> =>
     Object.entries(crashes).map(([name, crash]) => [
       name,
       crashScenario<ShelfCluster>(crash, {
+        proven: crash.proven,
         run: ({ faults = [], after }) =>
           runShelfScenario({
             ...crash.scenario,
@@ -92,7 +112,8 @@ export const shelfNodeCrashes = (): Record<string, CrashScenario> =>
             faults: faults.map((f) => ({ ...f, nth: f.nth + (crash.passed?.[f.activity] ?? 0) })),
           }),
         judge: async (expect, { sample, cluster }, { state }) => {
-          expect('the history', state.writes?.linearizability?.verdict, 'linearizable');
+          if (crash.proven !== false)
+            expect('the history', state.writes?.linearizability?.verdict, 'linearizable');
           const all = cluster.nodes.map((n) => n.id);
           const members = crash.members ?? all;
           for (const id of members) {

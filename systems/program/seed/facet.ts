@@ -109,7 +109,7 @@ async function findBlockers(adapter: AdapterContext, node: NodeId): Promise<Obst
   }
   if (facts.freeBytes < 2 * facts.bytes) {
     blockers.push({
-      code: 'NO_ROOM',
+      code: 'DISK_TOO_SMALL',
       message: `the conversion needs ${formatBytes(2 * facts.bytes)} of free disk space on ${node} (twice the data size), but ${formatBytes(facts.freeBytes)} is available`,
       remedy: 'Free disk space on the volume of the data directory.',
     });
