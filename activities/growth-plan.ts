@@ -1,5 +1,6 @@
 import { type GrowthPlanInput, planGrowth } from '../core/kinds/cluster-growth/plan.js';
 import { classifyGrowthNodes } from '../core/kinds/cluster-growth/classify-nodes.js';
+import { hasStartSteps } from '../core/kinds/cluster-growth/start.js';
 import type { Plan } from '../core/plan/plan.js';
 import { versionOfPrimary } from '../core/plan/same-software.js';
 import type { EffectContext } from '../core/ports/context.js';
@@ -9,6 +10,7 @@ import type { ClusterSpec } from '../core/spec.js';
 import { type NodeId, valueOf } from '../core/view.js';
 import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
+import { inspectStart, withExpectedLeader } from './growth-start.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { checkEmpty, gatherFacts, inspectHosts, inspectServices } from './plan-facts.js';
@@ -65,7 +67,18 @@ export async function observeGrowth(
     featureLevel: (levels.groups.find(({ id }) => id === g.id) ?? g).featureLevel,
     nodes: g.nodes.filter((n) => members.includes(n.id)),
   }));
-  return { modes, empty, roles, view: { ...view, groups }, version: versionOfPrimary(view) };
+  const start = await inspectStart(deps, { cluster, growth }, { modes, members }, ctx);
+  const expected = hasStartSteps(start)
+    ? await withExpectedLeader(deps, { cluster, growth }, { ...view, groups }, ctx)
+    : undefined;
+  return {
+    modes,
+    empty,
+    roles,
+    start,
+    view: expected ?? { ...view, groups },
+    version: versionOfPrimary(expected ?? view),
+  };
 }
 
 /** @param upgradedTo The version that an earlier pipeline stage installs on the members. */
@@ -75,7 +88,7 @@ export async function inspectGrowth(
   ctx: EffectContext,
   upgradedTo?: string,
 ): Promise<GrowthPlanInput> {
-  const { modes, empty, roles, view, version } = await observeGrowth(deps, { cluster, growth }, ctx);
+  const { modes, empty, roles, start, view, version } = await observeGrowth(deps, { cluster, growth }, ctx);
   const system = deps.system(cluster);
   const { members } = roles;
   const { synchronous, maxRate } = growth;
@@ -100,6 +113,7 @@ export async function inspectGrowth(
     cluster: { ...cluster, artifacts },
     growth,
     wanted,
+    start,
     prospect,
     modes,
     empty,
@@ -111,7 +125,9 @@ export async function inspectGrowth(
     },
     hostObstacles: joiners.obstacles,
     // These nodes are down and have no data, but the request neither adds nor rebuilds them.
-    unlistedEmptyNodes: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
+    unlistedEmptyNodes: unreachable.filter(
+      (id) => id !== growth.seed && isEmpty[id] && valueOf(isEmpty[id]) === true,
+    ),
   };
 }
 

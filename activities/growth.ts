@@ -27,11 +27,13 @@ import { requireNoBlockers } from './preflight.js';
  *   clearing    preparing  retire      being stopped, and its data moved aside
  *   cleared     preparing  clearNode   stopped and empty
  *   filled      seeded     fillNode    has its initial data
+ *   adding      seeded     enrollNode  running, and possibly a voter without data
+ *   added       seeded     enrollNode  in the member list; `members-restarted` may follow
  *   caught-up   seeded     admitNode   replicating, and possibly already admitted
  *   admitted    cluster    admitNode   a full member
  *   proven      cluster    noteProven  passed the restarts that end the run
  *
- * The first four count as partially joined. rollgate does not start a node in mode `preparing`. A withdrawal
+ * Those before `admitted` count as partially joined. rollgate does not start a node in mode `preparing`. A withdrawal
  * returns to `clearing`, and ends with no file (`how: 'add'`) or at `cleared` (`how: 'rebuild'`).
  */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
@@ -82,22 +84,43 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       return { hasCaughtUp };
     },
 
+    enrollNode: async (input, ctx) => {
+      const { facet, record, isPast, advanceTo } = await openJoiner(deps, input, ctx);
+      const mayVote = isPast('filled');
+      await facet.start(input.cluster, input.joining, ctx);
+      if (!mayVote) await advanceTo('adding');
+      if (!hasReached(record, 'added')) {
+        await facet.enroll?.(input.cluster, input.joining, ctx);
+        await advanceTo('added');
+      }
+      return { hasCaughtUp: hasReached(record, 'caught-up') };
+    },
+
+    restartMembers: async (input, ctx) => {
+      const { facet, isPast, advanceTo } = await openJoiner(deps, input, ctx);
+      if (isPast('added')) return;
+      await facet.restartMembers?.(input.cluster, input.joining, 'added', ctx);
+      await advanceTo('members-restarted');
+    },
+
     admitNode: async (input, ctx) => {
       const { facet, record, isPast, advanceTo } = await openJoiner(deps, input, ctx);
       if (hasReached(record, 'admitted')) return;
       // The workflow calls this activity only after the node has caught up.
-      if (!isPast('filled')) await advanceTo('caught-up');
+      if (!isPast('filled') || !hasReached(record, 'caught-up')) await advanceTo('caught-up');
+      ctx.heartbeat({ kind: 'admit' });
       await facet.admit(input.cluster, input.joining, ctx);
       await advanceTo('admitted');
     },
 
     withdrawNode: async (input, ctx) => {
-      const { record, retire, advanceTo, removeModeFile } = await openJoiner(deps, input, ctx);
+      const { facet, record, retire, advanceTo, removeModeFile } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
       // Only an unfinished join, or a node that this run added, is reverted. `isOut` reports whether the
       // node is outside the cluster afterward.
       if (!isPartiallyJoined(record) && !(isAdded && record && firstRunIdOf(record) === firstRunIdOf(input)))
         return { isOut: isAdded };
+      await facet.prepareRemoval?.(input.cluster, input.joining, ctx);
       const { kept } = await retire('withdrawn', { permanently: isAdded });
       // A previous member stays in mode `preparing`, because it has no data from which to start.
       await (isAdded ? removeModeFile() : advanceTo('cleared', record?.kept ?? kept));
@@ -163,8 +186,9 @@ async function openJoiner(
     retire: async (reason: string, { permanently }: { readonly permanently: boolean }) => {
       await advanceTo('clearing');
       const suffix = `${reason}-${runId.slice(-12)}`;
+      let result;
       try {
-        return await facet.retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx);
+        result = await facet.retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx);
       } catch (error) {
         // The node is the primary (`PRIMARY_MOVED`), or removing it would block writes (`GATE_HELD`). It was
         // not changed, so its mode file must allow it to start again.
@@ -176,6 +200,10 @@ async function openJoiner(
         }
         throw error;
       }
+      // At these checkpoints, no member has restarted with the node in its member list.
+      if (record?.checkpoint !== 'cleared' && record?.checkpoint !== 'filled')
+        await facet.restartMembers?.(cluster, joining, 'removed', ctx);
+      return result;
     },
 
     /** Checks again that the node is stopped and empty, because the plan may be hours old. */

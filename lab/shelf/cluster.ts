@@ -25,6 +25,20 @@ export const optionalFeatures = [
 const run = promisify(execFile);
 const nodeScript = inCheckout('lab/shelf/node.sh');
 
+/** Builds a release of shelf, or returns the cached build. */
+export const prepareShelf = (release: ShelfVersion, onProgress?: (line: string) => void) =>
+  prepareGoModule(
+    {
+      name: `shelf-${release}`,
+      sources: inCheckout('lab/programs/shelf'),
+      programs: { shelf: '.' },
+      tags: `release${release.charAt(0)}`,
+      label: `shelf ${release}`,
+      takes: 'a few seconds plus download time',
+    },
+    onProgress,
+  );
+
 export interface ShelfCluster {
   /** Contains all files of the cluster, including `cluster.yaml`. */
   readonly directory: string;
@@ -79,17 +93,7 @@ export async function createShelfCluster({
   const releases = join(directory, 'releases');
   await mkdir(releases, { recursive: true });
   for (const release of versions) {
-    const cached = await prepareGoModule(
-      {
-        name: `shelf-${release}`,
-        sources: inCheckout('lab/programs/shelf'),
-        programs: { shelf: '.' },
-        tags: `release${release.charAt(0)}`,
-        label: `shelf ${release}`,
-        takes: 'a few seconds plus download time',
-      },
-      onProgress,
-    );
+    const cached = await prepareShelf(release, onProgress);
     await symlink(cached.directory, join(releases, release));
   }
   const allIds = Array.from({ length: count * shards + spares }, (_, i) => `n${i + 1}`);

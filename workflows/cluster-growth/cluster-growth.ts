@@ -1,11 +1,18 @@
 import { patched } from '@temporalio/workflow';
+import { membershipOf } from '../../core/kinds/cluster-growth/membership.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { GrowthInput } from '../../core/run/input.js';
 import type { GrowthRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
+import {
+  type StepResult,
+  awaitStepApproval,
+  attempt,
+  attemptApproved,
+  attemptInWindow,
+} from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -14,7 +21,7 @@ import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
 import { progressOf, recordView, startRollback } from '../engine/record.js';
 import { newState, type Procedure, createRun } from '../engine/run.js';
-import { hasCompensation } from '../engine/saga.js';
+import { compensate, hasCompensation } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import {
@@ -32,7 +39,9 @@ import {
   reconcileGroups,
 } from '../nodes/reconcile.js';
 import { prepareStageRollback } from '../nodes/stage-rollback.js';
-import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
+import { type GrowthRun, isStepPending, resumeCommand } from './growth-run.js';
+import { joinMethod, joinNode, joinerId, removeJoiner, resumeJoin } from './join.js';
+import { isSeedDown, restoreSeedAtEnd, stepSeed } from './seed.js';
 
 /*
  * The workflow of `rollgate grow`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
@@ -87,6 +96,13 @@ async function executeSteps(run: GrowthRun): Promise<void> {
     const ending = await loop(run, 'growing', iterate);
     targetNodes(run, state.members);
     state.resumeHint = resumeCommand(run);
+    if (isSeedDown(run)) await restoreSeedAtEnd(run);
+    // The probe's writes can be read back only after the quorum is restored.
+    if (state.enrolling !== undefined)
+      await compensate(
+        run,
+        state.compensations.filter((c) => c.kind !== 'withdraw-node'),
+      );
     // Report partially joined nodes from an earlier run. This run does not remove them, but they may retain
     // WAL on the primary.
     for (const node of state.inherited?.filter((id) => !isJoinStarted(run, id)) ?? [])
@@ -111,6 +127,7 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
     state.members = result.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
     state.open = result.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
     state.inherited = result.growth?.begun;
+    if (result.growth?.seed) state.seed = { ...result.growth.seed, checkpoints: [] };
     targetNodes(run, state.members);
     return result;
   };
@@ -122,7 +139,10 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
   }
   const primaryStays = result.growth?.primaryStays === true;
   state.nodes = result.nodes.map((n) =>
-    initialProgress(n, result.kind === 'done' || (primaryStays && n.joins === 'no')),
+    initialProgress(
+      n,
+      result.kind === 'done' || (primaryStays && n.joins === 'no' && n.role !== 'standalone'),
+    ),
   );
   acceptPlan(run, result, expectedHash, 'plan');
 }
@@ -130,10 +150,22 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
 async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
   const { state } = run;
   targetNodes(run, state.members);
+  const startStep = stepSeed(run) ?? stepResume(run);
+  if (startStep) return startStep;
   if (needsPrepare(run)) return attemptPrepare(run);
   const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
   if (typeof view === 'string') return view;
+  if (state.plan?.growth?.joinsAs !== 'replica') state.membership = membershipOf(view, state.members);
   return (state.direction === 'forward' ? stepForward : stepBack)(run, view) ?? verify(run);
+}
+
+/** Finishes a join that an earlier run left after its membership change. Returns `undefined` if there is none. */
+function stepResume(run: GrowthRun): Promise<StepResult> | undefined {
+  const node = run.state.open.find((id) => isStepPending(run, `resume/${id}`));
+  if (node === undefined || run.state.direction === 'back') return undefined;
+  return attemptApproved(run, `resume/${node}`, `Finish the join of ${node}`, node, () =>
+    resumeJoin(run, node),
+  );
 }
 
 /** A join in progress has an undo action (compensation) of kind `withdraw-node`. */
@@ -161,7 +193,9 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
   const cluster = withOnly(spec.cluster, [...members, ...nonmembersWithData(run)]);
   const view = await act('observeCluster', 'Check the cluster status', { ...run.target, cluster });
   recordView(run, view);
-  const strayPrimary = view.groups.flatMap((g) => g.primaries).find((id) => !members.includes(id));
+  const strayPrimary = view.groups
+    .flatMap((g) => g.primaries)
+    .find((id) => !members.includes(id) && id !== run.state.enrolling);
   if (strayPrimary !== undefined) {
     const remedy = `Switch over to an existing member (${members.join(', ')}) and retry the step, or abort the run.`;
     failStep(
@@ -202,7 +236,7 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | unde
     broken === undefined && canReconcile(run) ? (recoverNode(run, view) ?? switchBack(run, view)) : undefined;
   const node = broken ?? state.open[0];
   if (repair || node === undefined) return repair;
-  if (view.groups.some((g) => g.primaries.includes(node))) {
+  if (view.groups.some((g) => g.primaries.includes(node)) && !state.plan?.growth?.removesPrimary) {
     const id = `return/${progressOf(run, node).group}`;
     return attempt(run, id, `Switch over from ${node}`, node, () => movePrimary(run, node, view));
   }
@@ -231,7 +265,12 @@ const growthProcedure: Procedure<GrowthRunState> = {
     const added = (state.plan?.nodes ?? []).filter((n) => n.joins === 'add' && state.members.includes(n.id));
     const partlyJoined = state.compensations.flatMap((c) => (c.kind === 'withdraw-node' ? [c.node] : []));
     state.open = [...partlyJoined, ...added.map((n) => n.id).reverse()];
-    startRollback(run, 'Rolling back to the original cluster membership');
+    startRollback(
+      run,
+      state.seed && state.seed.mode !== 'cluster'
+        ? 'Rolling back the conversion'
+        : 'Rolling back to the original cluster membership',
+    );
   },
   remainingWork: ({ state }) =>
     state.open
@@ -265,6 +304,9 @@ const growthProcedure: Procedure<GrowthRunState> = {
   },
   // After a failover, select a step again instead of failing.
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+  isHalfDone: (run) => isSeedDown(run) || run.state.enrolling !== undefined,
+  // A failed removal must not end the run while the cluster may have no quorum.
+  needsOperator: ({ state }) => state.direction === 'back' && state.enrolling !== undefined,
   isResumable: true,
 };
 

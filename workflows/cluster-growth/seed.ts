@@ -147,7 +147,7 @@ export const isSeedDown = ({ state }: GrowthRun): boolean =>
 /** Returns the seed to service when a run ends during the conversion. */
 export async function restoreSeedAtEnd(run: GrowthRun): Promise<void> {
   const { seed } = run.state.spec.growth;
-  if (seed === undefined || !isSeedDown(run)) return;
+  if (seed === undefined) return;
   try {
     await CancellationScope.nonCancellable(() => restore(run, seed));
   } catch (error) {

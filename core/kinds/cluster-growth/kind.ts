@@ -1,13 +1,15 @@
 import { workflowTypes } from '../../run/control.js';
 import type { GrowthRunState } from '../../run/state.js';
-import { line } from '../../run/view-block.js';
+import { line, type ViewLine } from '../../run/view-block.js';
 import type { ClusterGrowthSpec } from '../../spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
+import { describeMembership } from './membership.js';
+import { describeExpansion } from './seed.js';
 
 /** Summarizes the requested change, for example `rebuild pg-2, add pg-4 and pg-5`. */
-export const describeGrowth = ({ rebuild, add }: ClusterGrowthSpec): string =>
-  Object.entries({ rebuild, add })
+export const describeGrowth = ({ seed, rebuild, add }: ClusterGrowthSpec): string =>
+  Object.entries({ convert: seed === undefined ? [] : [seed], rebuild, add })
     .flatMap(([action, ids]) => (ids.length > 0 ? [`${action} ${ids.join(' and ')}`] : []))
     .join(', ');
 
@@ -37,18 +39,25 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
       ...commonColumns,
       ['role', (n) => n.role],
       ['version', (n) => n.to],
-      ['action', (n) => actionLabels[n.joins ?? 'no']],
+      ['action', (n) => (n.role === 'standalone' ? 'convert' : actionLabels[n.joins ?? 'no'])],
     ],
     matches: (nodes) => nodes.some((n) => n.joins !== undefined),
   },
-  aim({ direction, spec, status, leftUndone }) {
+  aim({ direction, spec, status, leftUndone, seed }) {
     if (direction === 'forward') return `cluster growth: ${describeGrowth(spec.growth)}`;
-    if (status.kind !== 'ended') return 'rollback to the previous membership';
+    const converted = seed?.mode === 'seeded' || seed?.mode === 'cluster';
+    const goal =
+      seed && !converted
+        ? 'a standalone node'
+        : `the previous membership${converted ? ` (${spec.growth.seed ?? ''} stays converted)` : ''}`;
+    if (status.kind !== 'ended') return `rollback to ${goal}`;
     return status.outcome === 'rolled-back' && leftUndone.length === 0
-      ? 'rolled back to the previous membership'
+      ? `rolled back to ${goal}`
       : `incomplete rollback of cluster growth (${describeGrowth(spec.growth)})`;
   },
-  undo({ plan, nodes, members }) {
+  undo(state) {
+    const { plan, nodes, members } = state;
+    const needed = quorumDependsOn(state);
     const startedNodes = (action: string): string[] =>
       nodes
         .filter(
@@ -58,18 +67,23 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
         )
         .map((n) => n.id);
     const parts = [
+      ...(needed === undefined ? [] : [`must first finish the join of ${needed} if it already votes`]),
       ...startedNodes('add').map((id) => `removes ${id} from the cluster`),
       ...startedNodes('rebuild').map((id) => `does not restore the previous data of ${id}`),
+      ...seedRollback(state),
     ];
     return parts.join('; ') || 'nothing to undo';
   },
   nodes: ({ nodes }) => restartTable(nodes, 'version', (n) => n.version),
-  details: ({ nodes }) =>
-    nodes.flatMap(({ id, kept }) =>
+  details: (state) => [
+    ...seedLines(state),
+    ...describeMembership(state.membership).map((text) => line(`Last observed: ${text}`)),
+    ...state.nodes.flatMap(({ id, kept }) =>
       kept === undefined
         ? []
         : [line(`The previous data directory of ${id} is retained at ${kept} until you delete it`)],
     ),
+  ],
   stage: {
     isUndoable: ({ nodes }) => nodes.some((n) => n.joins === 'add'),
     keeps({ nodes }) {
@@ -80,5 +94,39 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
     aim: (to) => to,
   },
 };
+
+/** Returns the joining node if it becomes the second voter of its group before it has data. */
+export function quorumDependsOn({ enrolling, plan, nodes, members }: GrowthRunState): string | undefined {
+  const group = nodes.find((n) => n.id === enrolling)?.group;
+  const voters = nodes.filter((n) => n.group === group && members.includes(n.id));
+  return plan?.growth?.joinsAs === 'voter' && voters.length === 1 ? enrolling : undefined;
+}
+
+function seedRollback({ seed, spec }: GrowthRunState): string[] {
+  const { seed: id = '' } = spec.growth;
+  if (!seed || seed.mode === 'standalone') return [];
+  return [
+    seed.mode === 'preparing'
+      ? `restores ${id} as a standalone node`
+      : `does not revert the conversion of ${id}`,
+  ];
+}
+
+function seedLines({ seed, spec }: GrowthRunState): ViewLine[] {
+  const { seed: id = '' } = spec.growth;
+  if (!seed || seed.mode === 'standalone') return [];
+  const { mode, checkpoint, expansion, kept } = seed;
+  return [
+    line(
+      `Seed ${id}: mode ${mode}, checkpoint ${checkpoint}${expansion ? `; ${describeExpansion(expansion)}` : ''}`,
+    ),
+    ...(mode === 'cluster'
+      ? []
+      : [line(`${id} is out of service until the conversion is finished or rolled back`, 'attention')]),
+    ...(kept === undefined
+      ? []
+      : [line(`The standalone data of ${id} is retained at ${kept} until you delete it`)]),
+  ];
+}
 
 const actionLabels = { add: 'add', rebuild: 'rebuild', no: 'none' } as const;

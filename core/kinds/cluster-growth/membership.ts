@@ -5,7 +5,7 @@ export interface GroupMembership {
   readonly group: GroupId;
   readonly leader?: NodeId;
   readonly term?: number;
-  readonly members: { readonly node: NodeId; readonly applied?: number }[];
+  readonly members: readonly { readonly node: NodeId; readonly applied?: number }[];
 }
 
 export const membershipOf = ({ groups }: ClusterView, members: readonly NodeId[]): GroupMembership[] =>

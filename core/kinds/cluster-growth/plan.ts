@@ -4,7 +4,12 @@ import { completePlan } from '../../plan/hash.js';
 import { applicableRisks, type PlanFacts, type PlanInput, planNodes, routersOf } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
-import { artifactRefusals, notEmptyRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
+import {
+  artifactRefusals,
+  notEmptyRefusals,
+  obstacleRefusals,
+  unknownNodeRefusals,
+} from '../../plan/refusals.js';
 import { restartStep, restartSteps, withNodes } from '../../plan/restarts.js';
 import { clientNotes, verificationRefusals, sameVersionInput } from '../../plan/same-software.js';
 import { withApprovals, type Draft, draftFinish, draftPrepare } from '../../plan/steps.js';
@@ -14,6 +19,7 @@ import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { describeGrowth } from './kind.js';
+import { type GrowthStart, hasStartSteps, needsConversion, startSteps } from './start.js';
 import type { JoinersView } from './classify-nodes.js';
 
 export interface GrowthPlanInput extends JoinersView {
@@ -24,6 +30,7 @@ export interface GrowthPlanInput extends JoinersView {
   readonly growth: ClusterGrowthSpec;
   /** The existing members and the nodes still to add or rebuild. `begun` lists the partially joined nodes. */
   readonly wanted: GrowthRequest;
+  readonly start: GrowthStart;
   /** The result of the system's preflight checks, or `undefined` if the system cannot add nodes. */
   readonly prospect: GrowthPreflight | undefined;
   /** The blockers that the hosts and proxies report for the joining nodes. */
@@ -42,17 +49,22 @@ export interface GrowthPlanInput extends JoinersView {
  * `before` is the original state that a rollback restores.
  */
 export function planGrowth(observed: GrowthPlanInput): Plan {
-  const { facts, cluster, growth, wanted, prospect, hostObstacles, modes } = observed;
+  const { facts, cluster, growth, wanted, prospect, hostObstacles, modes, start } = observed;
   const joining = [...wanted.rebuild, ...wanted.add];
   const restartsAll = restartsEveryNode(growth);
   const input = sameVersionInput(
     // The blockers from the switchover preflight checks (`rehearsed`) matter only if the primary restarts.
     restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
-    [...hostObstacles, ...(prospect?.obstacles ?? [])],
+    [
+      ...hostObstacles,
+      ...start.obstacles,
+      ...(prospect?.obstacles ?? []).filter((o) => !isExpected(observed, o)),
+    ],
     // Ignore the blockers on joining nodes and those that adding the nodes resolves (`cures`).
     (o) =>
       !joining.includes(o.node ?? '') &&
+      !isExpected(observed, o) &&
       prospect?.cures.includes(o.code) !== true &&
       (restartsAll || !o.switchoverOnly),
   );
@@ -62,7 +74,9 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   const nodes = nodesOf(input, observed);
   // A node at checkpoint `admitted` is a full member, but still needs its final restart.
   const isDone =
-    joining.length === 0 && Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
+    !hasStartSteps(start) &&
+    joining.length === 0 &&
+    Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
   const steps = prospect && !isDone ? buildSteps(input, observed, prospect, install) : [];
   const invalid = documentRefusals(observed);
   // Members restart only after the new nodes have joined, so the current topology cannot show whether stopping
@@ -73,8 +87,10 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
       ? upToDateRefusals(input)
       : [
           ...joinerRefusals(observed, install),
-          ...stateRefusals(input, stoppedNodes),
-          ...verificationRefusals(input, nodes, steps, restartsAll),
+          ...(hasStartSteps(start)
+            ? obstacleRefusals(input.view.obstacles, growth.accept)
+            : stateRefusals(input, stoppedNodes)),
+          ...verificationRefusals(withoutSeedApprovals(input, growth), nodes, steps, restartsAll),
         ];
   const refusals = invalid.length > 0 ? invalid : clusterRefusals();
   // Recovery from an interrupted run must observe every node that has data, so skip it if a joining node has
@@ -92,16 +108,66 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   ];
   const summary = { target: describeGrowth(growth), notes: plan.kind === 'possible' ? notes : [] };
   const { begun } = wanted;
+  const complete = completePlan({ ...input, cluster }, plan, summary, {
+    install,
+    begun,
+    joinsAs: prospect?.joinsAs,
+  });
   return {
-    ...completePlan({ ...input, cluster }, plan, summary, { install, begun, joinsAs: prospect?.joinsAs }),
+    ...complete,
+    ...(complete.clientImpact && { clientImpact: withOutages(observed, complete.clientImpact) }),
     growth: prospect && {
       joinsAs: prospect.joinsAs,
       before: prospect.before,
       install,
       begun,
+      seed: start.seed,
+      removesPrimary: prospect.removesPrimary,
+      enrolls: prospect.effects.enroll && true,
       ...(!restartsAll && { primaryStays: true }),
     },
   };
+}
+
+/** Whether a blocker only reflects the state that the steps before `prepare` resolve. */
+function isExpected({ start, cluster }: GrowthPlanInput, { code, acceptAs }: Obstacle): boolean {
+  if (code === 'MEMBERS_UNKNOWN') return acceptAs === undefined && hasStartSteps(start);
+  // A standalone server can be converted now and grown later.
+  if (code === 'TOO_FEW_MEMBERS') return needsConversion(start) && cluster.nodes.length === 1;
+  if (code === 'HOST_SERVICE') return start.isSeedStopped === true;
+  return code === 'HOST_PREPARING' && needsConversion(start);
+}
+
+/** The approvals of a finished conversion stay valid, so that the document can be run again. */
+function withoutSeedApprovals(input: PlanInput, { seed, approvals }: ClusterGrowthSpec): PlanInput {
+  const seedSteps = seed === undefined ? [] : [`init/${seed}`, `serve/${seed}`];
+  const before = approvals.before.filter((step) => !seedSteps.includes(step));
+  return { ...input, change: { ...input.change, approvals: { ...approvals, before } } };
+}
+
+function withOutages(
+  { start, growth, cluster, wanted, facts }: GrowthPlanInput,
+  usual: readonly string[],
+): readonly string[] {
+  const { noLearners, restartsAfterMembershipChange } = facts.capabilities;
+  const joining = [...wanted.rebuild, ...wanted.add];
+  const peersOf = (id: NodeId, ids: readonly NodeId[]) =>
+    ids.filter((other) => groupOf(cluster, other) === groupOf(cluster, id));
+  const secondVoters = joining.filter(
+    (id) => noLearners && peersOf(id, [...wanted.members, ...joining])[1] === id,
+  );
+  const conversion = needsConversion(start)
+    ? [`${growth.seed ?? ''} is unavailable while its data is copied, converted and verified.`]
+    : [];
+  if (joining.length === 0) return conversion.length > 0 ? conversion : usual;
+  return [
+    ...conversion,
+    ...secondVoters.map((id) => `Writes stop while the data is copied to ${id}.`),
+    ...(restartsAfterMembershipChange
+      ? ['Writes pause while the members restart after each membership change.']
+      : []),
+    ...usual,
+  ];
 }
 
 /** Release 0.1.0 always restarted every node, so a document that names those steps still gets them. */
@@ -111,10 +177,15 @@ const restartsEveryNode = ({ restart, approvals }: ClusterGrowthSpec): boolean =
 const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';
 
 /** Lists the existing members, followed by the joining nodes in the order in which they join. */
-function nodesOf(input: PlanInput, { cluster, wanted }: GrowthPlanInput): PlanNode[] {
+function nodesOf(input: PlanInput, { cluster, wanted, start }: GrowthPlanInput): PlanNode[] {
   const { version } = wanted;
   return [
-    ...planNodes(input).map((n): PlanNode => ({ ...n, to: n.from, joins: 'no' })),
+    ...planNodes(input).map((n): PlanNode => ({
+      ...n,
+      role: needsConversion(start) ? 'standalone' : n.role,
+      to: n.from,
+      joins: 'no',
+    })),
     ...(['rebuild', 'add'] as const).flatMap((joins) =>
       wanted[joins].map((id) => ({
         id,
@@ -151,7 +222,7 @@ function documentRefusals(input: GrowthPlanInput): Refusal[] {
     cluster.nodes.every((n) => n.group !== group || !wanted.members.includes(n.id)),
   );
   return [
-    ...unknownNodeRefusals(cluster, [...growth.rebuild, ...growth.add]),
+    ...unknownNodeRefusals(cluster, [growth.seed ?? [], growth.rebuild, growth.add].flat()),
     ...unlistedEmptyNodes.map((node) => ({
       code: 'NODE_UNREACHABLE',
       node,
@@ -236,7 +307,13 @@ function buildSteps(
       ...(install.includes(node) ? [`installs ${wanted.version} on ${node}`] : []),
       // The system describes how a node gets its initial data (`fill`) and becomes a full member (`admit`).
       ...prospect.effects.fill,
-      `starts ${node} and waits up to ${duration(growth.catchUp)} for it to catch up`,
+      ...(prospect.effects.enroll
+        ? [
+            `starts ${node}`,
+            ...prospect.effects.enroll,
+            `waits up to ${duration(growth.catchUp)} for ${node} to catch up`,
+          ]
+        : [`starts ${node} and waits up to ${duration(growth.catchUp)} for it to catch up`]),
       ...prospect.effects.admit,
       `verifies replication with a canary write${routers === '' ? '' : ` and enables ${node} in ${routers}`}`,
     ],
@@ -248,6 +325,7 @@ function buildSteps(
     ),
   );
   return withApprovals(input, [
+    ...startSteps(observed.start, growth.seed),
     // `false` omits the initial canary write, which tests replication.
     draftPrepare(input, false),
     ...wanted.rebuild.map((id) => join('rebuild', id)),

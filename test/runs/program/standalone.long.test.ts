@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Client } from '@temporalio/client';
 import { expect, it } from 'vitest';
 import {
   awaitedApproval,
@@ -11,6 +12,7 @@ import {
 } from '../../../core/index.js';
 import { fromStandalone, runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 import { runLog } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';
 
@@ -49,7 +51,9 @@ it('R-FORM-2: an abort restores the standalone server, and so does a rollback of
       await context.sample.admin('n1', 'put', 'shape', 'round');
       await context.startAgain();
       const { run } = await context.until('the conversion fails again', isBlocked);
-      await terminate(run.workflowId);
+      const temporal = await connectTemporal();
+      await new Client(temporal).workflow.getHandle(run.workflowId).terminate();
+      await temporal.connection.close();
       await context.startAgain();
       await context.until('the resumed conversion fails', isBlocked);
       await context.handle.rollback(by);
@@ -99,8 +103,8 @@ it('R-FORM-5: a rollback fills the second voter in order to remove it', () =>
 it.each([
   { lacks: 'learners', accept: 'quorum-loss-while-joining' },
   { lacks: 'live-membership', accept: 'membership-restarts' },
-] as const)('R-FORM-5: grows and rolls back a service that lacks only $lacks', ({ lacks, accept }) =>
-  runShelfScenario({
+] as const)('R-FORM-5: grows and rolls back a service that lacks only $lacks', async ({ lacks, accept }) => {
+  await runShelfScenario({
     sample: { nodes: 1, spares: 2, lacks: [lacks] },
     growth: fromStandalone({ seed: undefined, accept: [accept], approvals: { before: ['finish'] } }).growth,
     during: async ({ until, sample, handle }) => {
@@ -109,5 +113,5 @@ it.each([
       await handle.rollback(by);
     },
     after: ({ sample }, { state }) => expectSingleMember(sample, state),
-  }),
-);
+  });
+});
