@@ -2,12 +2,14 @@ import { hasReached, isPartiallyJoined } from '../core/kinds/cluster-growth/chec
 import type { JoinersView } from '../core/kinds/cluster-growth/classify-nodes.js';
 import type { GrowthStart } from '../core/kinds/cluster-growth/start.js';
 import { seedCheckpoints, seedProgressOf } from '../core/kinds/cluster-growth/seed.js';
+import { series } from '../core/plan/version-path.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { GrowthRunSpec } from '../core/run/specs.js';
 import { nodeSpec } from '../core/spec.js';
-import { type ClusterView, known, type NodeId, type Obstacle, valueOf } from '../core/view.js';
+import { type ClusterView, known, type NodeId, type NodeView, type Obstacle, valueOf } from '../core/view.js';
 import type { ActivityDependencies } from './effect.js';
 import { observed } from './observed.js';
+import { readCapabilities } from './plan-facts.js';
 
 /** Determines whether a growth must first convert a standalone server or finish the join of a voter. */
 export async function inspectStart(
@@ -73,17 +75,28 @@ export async function withExpectedLeader(
   view: ClusterView,
   ctx: EffectContext,
 ): Promise<ClusterView> {
+  const { versionRules: rules } = await readCapabilities(deps.system(cluster), cluster, ctx);
   const groups = view.groups.map(async (group) => {
     const [first, ...others] = group.nodes;
     if (!first || group.nodes.some(({ id }) => group.primaries.includes(id))) return group;
     const { software } = deps.host(nodeSpec(cluster, first.id));
     const installed = valueOf(await observed(() => software.installedVersion(ctx), ctx));
-    const version = known(valueOf(first.version) ?? installed ?? '');
-    return {
-      ...group,
-      primaries: [first.id],
-      nodes: [{ ...first, role: known('primary' as const), version }, ...others],
+    const version = valueOf(first.version) ?? installed ?? '';
+    // Later pipeline stages are previewed with the oldest feature level that the version supports.
+    const levels = rules.understands?.[series(version, rules)] ?? [];
+    const level = levels[0] === undefined ? undefined : known(levels[0]);
+    const leader: NodeView = {
+      ...first,
+      role: known('primary'),
+      version: known(version),
+      reachable: known(true),
+      serving: known(true),
+      identity: known(valueOf(first.identity) ?? ''),
+      epoch: known(0),
+      ...(level && { featureLevel: level, understands: known(levels) }),
     };
+    const featureLevel = level && { active: level, downgrade: known(undefined) };
+    return { ...group, primaries: [first.id], epoch: known(0), featureLevel, nodes: [leader, ...others] };
   });
   return { ...view, groups: await Promise.all(groups) };
 }
