@@ -35,7 +35,6 @@ function expectProven(state: RunState): void {
   expect(outcomeOf(state), runLog(state)).toBe('completed');
   expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
   expect(state.writes?.acknowledged).toBeGreaterThan(0);
-  console.log(JSON.stringify(state.writes).slice(0, 200), state.writes?.linearizability); // DEBUG
 }
 
 it('R-FORM-3, R-SAGA-1: a standalone server without learners, follower reads or transfer grows and is upgraded, with a kill at each checkpoint', async () => {

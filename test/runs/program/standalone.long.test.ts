@@ -34,7 +34,6 @@ function withBroken(verb: string, growth?: object) {
 }
 
 async function expectSingleMember(sample: ShelfCluster, state: RunState): Promise<void> {
-  console.log(runLog(state)); // DEBUG
   expect(state.leftUndone).toEqual([]);
   expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
   expect(await sample.admin('n1', 'status')).toContain('voters=n1\n');
@@ -59,7 +58,6 @@ it('R-FORM-2: an abort restores the standalone server, and so does a rollback of
       await context.handle.rollback(by);
     },
     after: async ({ sample }, { state }) => {
-      console.log(runLog(state)); // DEBUG
       expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
       expect(await sample.admin('n1', 'list', '')).toBe('["color","green"]\n["shape","round"]\n');
       expect(readdirSync(join(sample.directory, 'n1/data'))).toEqual(['standalone.json']);
@@ -77,7 +75,6 @@ it('R-FORM-5: an abort reports a quorum that it cannot restore, and the next run
       await context.handle.abort(by);
       await context.until('the run is aborted', isOver);
       const aborted = await context.handle.result();
-      console.log(runLog(aborted), aborted.leftUndone); // DEBUG
       expect(aborted.probeStall).toBeDefined();
       expect(aborted.leftUndone.map((u) => u.what)).toContain('joiner/n2');
       fix(context.sample);
