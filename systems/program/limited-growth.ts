@@ -2,13 +2,14 @@ import {
   type ClusterSpec,
   type DataSystem,
   type EffectContext,
+  type NodeId,
   nodeSpec,
   type Obstacle,
 } from '../../core/index.js';
 import type { GrowthFacet, GrowthPreflight, GrowthRequest, Joining } from '../../core/ports/growth.js';
 import type { AdapterDependencies } from './adapter.js';
 import { type Describe, type Description, lacks } from './describe.js';
-import { awaitResponse, ensureRunning, restartMembers } from './member-restarts.js';
+import { awaitResponse, ensureRunning, type GroupContext, restartMembers } from './member-restarts.js';
 import { addAndFill, restoreQuorum, vacateLeadership } from './voter-join.js';
 
 type Dependencies = AdapterDependencies & Pick<DataSystem, 'observe'> & { readonly describe: Describe };
@@ -65,18 +66,33 @@ export function withAlternatives(
       if (needsRestarts) await restartMembers(group, joining.node);
     },
     async prepareRemoval(cluster, joining, ctx) {
-      const { group, description, hasLearners, needsRestarts } = await open(cluster, joining, ctx);
-      // A worker may have crashed between the stop and the start of a member.
-      for (const { id } of needsRestarts ? cluster.nodes.filter((n) => n.id !== joining.node) : []) {
-        await ensureRunning(group, id);
-        await awaitResponse(group, id);
-      }
-      if (!hasLearners || needsRestarts || lacks(description, 'leadership-transfer')) {
-        await restoreQuorum(group, description, joining.node);
-        await vacateLeadership(group, description, joining.node);
-      }
+      const { group, description, needsRestarts } = await open(cluster, joining, ctx);
+      if (!isLimited(description)) return;
+      if (needsRestarts) await startOtherMembers(group, joining.node);
+      // In this mode, the node could be stopped but not started again.
+      if ((await deps.host(nodeSpec(cluster, joining.node)).data.readMode(ctx))?.mode === 'preparing') return;
+      await restoreQuorum(group, description, joining.node);
+      await vacateLeadership(group, description, joining.node);
+    },
+    async retire(cluster, joining, options, ctx) {
+      const { group, needsRestarts } = await open(cluster, joining, ctx);
+      if (needsRestarts) await startOtherMembers(group, joining.node);
+      return growth.retire(cluster, joining, options, ctx);
     },
   };
+}
+
+const isLimited = (description: Description): boolean =>
+  (['learners', 'live-membership', 'leadership-transfer'] as const).some((feature) =>
+    lacks(description, feature),
+  );
+
+/** A worker may have crashed between the stop and the start of a member. */
+async function startOtherMembers(group: GroupContext, joiner: NodeId): Promise<void> {
+  for (const { id } of group.cluster.nodes.filter((n) => n.id !== joiner)) {
+    await ensureRunning(group, id);
+    await awaitResponse(group, id);
+  }
 }
 
 function withCosts(
@@ -85,7 +101,7 @@ function withCosts(
   { members, add, rebuild }: GrowthRequest,
 ): GrowthPreflight {
   const [noLearners, needsRestarts] = [lacks(description, 'learners'), lacks(description, 'live-membership')];
-  if (!noLearners && !needsRestarts && !lacks(description, 'leadership-transfer')) return preflight;
+  if (!isLimited(description)) return preflight;
   const { system, verbs } = description;
   const [first] = [...rebuild, ...add];
   const votesEarly: Obstacle = {

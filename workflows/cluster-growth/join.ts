@@ -198,7 +198,10 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
       recordPreservedData(
         run,
         node,
-        await act('clearNode', summary, { ...input, ...(drained === 'unnoticed' && limit) }),
+        await membershipCaller(run)('clearNode', summary, {
+          ...input,
+          ...(drained === 'unnoticed' && limit),
+        }),
       );
     });
   } catch (error) {
