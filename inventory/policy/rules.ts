@@ -3,7 +3,6 @@ import type { CheckedActivities } from '../../activities/effect.js';
 import { nodeSpec } from '../../core/index.js';
 import type { ApprovalPoint } from '../../core/policy/spec.js';
 import type { BackupWorkerActivities } from '../../core/run/activities.js';
-import type { BackupWorkerActivities, ReconcileInput } from '../../core/run/activities.js';
 import type { JoiningNode, SeedTarget } from '../../core/run/node-activities.js';
 import type { Grant, GrantKind } from './grant.js';
 import type { InPlaceTarget } from '../../core/run/in-place-activities.js';
