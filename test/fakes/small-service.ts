@@ -38,6 +38,7 @@ export interface Flaws {
   /** Returns whether the primary acknowledges writes without replicating them. */
   readonly keepsToItself?: (service: SmallService) => boolean;
   readonly epochStays?: boolean;
+  readonly holdsNoElections?: boolean;
   readonly doesNotStart?: NodeId;
 }
 
@@ -94,6 +95,11 @@ export class SmallService {
         return Promise.resolve(
           state === 'dead' ? { kind: 'stopped', ours: false } : { kind: 'running', pid, startedAt: '' },
         );
+      },
+      stop: () => {
+        this.node(id).state = 'dead';
+        if (this.primary === id && this.flaws.holdsNoElections !== true) this.elect();
+        return Promise.resolve();
       },
       start: () => {
         if (this.flaws.doesNotStart === id) {

@@ -138,9 +138,3 @@ test('R-OWN-2: accepts true declarations of missing features', async () => {
 test('R-OWN-2: detects a false declaration that replicas serve no reads', async () => {
   expect((await failing(await lacking(['replica-reads'])))['writes']).toContain('a new write was read');
 });
-
-test('R-OWN-2: detects a declaration of elections whose epoch does not increase', async () => {
-  const constant = `if [ "$verb" = observe ]; then honest "$@" | sed 's/"epoch": [0-9]*/"epoch": 1/'; exit; fi`;
-  const found = await failing(await lacking(['leadership-transfer'], constant));
-  expect(found['switchover']).toContain('was elected in epoch 1');
-});

@@ -23,7 +23,6 @@ async function startWriter({ cluster }: ZooKeeperCluster): Promise<() => Promise
   return async () => {
     writer.stdin.end('stop\n');
     const result = String((await lines.next()).value);
-    console.info(`Independent writer: ${result}`);
     expect(result, log).toMatch(/"acknowledged":[1-9]\d+,"lost":0,/);
   };
 }

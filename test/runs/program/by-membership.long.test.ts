@@ -61,3 +61,14 @@ it('R-SAGA-5, R-OWN-1: a rollback rejoins the old nodes with their previous data
   expect(state.writes).toMatchObject({ lost: 0 });
   expect(state.leftUndone).toEqual([]);
 });
+
+it('R-ROLL-11, R-OWN-1: replaces the members of a service without transfer or replica reads', async () => {
+  const { state } = await runShelfScenario({
+    sample: { spares: 3, lacks: ['leadership-transfer', 'replica-reads'] },
+    upgrade: { ...strategy, probe: { writers: 1, interval: '500ms' } },
+  });
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
+  expect(state.switchovers).toMatchObject([{ result: 'done' }]);
+  expect(state.writes).toMatchObject({ lost: 0 });
+  expect(state.plan?.notes.join()).toContain('replicas serve no reads');
+});

@@ -81,6 +81,14 @@ describe.concurrent('R-OWN-1: a service without leadership transfer', () => {
     expect(state.switchovers.map((s) => s.to)).toEqual(['c', 'b']);
   });
 
+  it('performs a rolling restart with one election', async () => {
+    const model = electing();
+    const state = await (await harness.maintain(model)).result();
+    expectEnd(model, state);
+    expect(stopped(model)).toMatch(/^bca/);
+    expect(state.switchovers.map((s) => s.to)).toEqual(['c']);
+  });
+
   it('drains the leader', async () => {
     const model = electing();
     const run = await harness.drain(model, 'a');

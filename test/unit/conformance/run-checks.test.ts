@@ -239,3 +239,18 @@ it('R-OWN-2: a service that reports no process ID fails until the risk is acknow
   expect(namesWith(tried, 'fails')).toEqual([]);
   expect(namesWith(tried, 'not-tried')).toContain('same-process');
 });
+
+it.each<[string, Flaws]>([
+  ['b was elected after a stopped', {}],
+  ['elected no leader', { holdsNoElections: true }],
+  ['was elected in epoch 1', { epochStays: true }],
+  ['stopping leader a lost', { keepsToItself: (service) => service.node('c').pid > 10 }],
+])('R-OWN-2: without leadership transfer, the switchover check reports "%s"', async (seen, flaws) => {
+  const service = new SmallService(flaws);
+  const { versionRules } = service.system;
+  service.system.offers = () => Promise.resolve({ versionRules, switchover: 'election', backup: false });
+  const result = (await run(service)).find((t) => t.name === 'switchover');
+  expect(result?.seen).toContain(seen);
+  expect(result?.kind).toBe(Object.keys(flaws).length === 0 ? 'holds' : 'fails');
+  expect(hasNodeIn(service, 'dead')).toBe(false);
+});
