@@ -126,7 +126,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
 
     installArtifact: async ({ cluster, node, version }, ctx) => {
       const spec = nodeSpec(cluster, node);
-      const launch = deps.system(cluster).launch(cluster, node);
+      const system = deps.system(cluster);
+      const launch = system.launch(cluster, node);
+      await system.beforeInstall?.(cluster, node, version, ctx);
       await deps.host(spec).software.install(version, cluster.artifacts[version], launch, ctx);
     },
 

@@ -4,6 +4,7 @@ import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
 import type { DetectedRouter, FoundRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
+import { discoverValkey, isValkeyUrl } from '../systems/valkey/discover.js';
 import { inspectHost, mergeArtifacts } from './inspect-host.js';
 import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
@@ -17,7 +18,7 @@ import { createSecretResolver } from '../registry/secrets.js';
 
 /** Options for {@link discoverCluster} and {@link discoverUpgrade}. */
 export interface DiscoverOptions {
-  /** The address of any node: a PostgreSQL URI or libpq connection string, a Patroni REST URL, or an etcd client URL. */
+  /** The address of any node: a PostgreSQL URI or libpq connection string, a Patroni REST URL, an etcd client URL, or a Redis URL. */
   readonly url: URL | string;
   /** The cluster name to use. By default, the name is detected from the cluster. */
   readonly name?: string;
@@ -41,7 +42,12 @@ export interface Discovered {
   readonly spec: {
     readonly system: string;
     readonly settings: Readonly<Record<string, unknown>>;
-    readonly nodes: readonly { readonly id: string; readonly address: string; readonly host: unknown }[];
+    readonly nodes: readonly {
+      readonly id: string;
+      readonly group?: string;
+      readonly address: string;
+      readonly host: unknown;
+    }[];
     readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
   };
   /** The items that an operator must review for each node, in the same order as `spec.nodes`. */
@@ -190,6 +196,7 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
 
 function findCluster(options: DiscoverOptions): Promise<DiscoveredCluster> {
   const { url, tls } = options;
+  if (isValkeyUrl(url)) return discoverValkey(url, tls, secretsOf(url));
   const findOwnAddress: FindFixedAddress = (address, via) =>
     findPermanentAddress(connectionTo(via, options), address, contextOf(options));
   return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });
@@ -200,7 +207,7 @@ function secretsOf(url: URL | string): SecretResolver {
   const password = extractPassword(url);
   return createSecretResolver({
     ...process.env,
-    ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password }),
+    ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password, REDIS_PASSWORD: password }),
   });
 }
 
@@ -215,7 +222,12 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
     const connection = connectionTo(node.address, options);
     const { routers, ...inspection } = await inspectHost(connection, { ...node, to: options.to }, ctx);
     proxies.push(...routers);
-    nodes.push({ id: node.id, address: node.address, host: inspection.host });
+    nodes.push({
+      id: node.id,
+      ...(node.group !== undefined && { group: node.group }),
+      address: node.address,
+      host: inspection.host,
+    });
     decide.push([...node.decide, ...inspection.decide, ...mergeArtifacts(artifacts, inspection.artifacts)]);
   }
   return {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
 import { type Plugin, pluginProtocol } from './plugin-api.js';
-import { hostSettings, routingSettings, systemSettings } from './settings.js';
+import { hostSettings, routingSettings } from './settings.js';
 import { loadModule, moduleUrl } from './load-module.js';
 
 /* Loads and validates the modules specified with `--plugin`. plugin-api.ts defines what a plugin exports. */
@@ -95,12 +95,13 @@ function whyInvalid(plugin: unknown): string | undefined {
 }
 
 /**
- * Adds a plugin to those already loaded. A plugin cannot replace a built-in name or another plugin's name.
+ * Adds a plugin to those already loaded. A plugin cannot replace a reserved name or another plugin's name.
  */
 function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
   const hosts = { ...hostSettings, ...loaded.hosts, ...loaded.hostKinds };
   const namesInUse = [
-    ['systems', { ...systemSettings, ...loaded.systems }],
+    // Systems that were built in later are not reserved, because existing plugins may have their names.
+    ['systems', { postgres: true, etcd: true, program: true, ...loaded.systems }],
     ['hosts', hosts],
     // `hosts` and `hostKinds` both define values of `host.kind`, so they can clash within one plugin.
     ['hostKinds', { ...hosts, ...plugin.hosts }],

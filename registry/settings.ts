@@ -7,6 +7,7 @@ import { HaproxySettings } from '../routers/haproxy/settings.js';
 import { EtcdSettings } from '../systems/etcd/settings.js';
 import { PostgresSettings } from '../systems/postgres/settings.js';
 import { ProgramSettings } from '../systems/program/settings.js';
+import { ValkeySettings } from '../systems/valkey/settings.js';
 
 /*
  * The settings schemas of the built-in systems, hosts and routers. This module loads no implementation or
@@ -18,6 +19,8 @@ export const systemSettings: Readonly<Record<string, ZodType>> = {
   postgres: PostgresSettings,
   etcd: EtcdSettings,
   program: ProgramSettings,
+  valkey: ValkeySettings,
+  redis: ValkeySettings,
 };
 
 type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;

@@ -3,6 +3,7 @@ import type { SystemDependencies } from '../core/ports/data-system.js';
 import { createEtcdSystem } from '../systems/etcd/system.js';
 import { createPostgresSystem } from '../systems/postgres/system.js';
 import { createProgramSystem } from '../systems/program/system.js';
+import { createValkeySystem } from '../systems/valkey/system.js';
 
 type Systems = Readonly<Record<string, (deps: SystemDependencies) => DataSystem>>;
 
@@ -11,6 +12,8 @@ const systems: Systems = {
   postgres: createPostgresSystem,
   etcd: createEtcdSystem,
   program: createProgramSystem,
+  valkey: (deps) => createValkeySystem('valkey', deps),
+  redis: (deps) => createValkeySystem('redis', deps),
 };
 
 /**
@@ -18,7 +21,7 @@ const systems: Systems = {
  * and cached. The lookup throws SPEC_INVALID for an unknown system.
  */
 export function createSystems(deps: SystemDependencies, plugins: Systems = {}): (name: string) => DataSystem {
-  const factories = new Map(Object.entries({ ...plugins, ...systems }));
+  const factories = new Map(Object.entries({ ...systems, ...plugins }));
   const instances = new Map<string, DataSystem>();
   return (name) => {
     const create = factories.get(name);

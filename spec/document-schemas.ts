@@ -83,7 +83,9 @@ function makeSchemas(plugins: Plugins) {
   const cluster = z.discriminatedUnion(
     'system',
     oneOrMore([
-      ...Object.entries(systemSettings).map(([system, settings]) => clusterSchema(system, settings)),
+      ...Object.entries(systemSettings)
+        .filter(([system]) => !(system in plugins.systems))
+        .map(([system, settings]) => clusterSchema(system, settings)),
       ...Object.entries(plugins.systems).map(([system, { settings }]) => clusterSchema(system, settings)),
     ]),
   );

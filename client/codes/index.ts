@@ -8,6 +8,7 @@ import { postgresCodes } from './postgres.js';
 import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
 import { taskCodes } from './tasks.js';
+import { valkeyCodes } from './valkey.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
@@ -20,6 +21,7 @@ export const codes: Codes = {
   ...postgresCodes,
   ...patroniCodes,
   ...etcdCodes,
+  ...valkeyCodes,
   ...majorUpgradeCodes,
   ...routingCodes,
 };

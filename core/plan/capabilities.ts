@@ -35,6 +35,8 @@ export interface Capabilities {
   readonly membership?: boolean;
   /** Set if replicas must be pointed at the primary after each start and switchover. */
   readonly attaches?: true;
+  /** Set if the system ensures that a stopped replica restarts as a replica. */
+  readonly startsAsReplica?: true;
   /** Set if a drained node transfers the leadership of its additional consensus groups. */
   readonly handsOver?: true;
   /** Set if replicas serve no reads, so that replication is verified by their applied position. */

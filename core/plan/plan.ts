@@ -195,8 +195,11 @@ export interface Plan {
    * by restoring a backup.
    */
   readonly pointOfNoReturn?: StepId;
-  /** Set if downgrading a node to its previous version is impossible or is not known to work. */
-  readonly rollback?: 'unknown' | 'impossible';
+  /**
+   * Set if downgrading a node to its previous version is not known to work, is impossible, or is possible only
+   * until an upgraded node becomes a primary.
+   */
+  readonly rollback?: 'unknown' | 'impossible' | 'until-switchover';
   /** The time at which the cluster was observed for this plan, in ISO 8601 format. */
   readonly observedAt: string;
 }
@@ -254,13 +257,17 @@ export interface VersionRules {
    * (`3.5`).
    */
   readonly seriesDepth: number;
-  /** Whether a rolling upgrade must stay within its series or can move to the next one. */
-  readonly step: 'same-series' | 'adjacent-series';
+  /** Whether a rolling upgrade must stay within its series, or can move to the next one or to any other. */
+  readonly step: 'same-series' | 'adjacent-series' | 'any-series';
   /**
    * Whether an older release can run on data written by a newer one. If omitted, plans report this as
    * unknown.
    */
   readonly reversible?: 'always' | 'within-series' | 'never';
+  /** With `within-series`, the sets of series that can also run on each other's data. */
+  readonly compatible?: readonly (readonly string[])[];
+  /** Whether a replica can return to an incompatible release by copying a primary that still runs that release. */
+  readonly resyncsReplicas?: boolean;
   /** All series in order. Set this field if the series are not numbered consecutively. */
   readonly order?: readonly string[];
   /** The failed check to report if `step` does not allow the target. */

@@ -67,7 +67,9 @@ export function versionPath(
   const direction = compareVersions(from, to);
   if (direction === 0) return { kind: 'same' };
   if (direction < 0) return upgradePath(from, to, rules);
-  const isRequested = options.wantsDowngrade === true && series(from, rules) === series(to, rules);
+  const isRequested =
+    options.wantsDowngrade === true &&
+    (rules.step === 'any-series' || series(from, rules) === series(to, rules));
   return downgradePath(from, to, rules, options.allowDowngrade === true || isRequested);
 }
 
@@ -157,7 +159,7 @@ const needsWaypoint = (row: Waypoint, from: string, to: string, rules: VersionRu
  * ones. Otherwise, `rules.beyond` is the failed check to report.
  */
 function withinReach(from: string, to: string, rules: VersionRules): boolean {
-  if (series(from, rules) === series(to, rules)) return true;
+  if (rules.step === 'any-series' || series(from, rules) === series(to, rules)) return true;
   if (rules.step === 'same-series') return false;
   const [left, right] = [from, to].map((v) => rules.order?.indexOf(series(v, rules)) ?? -1);
   if (left !== undefined && right !== undefined && left >= 0 && right >= 0)
@@ -167,6 +169,12 @@ function withinReach(from: string, to: string, rules: VersionRules): boolean {
   const [a, b] = [components(from), components(to)];
   for (let i = 0; i < last; i++) if ((a[i] ?? 0) !== (b[i] ?? 0)) return false;
   return Math.abs((a[last] ?? 0) - (b[last] ?? 0)) === 1;
+}
+
+/** Whether two versions are in the same series, or in series that the rules list as compatible. */
+export function sharesFormat(a: string, b: string, rules: VersionRules): boolean {
+  const [left, right] = [series(a, rules), series(b, rules)];
+  return left === right || (rules.compatible ?? []).some((set) => set.includes(left) && set.includes(right));
 }
 
 const isNumeric = (version: string): boolean => /^\d+(\.\d+)*$/.test(version);

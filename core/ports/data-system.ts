@@ -98,6 +98,11 @@ export interface DataSystem {
    */
   keepUpstream?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
   /**
+   * Prepares the files of a stopped node for a version, just before its installation, which may start the
+   * node. This method is idempotent.
+   */
+  beforeInstall?(cluster: ClusterSpec, node: NodeId, version: string, ctx: EffectContext): Promise<void>;
+  /**
    * Returns the services that are known to depend on this cluster. This method is read-only and is called
    * only during planning. If some information is unavailable, the method reports that in its result.
    *

@@ -11,6 +11,8 @@ export interface DiscoveredCluster {
 export interface DiscoveredNode {
   readonly id: NodeId;
   readonly address: string;
+  /** The node's shard, if the cluster has shards. */
+  readonly group?: string;
   readonly version?: string;
   readonly process: DiscoveredProcess;
   /** The hosts from which clients are connected, if the system reports them. */

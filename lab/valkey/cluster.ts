@@ -4,15 +4,16 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
+import type { Product } from '../../systems/valkey/context.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../artifact-cache.js';
 import { until } from '../postgres/sample-cluster.js';
 import { findPython } from '../python.js';
-import { prepareValkey, type ValkeyVersion, valkeyVersions } from './binaries.js';
+import { prepareValkey, redisVersions, valkeyVersions } from './binaries.js';
 
 const run = promisify(execFile);
-const nodeScript = inCheckout('lab/valkey/node.sh');
+export const nodeScript = inCheckout('lab/valkey/node.sh');
 const slots = 16_384;
 
 export interface ValkeyOptions {
@@ -27,7 +28,12 @@ export interface ValkeyOptions {
    */
   readonly shards?: number;
   readonly nodesEach?: number;
-  readonly version?: ValkeyVersion;
+  readonly product?: Product;
+  /** The initial version, which defaults to the first of the available `versions`. */
+  readonly version?: string;
+  readonly versions?: readonly string[];
+  /** The password of the default user, which replication also uses. */
+  readonly password?: string;
   /** The adapter command. Defaults to the example adapter for Valkey Cluster. */
   readonly adapter?: readonly string[];
   /** Additional lines for each node's `valkey.conf`. */
@@ -74,15 +80,25 @@ export const valkeyExample = async (file: string): Promise<string[]> => [
  * @throws Error if Python 3 is missing or Valkey cannot be downloaded
  */
 export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<ValkeyCluster> {
-  const { name = 'sessions', mode = 'cluster', shards = 3, nodesEach = 3, version = '9.0.3' } = options;
+  const {
+    name = 'sessions',
+    mode = 'cluster',
+    shards = 3,
+    nodesEach = 3,
+    product = 'valkey',
+    password,
+  } = options;
+  const versions = options.versions ?? { valkey: valkeyVersions, redis: redisVersions }[product];
   const adapter = options.adapter ?? (await valkeyExample('adapter.py'));
   const directory = options.directory ?? (await newReachableDirectory('rollgate-valkey-'));
   // rollgate reads a release's version from its directory name.
-  const releaseOf = (v: string): string => join(directory, `valkey-${v}`);
-  for (const v of valkeyVersions)
-    await cp((await prepareValkey(v, options.onProgress)).directory, releaseOf(v), { recursive: true });
-  const artifacts = Object.fromEntries(valkeyVersions.map((v) => [v, { path: releaseOf(v) }]));
-  const release = releaseOf(version);
+  const releaseOf = (v: string): string => join(directory, `${product}-${v}`);
+  for (const v of versions)
+    await cp((await prepareValkey(v, options.onProgress, product)).directory, releaseOf(v), {
+      recursive: true,
+    });
+  const artifacts = Object.fromEntries(versions.map((v) => [v, { path: releaseOf(v) }]));
+  const release = releaseOf(options.version ?? versions[0] ?? '');
   const groups = mode === 'cluster' ? 'abcdefghijklm'.split('').slice(0, shards) : ['n'];
   const layouts: NodeLayout[] = [];
   for (const group of groups) {
@@ -101,7 +117,7 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
     name,
     system: 'program',
     artifacts,
-    settings: { adapter, process: 'valkey-server', answerWithin: '5s' },
+    settings: { adapter, process: `${product}-server`, answerWithin: '5s' },
     nodes: layouts.map(({ id, group, port, nodeDir }) => ({
       id,
       address: `127.0.0.1:${port}`,
@@ -133,12 +149,13 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
       ...(mode === 'cluster'
         ? ['cluster-enabled yes', `cluster-port ${bus}`, 'cluster-allow-replica-migration no']
         : []),
+      ...(password === undefined ? [] : [`requirepass ${password}`, `masterauth ${password}`]),
       ...(options.config ?? []),
     ];
     await writeFile(join(nodeDir, 'valkey.conf'), `${lines.join('\n')}\n`);
   }
 
-  const sample = createHandle(directory, cluster, layouts, join(release, 'bin', 'valkey-cli'));
+  const sample = createHandle(directory, cluster, layouts, join(release, 'bin', `${product}-cli`), password);
   try {
     await Promise.all(layouts.map(({ id }) => sample.node(id, 'start')));
     for (const { id } of layouts)
@@ -170,6 +187,7 @@ function createHandle(
   cluster: ClusterSpec,
   layouts: readonly NodeLayout[],
   cli: string,
+  password: string | undefined,
 ): ValkeyCluster {
   const layoutOf = (id: NodeId): NodeLayout => {
     const layout = layouts.find((p) => p.id === id);
@@ -181,10 +199,13 @@ function createHandle(
     cluster,
     async call(id, ...command) {
       const args = ['-e', '-h', '127.0.0.1', '-p', String(layoutOf(id).port), ...command];
-      return (await run(cli, args, { timeout: 30_000, maxBuffer: 2 ** 26 })).stdout.trim();
+      return (
+        await run(cli, args, { timeout: 30_000, maxBuffer: 2 ** 26, env: { REDISCLI_AUTH: password } })
+      ).stdout.trim();
     },
     info: async (id, field) => new RegExp(`^${field}:(.*)$`, 'm').exec(await sample.call(id, 'INFO'))?.[1],
-    version: async (id) => (await sample.info(id, 'valkey_version')) ?? '',
+    version: async (id) =>
+      (await sample.info(id, 'valkey_version')) ?? (await sample.info(id, 'redis_version')) ?? '',
     node: async (id, verb) => (await run(nodeScript, [layoutOf(id).nodeDir, verb])).stdout.trim(),
     async signal(id, signal) {
       const pid = await sample.node(id, 'status');

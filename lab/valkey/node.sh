@@ -1,20 +1,21 @@
 #!/bin/sh
 # Usage: node.sh DIR start|stop|status
-# Controls a sample Valkey node, as the service command that cluster.ts configures. DIR contains valkey.conf,
-# the data and the `release` symlink. `status` prints the PID, or nothing if the node is stopped.
+# Controls a sample Valkey node, as the service command that cluster.ts configures. DIR contains valkey.conf
+# or sentinel.conf, the data and the `release` symlink. `status` prints the PID, or nothing if the node is stopped.
 dir=$1 verb=$2
 
 # Prints the PID if the node is running. A zombie has no /proc/PID/exe, so it counts as stopped.
 pid() {
   read -r pid 2>/dev/null <"$dir/pid" || return 1
-  case $(readlink "/proc/$pid/exe") in */valkey-server*) echo "$pid" ;; *) return 1 ;; esac
+  case $(readlink "/proc/$pid/exe") in */valkey-server* | */redis-server*) echo "$pid" ;; *) return 1 ;; esac
 }
 
 case $verb in
   status) pid || true ;;
   start)
     [ -z "$(pid)" ] || exit 0
-    setsid "$dir/release/bin/valkey-server" "$dir/valkey.conf" </dev/null >>"$dir/log" 2>&1 &
+    if [ -e "$dir/sentinel.conf" ]; then set -- "$dir/sentinel.conf" --sentinel; else set -- "$dir/valkey.conf"; fi
+    setsid "$dir"/release/bin/*-server "$@" </dev/null >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"
     ;;
   stop)

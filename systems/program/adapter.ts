@@ -10,6 +10,7 @@ import type {
 } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
 import { tryParseJson } from '../../util/json.js';
+import { type BuiltInAdapter, invokeBuiltIn } from './built-in.js';
 import { type ProgramCall, runProgram, type CallResult } from './run-program.js';
 import type { AdapterResponse, Arguments, BaseRequest, Verb } from './protocol.js';
 import { responses, UnknownOutcome, protocolVersion, Refusal } from './protocol.js';
@@ -26,6 +27,8 @@ export interface AdapterDependencies {
   readonly secrets: SecretResolver;
   /** Receives a warning when a call uses more than half of its timeout, and so might time out under load. */
   readonly onSlow?: (warning: string) => void;
+  /** Handles the calls instead of an executable. */
+  readonly builtIn?: BuiltInAdapter;
 }
 
 export interface CallOptions {
@@ -44,7 +47,7 @@ export interface CallOptions {
  * @throws SYSTEM_UNREACHABLE if the outcome is unknown, as after a crash, a timeout or an invalid response.
  */
 export async function invokeAdapter<V extends Verb>(
-  { host, secrets, onSlow }: AdapterDependencies,
+  { host, secrets, onSlow, builtIn }: AdapterDependencies,
   cluster: ClusterSpec,
   node: NodeId,
   verb: V,
@@ -55,6 +58,7 @@ export async function invokeAdapter<V extends Verb>(
   const spec = nodeSpec(cluster, node);
   const [program = '', ...baseArgs] = settings.adapter;
   const withinMs = Math.round(timeoutMs ?? settings.answerWithin);
+  if (builtIn) return invokeBuiltIn(builtIn, verb, { cluster, node, withinMs, signal }, args);
   const request = {
     protocol: protocolVersion,
     verb,

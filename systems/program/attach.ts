@@ -1,4 +1,4 @@
-import type { DataSystem, GroupView, NodeId, NodeView } from '../../core/index.js';
+import type { DataSystem, GroupView, NodeChange, NodeId, NodeView } from '../../core/index.js';
 import { nodeSpec, valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
 import { requestChange } from './request-change.js';
@@ -31,11 +31,17 @@ export const createAttach =
       detached.nodes.map((node) => requestChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
-    return detached.nodes.map((node) => ({
-      node,
-      text: `was configured to replicate from ${detached.primary}${acceptsWrites(view, node) ? ` after starting as a second primary; any writes that ${node} accepted in that role are lost` : ''}`,
-    }));
+    return describeAttached(view, detached);
   };
+
+export const describeAttached = (
+  view: GroupView,
+  detached: { primary: NodeId; nodes: NodeId[] },
+): NodeChange[] =>
+  detached.nodes.map((node) => ({
+    node,
+    text: `was configured to replicate from ${detached.primary}${acceptsWrites(view, node) ? ` after starting as a second primary; any writes that ${node} accepted in that role are lost` : ''}`,
+  }));
 
 const acceptsWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
   primaries.includes(id) && nodes.some((n) => n.id === id && valueOf(n.serving) === true);

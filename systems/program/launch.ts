@@ -11,7 +11,7 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   if (nodeSpec(cluster, node).host.kind === 'local') {
     throw new RollgateError(
       'SPEC_INVALID',
-      `cannot start ${process} on ${node}: custom services do not support hosts of kind "local"`,
+      `cannot start ${process} on ${node}: system ${cluster.system} does not support hosts of kind "local"`,
       'Set host.kind to "installed", and set host.service to the service that starts the node.',
     );
   }

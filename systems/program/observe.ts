@@ -70,7 +70,7 @@ export async function observe(
 }
 
 /** Removes duplicates, because every node may report the same cluster-wide blocker. */
-const distinct = (all: readonly Obstacle[]): Obstacle[] =>
+export const distinct = (all: readonly Obstacle[]): Obstacle[] =>
   all.filter((o, i) => all.findIndex((first) => first.code === o.code && first.message === o.message) === i);
 
 async function observeGroup(

@@ -32,9 +32,9 @@ interface DiscoverOptions {
 export function discoverCommand(cli: Cli): Command {
   return new Command('discover')
     .description(
-      'Generate a cluster file from a running cluster.\n\nrollgate reads the cluster topology from one node, inspects each host, and prints the configuration as YAML. This command is read-only.\n\nSet the database password in the PGPASSWORD or ETCD_PASSWORD environment variable.',
+      'Generate a cluster file from a running cluster.\n\nrollgate reads the cluster topology from one node, inspects each host, and prints the configuration as YAML. This command is read-only.\n\nSet the database password in the PGPASSWORD, ETCD_PASSWORD or REDIS_PASSWORD environment variable.',
     )
-    .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL or etcd client URL')
+    .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL, etcd client URL or Redis URL')
     .option('--name <name>', 'Cluster name (default: detected)')
     .option(
       '--to <version>',

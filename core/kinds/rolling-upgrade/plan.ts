@@ -12,7 +12,7 @@ import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { preconditionRefusals, upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { withRestarts } from '../../plan/restarts.js';
 import { severalGroupsRefusals } from '../../plan/refusals.js';
-import { asIrreversible, irreversibleRefusals, rollbackRestriction } from '../../plan/reversibility.js';
+import { irreversibleRefusals, markIrreversible, rollbackRestriction } from '../../plan/reversibility.js';
 import { plannedLevels } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
@@ -41,7 +41,7 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
   const onTarget = changes.length === 0;
   const rollback = onTarget ? undefined : rollbackRestriction(facts, changes);
   const drafted = onTarget ? [] : withRestarts(facts, upgradeSteps(facts), facts.view.groups);
-  const steps = rollback === 'impossible' ? asIrreversible(drafted) : drafted;
+  const steps = markIrreversible(drafted, rollback);
   // The blockers of a switchover count only if the plan contains one.
   const input = withSwitchoverPreflight(
     facts,
@@ -222,7 +222,8 @@ function durabilityNotes({ view, capabilities }: PlanInput): string[] {
  * Warns that a node may restart as a second primary if the system has no quorum and rollgate cannot configure
  * the node as a replica before it starts.
  */
-function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput): string[] {
+function startNotes({ view, capabilities: { switchover, attaches, startsAsReplica } }: PlanInput): string[] {
+  if (startsAsReplica) return [];
   if (switchover !== 'transfer' || !view.groups.some((g) => valueOf(g.durability) === 'asynchronous'))
     return [];
   const until = attaches

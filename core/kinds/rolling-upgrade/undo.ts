@@ -47,9 +47,16 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
 const isMidUpgrade = (status: NodeProgress['status']): boolean =>
   status === 'upgrading' || status === 'rejoining' || status === 'failed';
 
-/** Whether an upgrade that is declared irreversible has started on a node. */
-export const isPastNoReturn = ({ plan, nodes }: Pick<RunRecord, 'nodes' | 'plan'>): boolean =>
-  plan?.rollback === 'impossible' && nodes.some((n) => n.from !== n.to && n.status !== 'pending');
+/** Whether an upgrade that is declared irreversible has passed its point of no return. */
+export function isPastNoReturn({ plan, nodes, switchovers }: Parameters<typeof previewRollback>[0]): boolean {
+  const started = nodes.filter((n) => n.from !== n.to && n.status !== 'pending');
+  if (plan?.rollback !== 'until-switchover') return plan?.rollback === 'impossible' && started.length > 0;
+  // A switchover with an unknown outcome counts, and so does an unplanned failover to an upgraded node.
+  return (
+    switchovers.some(({ result }) => result !== 'restored') ||
+    started.some((n) => n.roleAfter === 'primary' && n.version === n.to)
+  );
+}
 
 /** Describes in one line what a rollback would do now. */
 export function describeUpgradeRollback(state: Parameters<typeof previewRollback>[0]): string {

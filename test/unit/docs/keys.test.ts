@@ -57,6 +57,8 @@ function leafKeys(schema: Schema, parent: Key): Key[] {
 const variantHeadings: Readonly<Record<string, string>> = {
   postgres: 'PostgreSQL settings',
   etcd: 'etcd settings',
+  valkey: 'Valkey and Redis settings',
+  redis: 'Valkey and Redis settings',
   program: 'Custom service settings',
   installed: 'Installed hosts',
   local: 'Local hosts',
