@@ -113,7 +113,7 @@ const statusText = ({ state }: Run, node: NodeId, status: NodeProgress['status']
     upgrading: `${upgradeVerb(state, node)} ${node}`,
     joining: `Adding ${node} to the cluster`,
     copying: `Copying the data on ${node} to the new storage`,
-    restarting: `Restarting ${node}`,
+    restarting: `${state.kind === 'Maintenance' && state.current?.kind === 'maintain' ? 'Maintaining' : 'Restarting'} ${node}`,
     rejoining: `Waiting for ${node} to catch up`,
     complete: `${node} is done`,
     failed: `The step failed on ${node}`,
