@@ -84,7 +84,7 @@ export function formatGoal(summary: Summary): string {
       ? `to ${migration.destination}`
       : `${versions.join(' → ')} on ${migration.destination}`;
   }
-  if (seed !== undefined) {
+  if (seed !== undefined && run.kind !== 'ClusterGrowth') {
     const goal =
       direction === 'forward' ? `convert ${seed} to a cluster` : `revert ${seed} to a standalone node`;
     return `${run.target}, ${goal}`;
