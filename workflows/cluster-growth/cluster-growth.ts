@@ -155,7 +155,8 @@ async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
   if (needsPrepare(run)) return attemptPrepare(run);
   const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
   if (typeof view === 'string') return view;
-  if (state.plan?.growth?.joinsAs !== 'replica') state.membership = membershipOf(view, state.members);
+  if (state.plan?.growth?.joinsAs !== 'replica' && state.enrolling === undefined)
+    state.membership = membershipOf(view, state.members);
   return (state.direction === 'forward' ? stepForward : stepBack)(run, view) ?? verify(run);
 }
 

@@ -112,6 +112,8 @@ export async function resumeJoin(run: GrowthRun, node: NodeId): Promise<void> {
 
 async function startAndAdmit(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
+  // The report must not show the previous member list if the run ends before the next observation.
+  state.membership = undefined;
   targetNodes(run, [...state.members, node]);
   const input = { ...run.target, ...joinInput(run, node) };
   const { hasCaughtUp } = await (state.plan?.growth?.enrolls ? enroll : start)(run, input);
@@ -221,6 +223,7 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
 export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const target = targetWith(run, node);
+  state.membership = undefined;
   // Only a full member can have clients. If its removal fails, the undo action restores its traffic.
   if (state.members.includes(node)) {
     trackDrain(run, node);

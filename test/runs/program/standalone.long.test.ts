@@ -75,6 +75,7 @@ it('R-FORM-5: an abort reports a quorum that it cannot restore, and the next run
       await context.handle.abort(by);
       await context.until('the run is aborted', isOver);
       const aborted = await context.handle.result();
+      expect(aborted).not.toHaveProperty('membership');
       expect(aborted.probeStall).toBeDefined();
       expect(aborted.leftUndone.map((u) => u.what)).toContain('joiner/n2');
       fix(context.sample);
