@@ -34,6 +34,8 @@ export interface RunKind<S extends RunState> {
   isIrreversible?(state: S): boolean;
   /** Returns whether the run has stopped the cluster on purpose, so that stalled writes are not a failure. */
   isOutagePlanned?(state: S): boolean;
+  /** Returns whether the status offers `skip` for the failed step. The default is true. */
+  canSkip?(state: S): boolean;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
   /** Returns additional status lines. */

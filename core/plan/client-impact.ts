@@ -17,7 +17,9 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
   return [
     ...(switchovers > 0 ? [writePause(input, switchovers)] : []),
     ...steps.flatMap(({ action }) =>
-      action.kind === 'restart-primary' ? `Writes pause while primary ${action.node} restarts.` : [],
+      action.kind === 'restart-primary'
+        ? `Primary ${action.node} accepts no connections while it restarts.`
+        : [],
     ),
     ...(stopsNodes ? ['Connections to a node are closed when it stops.'] : []),
     routers.length > 0

@@ -90,10 +90,12 @@ const heading = (plan: Plan, { heading: parts, done }: PlanLayout): string[] => 
 
 const maxNamesWidth = 40;
 
-/** Adjacent nodes with equal values share a row. The group column appears only if there are several groups. */
+/** Adjacent nodes with equal values share a row. Empty columns, and the name of an only group, are omitted. */
 function nodeTable({ nodes }: Plan, layout: PlanLayout): string[] {
   const hasGroups = new Set(nodes.map((n) => n.group)).size > 1;
-  const columns = layout.columns.filter(([head]) => hasGroups || head !== 'group');
+  const columns = layout.columns.filter(([head, cell]) =>
+    head === 'group' ? hasGroups : nodes.length === 0 || nodes.some((n) => cell(n) !== ''),
+  );
   const rows: string[][] = [];
   for (const node of nodes) {
     const row = columns.map(([, cell]) => cell(node));

@@ -332,9 +332,12 @@ function maintenanceText({ nodes, direction }: RunState, id: string): string {
 export function decisionText(state: RunState): string | undefined {
   // A run that is blocked without a failed step is waiting for a primary and retries automatically.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
-  const others = canRollBack(state) ? 'skip|rollback|abort' : 'skip|abort';
+  const canSkip = kindOf(state).canSkip?.(state) ?? true;
+  const others = [...(canSkip ? ['skip'] : []), ...(canRollBack(state) ? ['rollback'] : []), 'abort'].join(
+    '|',
+  );
   const cluster = clusterOfRun(state);
-  const signature = requiresSignatures(state) ? ' (skip requires --signing-key)' : '';
+  const signature = canSkip && requiresSignatures(state) ? ' (skip requires --signing-key)' : '';
   return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}${signature}`;
 }
 

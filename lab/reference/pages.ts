@@ -58,7 +58,7 @@ const meanings: Readonly<Record<keyof typeof exitCodes, string>> = {
   compensationIncomplete: 'Some changes could not be undone. `status` lists the manual cleanup steps.',
   waitingForApproval: 'The run is waiting for approval.',
   notFoundOrRunning: 'The run was not found, or another run is already in progress.',
-  planAlreadyDone: '`plan` found nothing to do.',
+  planAlreadyDone: 'The plan found nothing to do, so no run was started.',
   waitTimedOut: '`--timeout` expired. The run continues.',
   interrupted: 'The command was interrupted. The run continues.',
 };

@@ -42,7 +42,7 @@ async function watchProbe(run: Run): Promise<void> {
       });
       state.probeStall = result.kind === 'stalled' ? result.stall : undefined;
       if (result.kind === 'stalled' && kindOf(state).isOutagePlanned?.(state))
-        addEvent(run, 'probe', 'Writes are paused for the cutover');
+        addEvent(run, 'probe', 'Writes are paused as planned');
       else if (result.kind === 'stalled') addEvent(run, 'failure', capitalized(result.stall.what));
       else if (result.kind === 'pass') addEvent(run, 'probe', 'The cluster is accepting writes again');
       else

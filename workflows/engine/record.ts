@@ -107,7 +107,10 @@ export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['stat
 
 const statusText = ({ state }: Run, node: NodeId, status: NodeProgress['status']): string =>
   ({
-    pending: `Reset the status of ${node} to pending`,
+    pending:
+      state.kind === 'Maintenance'
+        ? `${node} is in service, and its maintenance is still pending`
+        : `Reset the status of ${node} to pending`,
     draining: `Draining ${node}`,
     drained: `Drained ${node}`,
     upgrading: `${upgradeVerb(state, node)} ${node}`,

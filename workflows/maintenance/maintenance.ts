@@ -1,4 +1,5 @@
 import {
+  isDoneByElection,
   maintenanceOrder,
   type NodeWork,
   stepIdOf,
@@ -85,7 +86,12 @@ async function planRun(run: MaintenanceRun, expectedHash: string | undefined): P
 }
 
 const plannedNodes = (plan: Plan | undefined): NodeId[] => [
-  ...new Set(plan?.steps.flatMap(({ action }) => ('node' in action ? action.node : []))),
+  ...new Set(
+    plan?.steps.flatMap(({ action }) => {
+      if (action.kind === 'switchover') return action.from;
+      return 'node' in action ? action.node : [];
+    }),
+  ),
 ];
 
 async function iterate(run: MaintenanceRun): Promise<StepResult | 'complete'> {
@@ -133,9 +139,12 @@ function attemptNext(run: MaintenanceRun, view: ClusterView): Promise<StepResult
     if (node === undefined) continue;
     if (!group.primaries.includes(node))
       return attemptWork(run, workOn(run.state.spec.maintenance, node), view);
-    return attemptInWindow(run, `switchover/${group.id}`, `Switch over from ${node}`, node, () =>
-      movePrimary(run, node, view),
-    );
+    return attemptInWindow(run, `switchover/${group.id}`, `Switch over from ${node}`, node, async () => {
+      await movePrimary(run, node, view);
+      if (!isDoneByElection(run.state.spec.maintenance, run.state.plan?.means)) return;
+      recordWork(run, { kind: 'restart', node });
+      setNodeStatus(run, node, 'complete');
+    });
   }
   return undefined;
 }

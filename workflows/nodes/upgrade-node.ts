@@ -265,6 +265,7 @@ export function stopNode(run: Run, node: NodeId, status: 'upgrading' | 'restarti
   const { accept, timeouts, poll } = run.settings;
   return startChange(run, node, (limit) => {
     setNodeStatus(run, node, status);
+    progressOf(run, node).lag = undefined;
     return act('stopNode', `Stop ${node}`, {
       ...run.target,
       ...limit,

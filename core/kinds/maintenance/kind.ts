@@ -3,6 +3,7 @@ import type { MaintenanceRunState } from '../../run/state.js';
 import type { MaintenanceSpec } from '../../spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
+import { line } from '../../run/view-block.js';
 
 /** Names the goal of the run, such as `rolling restart` or `task patch`. */
 export const describeMaintenance = ({ task }: Pick<MaintenanceSpec, 'task'>): string =>
@@ -35,6 +36,14 @@ export const maintenance: RunKind<MaintenanceRunState> = {
   aim: ({ direction, spec }) =>
     `${direction === 'forward' ? '' : 'cancellation of '}${describeMaintenance(spec.maintenance)}`,
   undo: () => 'returns all nodes to service and ends the run; applied settings and tasks are not undone',
+  canSkip: ({ step }) => step?.startsWith('check/') === true,
+  isOutagePlanned: ({ plan, step, status }) =>
+    status.kind === 'running' && plan?.steps.find(({ id }) => id === step)?.action.kind === 'restart-primary',
+  details: ({ current, nodes }) =>
+    current?.stage === 'task' &&
+    nodes.some((n) => n.id === current.node && ['restarting', 'failed'].includes(n.status))
+      ? [line(`${current.node} was stopped for the task and is out of service.`)]
+      : [],
   nodes: ({ nodes }) => restartTable(nodes, 'version', (n) => n.version),
   stage: {
     isUndoable: () => false,

@@ -1,6 +1,7 @@
 import { isSpecialReplica } from '../../gates/node-traits.js';
 import type { MaintenanceSpec } from '../../spec.js';
 import type { GroupView, NodeId, NodeView } from '../../view.js';
+import type { Capabilities } from '../../plan/capabilities.js';
 
 /** The work on one node. `restart-first` applies settings that must change before the ordinary sequence starts. */
 export interface NodeWork {
@@ -27,3 +28,9 @@ export function maintenanceOrder(group: GroupView, remaining: readonly NodeId[])
     .sort((a, b) => rank(a) - rank(b))
     .map(({ id }) => id);
 }
+
+/** Forcing an election restarts the leader's service, which is all that a run without a task needs. */
+export const isDoneByElection = (
+  { task }: MaintenanceSpec,
+  capabilities: Capabilities | undefined,
+): boolean => task === undefined && capabilities?.switchover === 'election';

@@ -28,7 +28,7 @@ import type { MaintenanceSpec } from '../../spec.js';
 import { type GroupView, type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { primaryRestartGates } from './gates.js';
 import { describeMaintenance } from './kind.js';
-import { maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
+import { isDoneByElection, maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
 import { choosesPrimary } from '../../plan/capabilities.js';
 import { reportedVersion } from '../../gates/checks.js';
 
@@ -63,7 +63,7 @@ export function planMaintenance(observed: MaintenancePlanInput): Plan {
   const nodes = planNodes(input).map((n) => ({
     ...n,
     to: n.from,
-    pendingSettings: describePending(observed, n.id),
+    pendingSettings: restarts ? describePending(observed, n.id) : '',
   }));
   const changes = nodes.filter(({ id }) => selected.includes(id));
   const steps = buildSteps(input, observed, selected);
@@ -239,9 +239,9 @@ function buildSteps(
       ),
       ...maintenanceOrder(group, remaining).flatMap((node): Draft[] => {
         const step = nodeStep(input, observed, group, workOn(maintenance, node));
-        return isPrimary(node)
-          ? [{ ...draftSwitchover(input, group, node), reversibility: 'free' }, step]
-          : [step];
+        if (!isPrimary(node)) return [step];
+        const switchover: Draft = { ...draftSwitchover(input, group, node), reversibility: 'free' };
+        return isDoneByElection(maintenance, input.capabilities) ? [switchover] : [switchover, step];
       }),
     ];
   });
