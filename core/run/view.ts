@@ -158,7 +158,7 @@ function stallLines(state: RunState): ViewLine[] {
   if (!stalled) return [];
   const { since, what, causes, relief } = stalled;
   if (kindOf(state).isOutagePlanned?.(state))
-    return [line(`Writes are paused for the cutover since ${since}`, 'attention')];
+    return [line(`Writes are paused as planned since ${since}`, 'attention')];
   return [
     line(`WRITES BLOCKED since ${since}: ${what}`, 'bad'),
     ...causes.flatMap(({ code, message, remedy }) => [

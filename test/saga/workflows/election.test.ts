@@ -85,7 +85,7 @@ describe.concurrent('R-OWN-1: a service without leadership transfer', () => {
     const model = electing();
     const state = await (await harness.maintain(model)).result();
     expectEnd(model, state);
-    expect(stopped(model)).toMatch(/^bca/);
+    expect(stopped(model)).toBe('bca');
     expect(state.switchovers.map((s) => s.to)).toEqual(['c']);
   });
 

@@ -143,7 +143,8 @@ describe.concurrent('a rolling restart', () => {
         throw new RollgateError('HOST_START_FAILED', 'bad setting', 'Fix it.');
     };
     const run = await harness.maintain(model);
-    await run.until('it blocks', blocked);
+    const { nodes } = await run.until('it blocks', blocked);
+    expect(nodes.find(({ id }) => id === 'b')?.lag).toBeUndefined();
     expect(model.effects).not.toContain('drain c');
     model.onEffect = () => undefined;
     await run.update(decision);
