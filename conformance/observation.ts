@@ -41,7 +41,7 @@ export const requiredFields: Check = {
           : ` (${counted(missing.length - 1, 'more value is', 'more values are')} unknown)`;
       return fails(
         `${first}${suffix}`,
-        `Check that the node is running, that the adapter's settings and secrets are correct, and that "observe" returns all required fields.`,
+        `Check that the node is running, that the adapter's settings and secrets are correct, and that "observe" returns all required fields. If the node has not joined the cluster yet, test with a copy of the cluster file that omits it.`,
       );
     }
     if (ms > timeouts.requestMs)
