@@ -106,7 +106,7 @@ function withCosts(
   const [first] = [...rebuild, ...add];
   const votesEarly: Obstacle = {
     code: 'NO_LEARNERS',
-    message: `${system} has no learners, so each new node counts toward the quorum before it has data; ${members.length === 1 ? `writes stop from the moment that ${first ?? ''} is added until it is filled, and it cannot be removed in between` : 'until it is filled, the cluster is in the same state as with one member down, and another failure can stop writes'}`,
+    message: `${system} has no learners, so each new node counts toward the quorum before it has data; ${members.length === 1 ? `writes stop from the moment that ${first ?? ''} is added until it is filled, and a rollback must finish filling it first` : 'until it is filled, the cluster is in the same state as with one member down, and another failure can stop writes'}`,
     remedy: 'Choose a time at which writes can stop for as long as a copy of the data takes.',
     acceptAs: 'quorum-loss-while-joining',
   };
