@@ -4,7 +4,6 @@ import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
 import type { DetectedRouter, FoundRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
-import { discoverValkey, isValkeyUrl } from '../systems/valkey/discover.js';
 import { inspectHost, mergeArtifacts } from './inspect-host.js';
 import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
@@ -196,7 +195,6 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
 
 function findCluster(options: DiscoverOptions): Promise<DiscoveredCluster> {
   const { url, tls } = options;
-  if (isValkeyUrl(url)) return discoverValkey(url, tls, secretsOf(url));
   const findOwnAddress: FindFixedAddress = (address, via) =>
     findPermanentAddress(connectionTo(via, options), address, contextOf(options));
   return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });

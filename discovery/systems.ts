@@ -3,6 +3,7 @@ import type { FindFixedAddress, DiscoveredCluster, DiscoveryLogin } from '../cor
 import { discoverEtcd } from '../systems/etcd/discover.js';
 import { discoverPatroni, isPatroni } from '../systems/postgres/patroni/discover.js';
 import { requireConninfo, discoverPostgres } from '../systems/postgres/discover.js';
+import { discoverValkey, isValkeyUrl } from '../systems/valkey/discover.js';
 
 export { discoverMajor, type TargetHostAddress } from '../systems/postgres/discover-major.js';
 
@@ -31,6 +32,7 @@ export const extractPassword = (address: URL | string): string =>
 export async function discoverSystem(options: DiscoverOptions): Promise<DiscoveredCluster> {
   const { url, tls, secrets, findOwnAddress, login } = options;
   if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress, login);
+  if (isValkeyUrl(url)) return discoverValkey(url, tls, secrets, login);
   switch (url.protocol) {
     case 'postgres:':
     case 'postgresql:':
@@ -44,7 +46,7 @@ export async function discoverSystem(options: DiscoverOptions): Promise<Discover
       throw new RollgateError(
         'USAGE',
         `unsupported URL scheme ${url.protocol}//`,
-        'Specify a PostgreSQL URI (postgres://user@host:5432), a Patroni REST API URL (http://host:8008) or an etcd client URL (https://host:2379).',
+        'Specify a PostgreSQL URI (postgres://user@host:5432), a Patroni REST API URL (http://host:8008), an etcd client URL (https://host:2379) or a Redis URL (redis://host:6379).',
       );
   }
 }

@@ -5,6 +5,7 @@ import { createSecretResolver } from '../../registry/secrets.js';
 import { isAuthError } from '../../systems/etcd/errors.js';
 import { isPasswordError } from '../../systems/postgres/discover-login.js';
 import { requireConninfo } from '../../systems/postgres/discover.js';
+import { isValkeyPasswordError, isValkeyUrl } from '../../systems/valkey/discover.js';
 import { discoverSystem, extractPassword } from '../systems.js';
 import { maxPasswordPrompts, type SetupContext } from './context.js';
 
@@ -17,7 +18,11 @@ export class DatabaseLogin {
 
   /** Resolves the password reference in the discovered settings. */
   get secrets(): SecretResolver {
-    return createSecretResolver({ PGPASSWORD: this.password, ETCD_PASSWORD: this.password });
+    return createSecretResolver({
+      PGPASSWORD: this.password,
+      ETCD_PASSWORD: this.password,
+      REDIS_PASSWORD: this.password,
+    });
   }
 
   async discover(
@@ -39,7 +44,7 @@ export class DatabaseLogin {
       } catch (error) {
         const isRejected = isEtcd
           ? error instanceof Error && isAuthError(error.cause)
-          : isPasswordError(error);
+          : (isValkeyUrl(url) ? isValkeyPasswordError : isPasswordError)(error);
         if (!isRejected || prompts === maxPasswordPrompts) throw error;
         if (this.#user === undefined) {
           this.#user = await questions.text('etcd user', '--user NAME', 'root');
@@ -66,10 +71,15 @@ export class DatabaseLogin {
     const { options, env } = this.setup;
     const inAddress =
       typeof url === 'string' ? requireConninfo(url).get('user') : decodeURIComponent(url.username);
-    this.#user ??= [options.user, inAddress, ...(isEtcd ? [] : [env['PGUSER'], 'postgres'])].find(Boolean);
+    const { users, variable } = isValkeyUrl(url)
+      ? { users: ['default'], variable: 'REDIS_PASSWORD' }
+      : isEtcd
+        ? { users: [], variable: 'ETCD_PASSWORD' }
+        : { users: [env['PGUSER'], 'postgres'], variable: 'PGPASSWORD' };
+    this.#user ??= [options.user, inAddress, ...users].find(Boolean);
     this.password ??=
       options.passwordFile === undefined
-        ? [extractPassword(url), env[isEtcd ? 'ETCD_PASSWORD' : 'PGPASSWORD']].find(Boolean)
+        ? [extractPassword(url), env[variable]].find(Boolean)
         : await this.secrets.resolve(`file:${resolve(options.passwordFile)}`);
   }
 }

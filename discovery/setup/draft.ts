@@ -5,6 +5,7 @@ import type { DiscoveredCluster, DiscoveredNode } from '../../core/ports/discove
 import { discoverHost, type FoundHost } from '../../hosts/installed/discover.js';
 import { findPermanentAddress } from '../../hosts/installed/floating.js';
 import { isPatroni } from '../../systems/postgres/patroni/discover.js';
+import { isValkeyUrl } from '../../systems/valkey/discover.js';
 import { hostPart } from '../index.js';
 import { mergeArtifacts } from '../inspect-host.js';
 import { answerTo, type SetupContext } from './context.js';
@@ -46,7 +47,7 @@ export async function draftCluster(
   const nodes = [];
   let release;
   for (const node of cluster.nodes) {
-    const { id, address, version } = node;
+    const { id, group, address, version } = node;
     questions.tell(`Inspecting ${id} (${address}, version ${version ?? 'unknown'})`);
     const found = await inspect(setup, hosts, node, 'latest');
     for (const note of [...found.decide, ...mergeArtifacts(artifacts, found.artifacts)])
@@ -56,6 +57,7 @@ export async function draftCluster(
     const { from } = release;
     nodes.push({
       id,
+      ...(group !== undefined && { group }),
       address,
       host: from === undefined ? host : { ...host, package: { ...host.package, from } },
     });
@@ -67,6 +69,7 @@ export async function draftCluster(
       password: `file:${resolve(options.passwordFile ?? store(cluster, String(cluster.settings['user']), password))}`,
     }),
     ...(await askPatroniLogin(setup, cluster, store)),
+    ...(await askSentinelLogin(setup, cluster, store)),
   };
   const routing = (await chooseRouting(setup, hosts, cluster)).map((router) =>
     router.kind === 'pgbouncer' ? { ...router, login: { user: cluster.settings['user'] } } : router,
@@ -121,6 +124,7 @@ async function findCluster(
   const { tls, ctx } = setup;
   const answersAsPatroni = async (address: string): Promise<boolean> =>
     URL.canParse(address) && isPatroni(new URL(address), tls, login.secrets);
+  if (isValkeyUrl(url)) return login.discover(url, false);
   if (typeof url !== 'string') return login.discover(url, !(await answersAsPatroni(url.href)));
   // Recognizing a virtual IP requires SSH, so discovery is repeated once the host keys are known.
   await hosts.trust(hostsOf(await login.discover(url, false)));
@@ -151,6 +155,27 @@ async function findCluster(
     `${api} does not respond as the Patroni REST API of ${primary.address}`,
     'Pass the URL with --answer patroni.url=URL. For HTTPS, also pass --ca, --cert and --key as required.',
   );
+}
+
+/** Returns the `sentinel` setting with its credentials, if the Sentinels require them. */
+async function askSentinelLogin(
+  { options, questions, env }: SetupContext,
+  cluster: DiscoveredCluster,
+  store: StorePassword,
+): Promise<object> {
+  const sentinel = cluster.settings['sentinel'] as { readonly password?: string } | undefined;
+  if (sentinel?.password === undefined) return {};
+  const user = options.answer?.['sentinel.user'] ?? 'default';
+  const password =
+    env['SENTINEL_PASSWORD'] ??
+    (await questions.secret(`Password of Sentinel user ${user}`, 'SENTINEL_PASSWORD in the environment'));
+  return {
+    sentinel: {
+      ...sentinel,
+      user,
+      password: `file:${resolve(store(cluster, `sentinel-${user}`, password))}`,
+    },
+  };
 }
 
 /** Returns the `patroni` setting with the credentials of the REST API, if it requires them. */

@@ -9,14 +9,14 @@ binary_name=$1 executable=$2 exec_start=$3 argv0=$4 refresh_package_lists=$5
 
 # A system directory is never a version link, although /bin is a symbolic link on most distributions.
 is_version_link() {
-  case $1 in /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin | [!/]*) false ;; *) [ -L "$1" ] ;; esac
+  case $1 in /usr | /usr/local | /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin | [!/]*) false ;; *) [ -L "$1" ] ;; esac
 }
 
 describe_link() {
-  link=$1 target=$(readlink "$1")
+  link=$1 target=$(readlink "$1") binary_path=${2:-}$binary_name
   echo "version-link $link"
   case $target in /*) ;; *) target=$(dirname "$link")/$target ;; esac
-  for sibling in "$(dirname "$target")"/*; do if [ ! -L "$sibling" ] && [ -x "$sibling/$binary_name" ]; then echo "version-dir $sibling"; fi; done
+  for sibling in "$(dirname "$target")"/*; do if [ ! -L "$sibling" ] && [ -x "$sibling/$binary_path" ]; then echo "version-dir $sibling"; fi; done
 }
 
 describe_deb() {
@@ -49,4 +49,5 @@ if [ -n "$exec_start" ] && is_version_link "${argv0%/*}"; then describe_link "${
 elif is_version_link "${exec_start%/*}"; then describe_link "${exec_start%/*}"
 elif match=$(dpkg -S "$executable" 2>/dev/null); then describe_deb "${match%%:*}"
 elif match=$(rpm -qf --qf '%{NAME}\n' "$executable" 2>/dev/null); then describe_rpm "$match"
+elif [ "${exec_start##*/bin/}" = "$binary_name" ] && is_version_link "${exec_start%/bin/*}"; then describe_link "${exec_start%/bin/*}" bin/
 else describe_standalone; fi

@@ -13,7 +13,9 @@ if [ -z "$pid" ] || [ ! -e "/proc/$pid/cgroup" ]; then exit 0; fi
 owner=$(stat -c %U "/proc/$pid")
 argv0=$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1)
 if as_owner echo yes >/dev/null 2>&1; then executable=$(as_owner readlink "/proc/$pid/exe")
-else executable=$argv0; echo "login-without-sudo $(id -un)"; fi
+else executable=''; echo "login-without-sudo $(id -un)"; fi
+# With PrivateUsers, even the owner cannot read that link. Redis appends its address to the first argument.
+if [ -z "$executable" ]; then executable=$argv0; [ -e "$executable" ] || executable=${argv0%% *}; fi
 # The kernel appends this suffix if the binary was replaced after the server started.
 executable=${executable% (deleted)}
 # The command line may name the binary through a symbolic link, which no package owns.

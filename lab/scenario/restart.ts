@@ -31,7 +31,7 @@ export const queryEachNode = async (
 export const temporarySettings =
   "SELECT name FROM pg_file_settings WHERE name LIKE 'rollgate.%' OR setting LIKE '+%'";
 
-const sampleRestart = ({ name }: ClusterSpec, fields?: object): MaintenanceSpec =>
+export const sampleRestart = ({ name }: ClusterSpec, fields?: object): MaintenanceSpec =>
   MaintenanceSpec.parse({
     name: 'r',
     cluster: name,

@@ -1,5 +1,5 @@
 import { messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
-import type { DiscoveredCluster, DiscoveredNode } from '../../core/ports/discovery.js';
+import type { DiscoveredCluster, DiscoveredNode, DiscoveryLogin } from '../../core/ports/discovery.js';
 import { waitUntil } from '../../util/poll.js';
 import { parseMembers } from './cluster-mode.js';
 import { type Endpoint, joinAddress, parseInfo, splitAddress, withConnection } from './connection.js';
@@ -10,16 +10,21 @@ import type { ValkeySettings } from './settings.js';
 const limits = { timeoutMs: 10_000 };
 const passwordRef = 'env:REDIS_PASSWORD';
 
-export const isValkeyUrl = (url: URL | string): url is URL =>
+export const isValkeyUrl = (url: URL | string): boolean =>
   typeof url !== 'string' && /^(redis|valkey)s?:$/.test(url.protocol);
+
+export const isValkeyPasswordError = (error: unknown): boolean =>
+  error instanceof RollgateError &&
+  (error.code === 'SECRET_UNRESOLVED' || error.message.includes('WRONGPASS'));
 
 /** Reads the nodes and Sentinels of a deployment from one of its nodes. */
 export async function discoverValkey(
   url: URL,
   files: ValkeySettings['tls'],
   secrets: SecretResolver,
+  login: DiscoveryLogin = {},
 ): Promise<DiscoveredCluster> {
-  const user = decodeURIComponent(url.username) || 'default';
+  const user = login.user ?? (decodeURIComponent(url.username) || 'default');
   const tls = /^(rediss|valkeys):$/.test(url.protocol) ? files : undefined;
   const first = `${url.hostname}:${url.port || '6379'}`;
   const at = (address: string): Endpoint => ({ label: address, address, user, password, tls });
@@ -59,8 +64,7 @@ export async function discoverValkey(
     };
   });
   const settings = {
-    ...(user !== 'default' && { user }),
-    ...(hasPassword && { password: passwordRef }),
+    ...(hasPassword && { user, password: passwordRef }),
     ...(tls && { tls }),
     ...(clusterMode && { clusterMode }),
     ...(sentinel && { sentinel }),
@@ -110,8 +114,16 @@ async function findSentinels(primary: Endpoint): Promise<{ sentinel?: object; de
   }
   const [name] = names.values();
   if (name === undefined) return { decide: [] };
+  const addresses = [...names.keys()].sort();
+  // The plan reports a Sentinel that is unreachable.
+  const replies = await Promise.allSettled(
+    addresses.map((address) =>
+      needsPassword({ ...primary, label: address, address, user: 'default', password: undefined }),
+    ),
+  );
+  const hasPassword = replies.some((reply) => reply.status === 'fulfilled' && reply.value);
   return {
-    sentinel: { name, addresses: [...names.keys()].sort() },
-    decide: ['If the Sentinels require a login, add user and password to settings.sentinel.'],
+    sentinel: { name, addresses, ...(hasPassword && { password: 'env:SENTINEL_PASSWORD' }) },
+    decide: [],
   };
 }

@@ -45,6 +45,10 @@ export async function readDirective(v: Valkey, node: NodeId, glob: string, name:
   return (output ?? '').split('\n').flatMap((line) => line.replaceAll(/["']/g, '').trim() || []);
 }
 
+/** The name is unique, because Debian's `redis-server@` instances share one data directory. */
+export const recordFile = ({ cluster }: Valkey, node: NodeId, kind: 'files' | 'priority'): string =>
+  `rollgate-${kind}.${cluster.name}.${node}.json`;
+
 export async function readRecord<T>(
   v: Valkey,
   node: NodeId,

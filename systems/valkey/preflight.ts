@@ -1,7 +1,7 @@
 import { asObstacle } from '../../core/as-obstacle.js';
 import type { NodeId, Obstacle, PreflightScope } from '../../core/index.js';
 import { messageOf, nodeSpec, notTried, valueOf } from '../../core/index.js';
-import { orUnknown } from '../failures.js';
+import { isUnreachable, orUnknown } from '../failures.js';
 import { type Call, orIfUnsupported } from './connection.js';
 import type { Valkey } from './context.js';
 import { roleObstacles } from './roles.js';
@@ -94,7 +94,11 @@ async function checkAcl(
 ): Promise<Obstacle[]> {
   const dryRun = (command: string): Promise<string | undefined> =>
     orIfUnsupported<string | undefined>(call('ACL', 'DRYRUN', user, ...command.split(' ')), undefined).catch(
-      messageOf,
+      (error: unknown) => {
+        // A failed login or connection says nothing about permissions.
+        if (isUnreachable(error) || messageOf(error).includes('NOAUTH')) throw error;
+        return messageOf(error);
+      },
     );
   const replies = await Promise.all(commands.map(dryRun));
   if (replies.includes(undefined)) {

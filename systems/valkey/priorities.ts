@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { NodeId } from '../../core/index.js';
 import type { Valkey } from './context.js';
-import { hostOf, readDirective, readRecord } from './host-files.js';
+import { hostOf, readDirective, readRecord, recordFile } from './host-files.js';
 import type { Server } from './server.js';
 
 /*
@@ -10,7 +10,6 @@ import type { Server } from './server.js';
  * eligible, so an override that is left behind does not prevent an automatic failover.
  */
 
-const recordFile = 'rollgate-priority.json';
 const Override = z.object({ original: z.string() });
 
 export async function preferCandidate(v: Valkey, group: readonly Server[], candidate: NodeId): Promise<void> {
@@ -18,8 +17,8 @@ export async function preferCandidate(v: Valkey, group: readonly Server[], candi
     const current = config['replica-priority'] ?? '';
     if ((id === candidate) === (current === '1')) continue;
     const value = id === candidate ? '1' : '2';
-    const original = (await readRecord(v, id, recordFile, Override))?.original ?? current;
-    await hostOf(v, id).files.write(recordFile, JSON.stringify({ original }), v.ctx);
+    const original = (await readRecord(v, id, recordFile(v, id, 'priority'), Override))?.original ?? current;
+    await hostOf(v, id).files.write(recordFile(v, id, 'priority'), JSON.stringify({ original }), v.ctx);
     await v.onNode(id, (call) => call('CONFIG', 'SET', 'replica-priority', value));
   }
 }
@@ -27,7 +26,7 @@ export async function preferCandidate(v: Valkey, group: readonly Server[], candi
 /** Call this only while the Sentinels report the actual primary. */
 export async function restorePriorities(v: Valkey, group: readonly Server[]): Promise<void> {
   for (const { id, config, info } of group) {
-    const override = await readRecord(v, id, recordFile, Override);
+    const override = await readRecord(v, id, recordFile(v, id, 'priority'), Override);
     if (!override) continue;
     await hostOf(v, id).lock.claim(v.ctx);
     const isSaved = (await readDirective(v, id, info['config_file'] ?? '', 'replica-priority')).some(
@@ -39,7 +38,7 @@ export async function restorePriorities(v: Valkey, group: readonly Server[]): Pr
         await call('CONFIG', 'SET', 'replica-priority', override.original);
       if (isSaved) await call('CONFIG', 'REWRITE');
     });
-    await hostOf(v, id).files.remove(recordFile, v.ctx);
+    await hostOf(v, id).files.remove(recordFile(v, id, 'priority'), v.ctx);
   }
 }
 

@@ -181,7 +181,8 @@ async function complete(
     return pending;
   }
   await claimHosts(v.host, v.cluster, v.ctx);
-  const announcer = sentinels.find((s) => isUnannounced && whyNotSelected(s, primary.id) === undefined);
+  // Clients usually query the first Sentinel, and the leading one is the last to update `SENTINEL MASTERS`.
+  const announcer = sentinels.findLast((s) => isUnannounced && whyNotSelected(s, primary.id) === undefined);
   if (announcer) await announce(v, group, announcer, primary.id);
   v.ctx.heartbeat({ kind: 'save-roles' });
   // `min-replicas-to-write` may need the other replicas. The primary is last, so that no two files name a primary.

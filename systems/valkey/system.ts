@@ -26,7 +26,7 @@ import { readSentinels, whyDisagrees } from './sentinel.js';
 import { readReachable, readServer, solePrimary } from './server.js';
 import { switchOver } from './switchover.js';
 import { createTestKeys } from './test-keys.js';
-import { prepareFiles, recordFiles, versionRules } from './versions.js';
+import { canRead, prepareFiles, recordFiles, versionRules } from './versions.js';
 
 /** Creates the `DataSystem` for Valkey or Redis with plain replication, Sentinel or cluster mode. See docs/systems/valkey.md. */
 export function createValkeySystem(product: Product, deps: SystemDependencies): DataSystem {
@@ -57,11 +57,10 @@ export function createValkeySystem(product: Product, deps: SystemDependencies): 
     },
     observe: (cluster, ctx) => observe(open(cluster, ctx), verifiedPids),
     rehearse: (cluster, scope, ctx) => preflight(open(cluster, ctx), scope),
-    dependents: (cluster, targets, ctx) =>
-      Promise.resolve({
-        obstacles: [],
-        notes: targets.length > 0 && open(cluster, ctx).settings.sentinel ? [sentinelNote] : [],
-      }),
+    dependents: async (cluster, targets, ctx) => ({
+      obstacles: [],
+      notes: await planNotes(open(cluster, ctx), targets),
+    }),
     launch: (cluster, node) => launch(program(cluster), node),
     async keepUpstream(cluster, node, ctx) {
       const v = open(cluster, ctx);
@@ -99,15 +98,34 @@ export function createValkeySystem(product: Product, deps: SystemDependencies): 
     },
     probe: {
       byGroup: true,
-      registers: async (cluster) => probe.registers?.(program(cluster)),
+      async registers(cluster) {
+        // The probe calls this before it starts measuring, so loading the library does not count as a write gap.
+        await import('ioredis');
+        return probe.registers?.(program(cluster));
+      },
       connect: (cluster, options) => probe.connect(program(cluster), options),
       readBack: (cluster, runId) => probe.readBack(program(cluster), runId),
     },
   };
 }
 
-const sentinelNote =
-  'the Sentinels keep running their current version unless a package installation restarts them; restart them one at a time after an upgrade';
+async function planNotes(v: Valkey, targets: readonly string[]): Promise<string[]> {
+  const { clusterMode, sentinel } = v.settings;
+  if (clusterMode) return [];
+  const servers = (await Promise.all(groupsIn(v.cluster).map((group) => readReachable(v, group)))).flat();
+  const notes = [
+    `after a switchover, writes fail with READONLY until the client ${sentinel ? 'learns the new primary from Sentinel' : 'connects to the new primary'}`,
+  ];
+  if (servers.some(({ version, upstream }) => !upstream && targets.some((to) => !canRead(v, version, to))))
+    notes.push(
+      'a rollback fully resynchronizes each upgraded replica, and leaves its data files as NAME.rollgate-VERSION-TIME for you to delete',
+    );
+  if (sentinel && servers.some(({ version }) => targets.some((to) => to !== version)))
+    notes.push(
+      'the Sentinels keep running their current version unless a package installation restarts them; restart them one at a time afterward',
+    );
+  return notes;
+}
 
 const sentinelsAgree = async (v: Valkey, group: GroupId, primary: NodeId): Promise<boolean> =>
   (await readSentinels(v, group)).every(

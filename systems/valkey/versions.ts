@@ -5,7 +5,7 @@ import { compareVersions, sharesFormat } from '../../core/plan/version-path.js';
 import { launch, serviceUnknown } from '../program/launch.js';
 import { asProgram } from './adapter.js';
 import type { Product, Valkey } from './context.js';
-import { hostOf, readRecord, runOnHost } from './host-files.js';
+import { hostOf, readRecord, recordFile, runOnHost } from './host-files.js';
 import { readConfig, readReachable, type Server, solePrimary } from './server.js';
 
 /*
@@ -27,7 +27,6 @@ export const versionRules = (product: Product): DataSystem['versionRules'] => ({
 export const canRead = ({ product }: Valkey, reader: string, writer: string): boolean =>
   compareVersions(reader, writer) >= 0 || sharesFormat(reader, writer, versionRules(product));
 
-const recordFile = 'rollgate-files.json';
 /** A node's files, and the last version that may have written them. */
 const Files = z.object({
   version: z.string(),
@@ -51,12 +50,12 @@ export async function recordFiles(v: Valkey, { id, version, info }: Server): Pro
     aof: appendfilename,
     aofDirectory: appenddirname,
   });
-  await hostOf(v, id).files.write(recordFile, JSON.stringify(files), v.ctx);
+  await hostOf(v, id).files.write(recordFile(v, id, 'files'), JSON.stringify(files), v.ctx);
 }
 
 /** Prepares the files of a stopped replica for a version. Data that the version cannot read is renamed, never deleted. */
 export async function prepareFiles(v: Valkey, node: NodeId, version: string): Promise<void> {
-  const files = await readRecord(v, node, recordFile, Files);
+  const files = await readRecord(v, node, recordFile(v, node, 'files'), Files);
   if (!files || files.version === version) return;
   const host = hostOf(v, node);
   const status = await host.lifecycle.status(launch(asProgram(v.product, v.cluster), node), v.ctx);
@@ -81,7 +80,7 @@ export async function prepareFiles(v: Valkey, node: NodeId, version: string): Pr
     (await runOnHost(v, node, 'grep', '-q', '^user .* alldbs', files.config)) !== undefined
   )
     await runOnHost(v, node, 'sed', '-i', '--follow-symlinks', '/^user /s/ alldbs\\b//g', files.config);
-  await host.files.write(recordFile, JSON.stringify({ ...files, version }), v.ctx);
+  await host.files.write(recordFile(v, node, 'files'), JSON.stringify({ ...files, version }), v.ctx);
 }
 
 /** Several servers can share both directories, so the files are selected by name. */

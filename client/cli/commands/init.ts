@@ -10,7 +10,10 @@ export function initCommand(cli: Cli): Command {
     .description(
       'Set up a running cluster for upgrades, and show the plan.\n\nrollgate discovers the cluster, asks for what it cannot detect, and writes the cluster file. With --admin-user, it also installs the sudo rules. It prompts before every change to a host, and is safe to repeat.',
     )
-    .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL or etcd client URL of any node')
+    .argument(
+      '<address...>',
+      'PostgreSQL URI, Patroni REST API URL, etcd client URL or Redis URL of any node',
+    )
     .option('--admin-user <user>', 'SSH user that can run any command with sudo, or root')
     .option('--login <user>', 'SSH user for upgrades; created if it is missing (default: the admin user)')
     .option(

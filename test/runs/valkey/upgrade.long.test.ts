@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { awaitedApproval, outcomeOf } from '../../../core/index.js';
+import { sampleRestart } from '../../../lab/scenario/restart.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { createDeployment, type Deployment } from '../../../lab/valkey/deployment.js';
 import { valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
@@ -87,4 +88,28 @@ it('upgrades two shards in cluster mode', async () => {
   await runOn(upgradeOf({ mode: 'cluster', shards: 2, nodesEach: 2 }, { accept }), {
     after: (context, { state }) => expectRolled(context, state, '9.1.0'),
   });
+});
+
+it('restarts a cache without persistence, and never promotes a replica with priority 0', async () => {
+  let writers: ReturnType<typeof startWriters>;
+  const fields = { ifPending: false, accept: ['asynchronous-replication', 'no-persistence'] };
+  await runOn(
+    {
+      make: (where) => createDeployment({ ...where, config: ['appendonly no', 'save ""'] }),
+      start: (client, cluster) =>
+        client.startMaintenance({ cluster, maintenance: sampleRestart(cluster, fields) }),
+    },
+    {
+      async before(sample) {
+        await sample.call('n2', 'CONFIG', 'SET', 'replica-priority', '0');
+        writers = startWriters(sample);
+        return sample.cluster;
+      },
+      async after(_, { state }) {
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
+        expect(state.switchovers.map(({ to }) => to)).toEqual(['n3']);
+        await writers.expectNoneLost('n3');
+      },
+    },
+  );
 });

@@ -83,6 +83,19 @@ describe('a plugin', () => {
     expect(() => adapters.host(wrong)).toThrow(/"door".*t-1/);
   });
 
+  it('keeps the name of a system that was built in later', async () => {
+    const files = [moduleOf(toy.replace('toy:', 'redis:'))];
+    const spec = (await read(cluster('red').replace('system: toy', 'system: redis'), files)).clusters.get(
+      'toys',
+    );
+    expect(spec).toMatchObject({ system: 'redis', settings: { colour: 'red' } });
+    const { system } = createAdapters({
+      secrets: createSecretResolver({}),
+      plugins: await loadPlugins(files),
+    });
+    expect(system('redis').name).not.toBe('redis');
+  });
+
   it('is in the JSON Schema for editors', async () => {
     const file = moduleOf(toy);
     const schema = JSON.stringify(jsonSchema('Cluster', await loadPlugins([file])));

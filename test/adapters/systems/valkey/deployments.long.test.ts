@@ -5,13 +5,13 @@ import { expect, it } from 'vitest';
 import { findNode, nodeSpec } from '../../../../core/index.js';
 import { discoverCluster } from '../../../../discovery/index.js';
 import { freePort } from '../../../../lab/free-port.js';
-import { adminPassword, type Deployment } from '../../../../lab/valkey/deployment.js';
+import type { Deployment } from '../../../../lab/valkey/deployment.js';
 import { startSystem } from '../../../support/valkey-system.js';
 import { expectRolesSurviveRestart, startWriters } from '../../../support/valkey-writer.js';
 
 const discover = ({ cluster }: Deployment, node: string) =>
   discoverCluster({
-    url: new URL(`redis://:${adminPassword}@${nodeSpec(cluster, node).address}`),
+    url: new URL(`redis://rollgate:PASSWORD@${nodeSpec(cluster, node).address}`),
     tls: {},
     signal: AbortSignal.timeout(60_000),
   });
@@ -37,10 +37,15 @@ it('discovers and checks Sentinels, and switches over and back', async () => {
   expect(spec.nodes.map((n) => n.address).sort()).toEqual(cluster.nodes.map((n) => n.address).sort());
   expect(spec.settings['sentinel']).toEqual({
     name: 'mymaster',
+    password: 'env:SENTINEL_PASSWORD',
     addresses: sentinelPorts.map((p) => `127.0.0.1:${p}`).sort(),
   });
   expect(await blockers({ ...cluster, settings: { ...cluster.settings, sentinel: undefined } })).toEqual([
     'TOPOLOGY_MISMATCH',
+  ]);
+  const sentinel = { ...(spec.settings['sentinel'] as object), password: undefined };
+  expect(await blockers({ ...cluster, settings: { ...cluster.settings, sentinel } })).toEqual([
+    'SENTINEL_NOT_READY',
   ]);
   const writers = startWriters(sample);
   await expect(switchOver('n1', 'n2', { dieAt: 'save-roles' })).rejects.toThrow('the worker died');

@@ -42,24 +42,27 @@ const found = (pid = server.pid) =>
     ctx,
   );
 
-test("R-HOST-2: discovers a node's unit, installation symlink and version directories", async () => {
-  for (const version of ['thing-1.2.3', 'thing-1.2.4']) stub.write(`${version}/cat`, '');
-  const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(stub.directory, name, 'cat'));
-  stub.stand('test', 'exec /usr/bin/test "$@"');
-  for (const program of programs) await once(spawn('chmod', ['+x', program]), 'exit');
-  symlinkSync('thing-1.2.3', join(stub.directory, 'thing'));
-  const execStart = `{ path=${stub.directory}/thing/cat ; argv[]=cat --wal-path=/elsewhere ; ignore_errors=no ; }`;
-  stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
-  const { host, artifacts, decide } = await found();
-  expect(decide).toEqual([]);
-  expect(host).toMatchObject({
-    dataDir: data(),
-    user: userInfo().username,
-    service: { kind: 'systemd', unit: 'db' },
-    package: { kind: 'directory', link: join(stub.directory, 'thing') },
-  });
-  expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);
-});
+test.each(['cat', 'bin/cat'])(
+  "R-HOST-2: discovers a node's unit, installation symlink and version directories with %s",
+  async (binary) => {
+    for (const version of ['thing-1.2.3', 'thing-1.2.4']) stub.write(`${version}/${binary}`, '');
+    const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(stub.directory, name, binary));
+    stub.stand('test', 'exec /usr/bin/test "$@"');
+    for (const program of programs) await once(spawn('chmod', ['+x', program]), 'exit');
+    symlinkSync('thing-1.2.3', join(stub.directory, 'thing'));
+    const execStart = `{ path=${stub.directory}/thing/${binary} ; argv[]=cat --wal-path=/elsewhere ; ignore_errors=no ; }`;
+    stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
+    const { host, artifacts, decide } = await found();
+    expect(decide).toEqual([]);
+    expect(host).toMatchObject({
+      dataDir: data(),
+      user: userInfo().username,
+      service: { kind: 'systemd', unit: 'db' },
+      package: { kind: 'directory', link: join(stub.directory, 'thing') },
+    });
+    expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);
+  },
+);
 
 test("R-HOST-2: parses a unit's binary path regardless of its arguments", async () => {
   const seed = Number(process.env['ROLLGATE_SEED'] ?? 8);
