@@ -31,10 +31,11 @@ replace_connections() {
   old_ids=$(connection_ids "$socket" | join_lines)
   if [ -z "$lifetime" ] || [ -z "$idle_timeout" ]; then return 1; fi
   # `$@` holds the psql options that restore the original settings.
-  set -- -c "SET server_lifetime = $lifetime" -c "SET server_idle_timeout = $idle_timeout"
+  set -- -c "SET server_lifetime = '$lifetime'" -c "SET server_idle_timeout = '$idle_timeout'"
   # Restore the settings even if this script is killed.
   { sleep 10; admin_console "$socket" "$@"; } >/dev/null 2>&1 7<&- & restore_pid=$!
-  admin_console "$socket" -c 'SET server_lifetime = 0.3' -c 'SET server_idle_timeout = 0.05' >/dev/null
+  # The console accepts a fraction only in quotes.
+  admin_console "$socket" -c "SET server_lifetime = '0.3'" -c "SET server_idle_timeout = '0.05'" >/dev/null
   polls=0; while any_still_open "$socket" "$old_ids" && [ "$polls" -lt 30 ]; do polls=$((polls + 1)); sleep 0.1; done
   if any_still_open "$socket" "$old_ids"; then for entry in $read_entries; do set -- "$@" -c "RECONNECT \"$entry\""; done; fi
   errors=$(admin_console "$socket" "$@" 2>&1 >/dev/null)

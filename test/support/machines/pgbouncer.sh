@@ -57,7 +57,7 @@ ask() {
     PAUSE*) [ ! -e "$at/on-pause" ] || . "$at/on-pause"; touch "$at/paused.$name"
       grep -q "^$name|" "$at/loaded" || echo "$name" >>"$at/auto"
       while [ -e "$at/busy.$name" ] || ls "$at"/session.* >/dev/null 2>&1; do sleep 0.05; done ;;
-    'SET server_lifetime = 0.3') [ -e "$at/busy.servers" ] || : >"$at/servers" ;;
+    "SET server_lifetime = '0.3'") [ -e "$at/busy.servers" ] || : >"$at/servers" ;;
   esac
 }
 while [ $# -gt 0 ]; do

@@ -326,10 +326,10 @@ test('R-ROUTE-1: recycles read connections and restores the settings', async () 
       .calls('psql')
       .filter((call) => call.includes(`/${process} `))
       .join('\n');
-  expect(asked('p1')).toMatch(/SET server_lifetime = 0.3 [^]*SET server_lifetime = 3600 /);
+  expect(asked('p1')).toMatch(/SET server_lifetime = '0.3' [^]*SET server_lifetime = '3600' /);
   expect(asked('p1')).not.toContain('RECONNECT');
   expect(asked('p2')).toContain(
-    'SET server_lifetime = 3600 -c SET server_idle_timeout = 600 -c RECONNECT "read"',
+    `SET server_lifetime = '3600' -c SET server_idle_timeout = '600' -c RECONNECT "read"`,
   );
 });
 
