@@ -11,7 +11,7 @@ import { requireLogin, type SetupHost } from './hosts.js';
 const grantScript = loadScript(import.meta.url, './grant-access.sh');
 
 /** The permissions that `rollgate host-access` lists for one host. */
-interface RequiredAccess {
+export interface RequiredAccess {
   readonly machine: HostConnection;
   readonly nodes: readonly string[];
   readonly lines: Iterable<string>;
@@ -103,7 +103,7 @@ async function runGrant(
   throw new RollgateError(
     'HOST_INSTALL_FAILED',
     `could not ${action} the permissions of ${host.login} on ${host.name}: ${stderr}`,
-    'The sudo rules of this host have not changed. Fix the problem and run "rollgate init" again.',
+    'The sudo rules of this host have not changed. Fix the problem and repeat the command.',
   );
 }
 

@@ -73,11 +73,10 @@ export class SetupHosts {
   }
 
   /** Logs in to a host that has been passed to {@link trust}. */
-  async connect(name: string): Promise<SetupHost> {
+  async connect(name: string, connection = this.connectionTo(name)): Promise<SetupHost> {
     const known = this.#hosts.get(name);
     if (known) return known;
     const { options, ctx } = this.setup;
-    const connection = this.connectionTo(name);
     await requireLogin(
       connection,
       `rollgate logs in with an SSH key. To authorize yours, run "ssh-copy-id USER@${name}". If your SSH configuration has another name for this host, pass --answer ${name}.ssh=ALIAS.`,

@@ -3,6 +3,6 @@
 export type { Questions, SetupContext, SetupOptions } from './context.js';
 export { draftCluster } from './draft.js';
 export { findExtensionPackages } from './extension-packages.js';
-export { grantAccess } from './grant-access.js';
+export { grantAccess, type RequiredAccess } from './grant-access.js';
 export { SetupHosts } from './hosts.js';
 export { offerPgpass } from './pgpass.js';

@@ -77,7 +77,7 @@ export async function checkPermissions(
     const overflow = missing.length > maxListed ? `; and ${missing.length - maxListed} more` : '';
     return blocker(
       `${login} lacks sudo permission on the host of ${node} to run: ${missing.slice(0, maxListed).join('; ')}${overflow}`,
-      `Install the output of "${rulesCommand}" as /etc/sudoers.d/rollgate on the host.`,
+      `Run "${rulesCommand}" with -f CLUSTER_FILE to print the sudo rules, and add --admin-user USER to install them.`,
     );
   }
   const prompting = listing === undefined ? [] : await findPasswordPrompts(host, listing, commands);

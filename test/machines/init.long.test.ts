@@ -125,6 +125,16 @@ it('sets up Patroni and its proxies with a new account, given a PostgreSQL addre
   expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
 });
 
+it('adds the rules of a new task to the file that init installed', async () => {
+  await createMachineCluster({ name: 'plain', directory });
+  await onHosts(onlyAdmin);
+  await exits(0, init(`postgres://postgres@${machineAddress(1)}`, '--login=upgrader', ...answers()));
+  const [file, before] = [path('cluster.yaml'), await onHosts('ls /etc/sudoers.d')];
+  await writeFile(file, '  tasks: { patch: { update: all, reboot: always } }\n', { flag: 'a' });
+  await exits(0, start('host-access', '-f', file, '--admin-user=admin', ...answers().slice(1)).ended);
+  expect(await onHosts('sudo -l -U upgrader systemctl reboot >/dev/null; ls /etc/sudoers.d')).toEqual(before);
+});
+
 it('sets up standalone etcd binaries from the directory of a release', async () => {
   await createEtcdMachines({ name: 'kv', directory });
   await onHosts(`${onlyAdmin}; cp /opt/etcd/etcd* /usr/local/bin

@@ -8,12 +8,13 @@ import { hostSettings, routingSettings } from '../../../registry/settings.js';
 import { PostgresSettings } from '../../../systems/postgres/settings.js';
 import { loadSpecs } from '../../../spec/index.js';
 import type { Cli } from '../cli.js';
+import { installAccess, type InstallOptions } from '../init/install-access.js';
 import { fileOption, type FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
 /*
- * Implements `rollgate host-access`, which derives sudoers rules from the cluster files without contacting
- * any host. Hosts that need identical rules share one section of the output.
+ * Implements `rollgate host-access`, which derives sudoers rules from the cluster files and prints or
+ * installs them. Hosts that need identical rules share one section of the output.
  *
  * rollgate logs in to each host as an SSH user, who needs sudo to control the database service, install
  * versions and act as the service's user. Only nodes whose `host` has the kind `installed` need rules. In a
@@ -35,8 +36,7 @@ interface HostAccess {
   readonly once: Set<string>;
 }
 
-interface HostAccessOptions extends FileOptions {
-  readonly login: string;
+interface HostAccessOptions extends FileOptions, InstallOptions {
   readonly to?: string;
   readonly package?: readonly string[];
 }
@@ -60,7 +60,7 @@ function parsePackage(name: string, others: readonly string[] = []): readonly st
 export function hostAccessCommand(cli: Cli): Command {
   return new Command('host-access')
     .description(
-      'Print the sudo rules that rollgate needs on each host.\n\nThe output is in sudoers format. Review the rules and install them on the listed hosts.',
+      'Print the sudo rules that rollgate needs on each host.\n\nThe output is in sudoers format. Review the rules and install them on the listed hosts, or pass --admin-user.',
     )
     .addOption(fileOption('the Cluster document').makeOptionMandatory())
     .option('--login <user>', 'SSH user for hosts that do not specify one in the cluster file', 'rollgate')
@@ -74,6 +74,12 @@ export function hostAccessCommand(cli: Cli): Command {
       'With --to, an extension package of the new version; repeatable',
       parsePackage,
     )
+    .option(
+      '--admin-user <user>',
+      'Install the rules through this SSH user, who can run any command with sudo',
+    )
+    .option('--sudo-password-file <file>', 'File that contains the sudo password of the admin user')
+    .option('-y, --yes', 'With --admin-user, install the rules without a confirmation prompt')
     .action(
       cli.action(async (invocation, options: HostAccessOptions) => {
         const { to, package: extensions = [] } = options;
@@ -105,6 +111,11 @@ export function hostAccessCommand(cli: Cli): Command {
             'none of the nodes in the input files needs sudo rules',
             'Use this command only for hosts of kind "installed". Nodes on "local" hosts run as the same user as the worker.',
           );
+        }
+        if (options.adminUser !== undefined) {
+          for (const cluster of clusters.values())
+            await installAccess(invocation, cluster, collectAccess([cluster], options.login, major), options);
+          return exitCodes.done;
         }
         const sections = [...files].map(([text, { nodes, routers, once }]) => ({
           nodes,

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml';
-import { apiVersion, RollgateError } from '../../../core/index.js';
+import { apiVersion } from '../../../core/index.js';
 import type { Questions, SetupContext, SetupOptions } from '../../../discovery/setup/index.js';
 import { checkCluster, parseSpecs } from '../../../spec/index.js';
 import type { Invocation } from '../cli.js';
@@ -10,6 +10,7 @@ import { fileArguments } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { passwordPath, saveClusterFile, savePassword } from './files.js';
 import { createQuestions } from './questions.js';
+import { requireUserNames } from './install-access.js';
 
 export type InitOptions = SetupOptions &
   SetupContext['tls'] & { readonly file: string; readonly overwrite?: boolean };
@@ -92,14 +93,6 @@ async function chooseAdmin(
   const answer =
     adminUser ??
     (await questions.text('SSH user that can install sudo rules on the hosts', '--admin-user USER', 'none'));
-  const invalid = [answer, login].find(
-    (user) => user !== undefined && !/^(?!ALL$)[a-z_][\w.-]*$/i.test(user),
-  );
-  if (invalid !== undefined)
-    throw new RollgateError(
-      'USAGE',
-      `invalid SSH user "${invalid}"`,
-      'Specify a user name without a host, such as admin.',
-    );
+  requireUserNames([answer, login]);
   return answer === 'none' ? undefined : answer;
 }
