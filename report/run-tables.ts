@@ -63,10 +63,17 @@ function formatVersions(node: Summary['nodes'][number], direction: Summary['dire
 }
 
 /** Formats the notes that follow a node's status. */
-const formatRemarks = ({ reason, storage, restartedAt, kept }: Summary['nodes'][number]): string =>
+const formatRemarks = ({
+  reason,
+  storage,
+  restartedAt,
+  rebootedAt,
+  kept,
+}: Summary['nodes'][number]): string =>
   [
     reason,
     storage && `storage: ${storage}`,
+    rebootedAt && 'host rebooted',
     restartedAt && 'restart verified',
     kept && `previous data kept at ${kept}`,
   ]

@@ -356,6 +356,9 @@ const Node = z.strictObject({
     .optional()
     .describe("The last observed replication lag, in the system's unit (bytes for PostgreSQL)."),
   status: z.enum(nodeStatuses),
+  rebootedAt: Time.optional().describe(
+    "The time at which a maintenance task verified the reboot of the node's host.",
+  ),
   restartedAt: Time.optional().describe(
     'The time at which the node passed the restart test at the end of the run.',
   ),

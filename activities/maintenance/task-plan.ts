@@ -113,7 +113,8 @@ function describeTask({ update, exclude = [], command, runAs, reboot, timeouts }
   return [
     update &&
       `updates ${update === 'all' ? 'all packages' : update.join(', ')}, holding back ${['the database server', ...exclude].join(', ')}`,
-    command && `runs \`${command.join(' ')}\`${user}`,
+    command &&
+      `runs \`${command.map((word) => (/\s/.test(word) ? JSON.stringify(word) : word)).join(' ')}\`${user}`,
     reboot !== 'never' &&
       `reboots the host${reboot === 'always' ? '' : ' if required'}, and waits up to ${duration(timeouts.reboot)} for a new boot ID`,
   ].filter((effect) => typeof effect === 'string');

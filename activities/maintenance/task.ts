@@ -86,7 +86,13 @@ export const createTaskActivities = (
         await ensureStopped(deps, input, ctx);
         await host.tasks.startJob(job, task, part, ctx);
       });
-      if (state?.exitCode === 0) return { changes: state.changes, log: state.log };
+      if (state?.exitCode === 0) {
+        const earlier = await Promise.all(input.failedJobs.map((id) => host.tasks.jobState(id, ctx)));
+        const changes = [...earlier, state].flatMap((attempt) =>
+          attempt.kind === 'absent' ? [] : attempt.changes,
+        );
+        return { changes, keptBack: state.keptBack ?? [], log: state.log };
+      }
       const outcome =
         state?.exitCode === undefined ? 'was interrupted' : `failed with exit code ${state.exitCode}`;
       throw new RollgateError(

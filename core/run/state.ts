@@ -96,6 +96,8 @@ export interface NodeProgress {
   storage?: string;
   /** The progress of the maintenance task on the node's host. */
   task?: TaskProgress;
+  /** The time at which the task verified the reboot of the host. */
+  rebootedAt?: string;
 }
 
 /**

@@ -20,6 +20,8 @@ export interface TaskProgress {
   readonly done: (JobPart | 'reboot')[];
   /** The ID of the job that may be running. */
   job?: string | undefined;
+  /** The IDs of the jobs that failed, possibly after they updated some packages. */
+  readonly failedJobs: string[];
   /** The boot ID before the reboot. */
   bootId?: string | undefined;
 }
@@ -43,8 +45,12 @@ export interface TaskChangingActivities {
   vacateHost(input: TaskTarget): Promise<readonly string[]>;
   /** Starts the job unless it exists, waits for it, and returns the changed packages. */
   runTaskJob(
-    input: TaskTarget & { job: string; part: JobPart },
-  ): Promise<{ readonly changes: readonly string[]; readonly log: string }>;
+    input: TaskTarget & { job: string; part: JobPart; failedJobs: readonly string[] },
+  ): Promise<{
+    readonly changes: readonly string[];
+    readonly keptBack: readonly string[];
+    readonly log: string;
+  }>;
   /** Reboots the host if it still has `bootId`, and returns the new boot ID. */
   rebootHost(input: TaskTarget & { bootId: string }): Promise<string>;
   /** Stops the package update timers and drains the node again, because a reboot or an update can reset both. */

@@ -133,6 +133,7 @@ export const inputRules = {
   candidates: words,
   consumers: words,
   drained: words,
+  failedJobs: words,
   from: words,
   leave: words,
   move: words,

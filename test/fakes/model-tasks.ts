@@ -58,7 +58,7 @@ export class ModelTasks {
           exitCode,
           output: 'last words',
           log: '/log',
-          changes: [],
+          changes: exitCode === 0 ? [] : ['unpacked-package'],
         });
       },
       inspect: () =>

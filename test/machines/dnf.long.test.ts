@@ -200,7 +200,7 @@ it('a task updates other packages, and holds back the server with its siblings',
     await on.startJob(id, parseTask({ update: packages }), 'update', ctx);
     return endOfJob(on, id, ctx);
   };
-  expect(await update('all', 'all')).toMatchObject({ exitCode: 0, changes: [] });
+  expect(await update('all', 'all')).toMatchObject({ exitCode: 0, changes: [], keptBack: names });
   expect(await update('named', ['postgresql17-contrib'])).toMatchObject({ exitCode: 1, changes: [] });
   expect(await software.installedVersion(ctx)).toBe('17.5');
   const etcdHost = host({ ...node, host: { ...node.host, package: { kind: 'dnf', name: 'etcd' } } });

@@ -102,7 +102,9 @@ export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['stat
   if (status === 'upgrading') progress.swappedAt ??= now();
   if (status === 'complete' || status === 'failed') progress.endedAt = now();
   const text = statusText(run, node, status);
-  recordEvent(run, { kind: 'node', node, text: reason === undefined ? text : `${text}: ${reason}`, status });
+  // The failure event already contains any log lines that follow the message.
+  const cause = reason?.replace(/\n.*/s, ' (see above)');
+  recordEvent(run, { kind: 'node', node, text: cause === undefined ? text : `${text}: ${cause}`, status });
 }
 
 const statusText = ({ state }: Run, node: NodeId, status: NodeProgress['status']): string =>

@@ -38,7 +38,7 @@ const taskProgress = (run: TaskRun, node: NodeId): TaskProgress =>
 /** Repeats the preflight checks while the node is still in service. */
 export async function beforeTask(run: TaskRun, node: NodeId): Promise<void> {
   const services = await act('preflightTask', `Check that the task can run on ${node}`, targetOf(run, node));
-  progressOf(run, node).task ??= { services, done: [] };
+  progressOf(run, node).task ??= { services, done: [], failedJobs: [] };
 }
 
 /** Performs the parts of the task that remain on a drained node. */
@@ -109,18 +109,28 @@ async function runJob(run: TaskRun, node: NodeId, part: JobPart): Promise<void> 
       node,
     );
   }
-  const input = { ...targetOf(run, node, 'stop'), job: progress.job, part };
+  const input = { ...targetOf(run, node, 'stop'), job: progress.job, part, failedJobs: progress.failedJobs };
   try {
-    const { changes, log } = await interruptible(run, () =>
+    const { changes, keptBack, log } = await interruptible(run, () =>
       actLong('runTaskJob', `Run the ${part} on the host of ${node}`, input),
     );
     progress.job = undefined;
     const outcome =
       part === 'command' ? `The command succeeded on the host of ${node}` : describeUpdate(node, changes);
     addEvent(run, 'step', `${outcome} (log: ${log})`, node);
+    if (keptBack.length > 0)
+      addEvent(
+        run,
+        'step',
+        `Held back the available updates of ${listed(keptBack)} on the host of ${node}`,
+        node,
+      );
   } catch (error) {
     // After any other error, the job may still be running or may have succeeded.
-    if (toRunFailure(error).code === 'TASK_FAILED') progress.job = undefined;
+    if (toRunFailure(error).code === 'TASK_FAILED') {
+      progress.failedJobs.push(input.job);
+      progress.job = undefined;
+    }
     throw error;
   }
 }
@@ -140,6 +150,7 @@ async function reboot(run: TaskRun, node: NodeId): Promise<void> {
   }
   progress.bootId ??= bootId;
   if (progress.bootId !== bootId) {
+    progressOf(run, node).rebootedAt = now();
     addEvent(run, 'step', `The host of ${node} is back (new boot ID ${bootId})`, node);
     return;
   }
@@ -153,6 +164,7 @@ async function reboot(run: TaskRun, node: NodeId): Promise<void> {
   const startedAt = Date.now();
   const input = { ...targetOf(run, node, 'stop'), bootId };
   const newId = await interruptible(run, () => actLong('rebootHost', `Reboot the host of ${node}`, input));
+  progressOf(run, node).rebootedAt = now();
   addEvent(
     run,
     'step',

@@ -15,7 +15,7 @@ const proxies = {
   pgcat: 'PgCat',
 };
 const relatedNames = new RegExp(
-  [dcsNames.source, ...Object.keys(proxies), 'keepalived|vip-manager|confd|repmgr|-sentinel'].join('|'),
+  [dcsNames.source, ...Object.keys(proxies), 'keepalived|vip-manager|confd|repmgr|sentinel(?!one)'].join('|'),
 );
 
 /** Returns whether the task may stop a program whose package name matches. The effects of a command are unknown. */

@@ -29,6 +29,8 @@ export type JobState =
       readonly log: string;
       /** The packages that an update changed, each with its versions. */
       readonly changes: readonly string[];
+      /** The packages for which a newer version is still available after an update. */
+      readonly keptBack?: readonly string[];
     };
 
 export interface HostFacts {

@@ -1,4 +1,4 @@
-# The job that updates packages. It lists the changed packages in `$job/changes`.
+# The job that updates packages. It lists the changed and the still outdated packages in `$job/changes`.
 # Arguments: the package manager, the packages to hold, the command that completes an interrupted dpkg run, then
 # the shell-quoted root commands of the update.
 # shellcheck disable=SC2086,SC2154 # The lists are split into words, and run-job.sh sets `$job`.
@@ -30,4 +30,6 @@ release_holds || code=1
 list_packages "$manager" >"$job/after"
 comm -23 "$job/before" "$job/after" | sed 's/^/removed /' >"$job/changes"
 comm -13 "$job/before" "$job/after" | sed 's/^/added /' >>"$job/changes"
+if [ "$manager" = apt ]; then apt list --upgradable | sed -n 's,/.*,,p'; else dnf -q -C repoquery --upgrades --qf '%{name}\n'; fi 2>/dev/null |
+  sort -u | sed -n 's/^./kept &/p' >>"$job/changes"
 rm "$job/before" "$job/after"; exit "$code"

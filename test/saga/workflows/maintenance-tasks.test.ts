@@ -3,6 +3,7 @@ import { currentFailure, outcomeOf } from '../../../core/index.js';
 import { ModelTasks } from '../../fakes/model-tasks.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
+import { summarize } from '../../../report/summarize.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -49,7 +50,8 @@ describe.concurrent('a maintenance task', () => {
   it('reboots only the hosts that require it', async () => {
     const { tasks, start } = setUp({ update: undefined, command: undefined, reboot: 'if-required' });
     tasks.facts['c'] = { rebootReasons: ['new kernel'] };
-    await (await start({ nodes: ['b', 'c'] })).result();
+    const { nodes } = summarize(await (await start({ nodes: ['b', 'c'] })).result());
+    expect(nodes.filter((n) => n.rebootedAt).map((n) => n.id)).toEqual(['c']);
     expect(tasks.log).toEqual(['reboot c']);
   });
 
@@ -63,6 +65,15 @@ describe.concurrent('a maintenance task', () => {
     expect(await decide(decision)).toBe(outcome);
     expect(tasks.log).toEqual(['update b', 'command b', ...rest]);
     expect(model.node('b')).toMatchObject({ running: true, routed: true });
+  });
+
+  it('reports the packages that a failed attempt updated', async () => {
+    const { tasks, start } = setUp();
+    tasks.onAction = () => (tasks.log.length === 1 ? 100 : 0);
+    const run = await start();
+    await run.until('it blocks', (s) => s.status.kind === 'blocked');
+    await run.update('retry');
+    expect(JSON.stringify((await run.result()).timeline)).toContain('unpacked-package');
   });
 
   it('does not repeat a command that finishes after its timeout', async () => {
@@ -129,7 +140,10 @@ describe.concurrent('a maintenance task', () => {
     ['DCS_UNVERIFIED', ({ facts }) => (facts['b'] = { addresses: [], processes: ['etcd'] })],
     ['HOST_SHARED', ({ facts }) => (facts['a'] = { bootId: 'b-0' })],
     ['PROXY_OUTAGE', ({ facts }) => (facts['b'] = haproxy)],
-    ['SERVICE_DISABLED', ({ facts }) => (facts['b'] = { services: [{ name: 'etcd', startsAtBoot: false }] })],
+    [
+      'SERVICE_DISABLED',
+      ({ facts }) => (facts['b'] = { services: [{ name: 'sentinel_26379', startsAtBoot: false }] }),
+    ],
   ])('fails the check %s', async (code, arrange) => {
     const { tasks, start } = setUp();
     arrange(tasks);

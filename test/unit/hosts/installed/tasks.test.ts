@@ -24,6 +24,7 @@ beforeEach(() => {
   stub.login('root', 0);
   for (const name of ['systemctl', 'apt-get', 'dpkg', 'rpm']) stub.stand(name);
   stub.stand('busctl', 'echo b false');
+  stub.stand('apt', 'echo Listing...; echo postgresql-17/stable 17.10');
   stub.stand(
     'cat',
     'case $1 in */boot_id | /run/*) exec /bin/cat "$desk/${1##*/}" ;; esac; exec /bin/cat "$@"',
@@ -83,7 +84,11 @@ test("updates with only the listed root commands, and keeps the operator's holds
   );
   stub.stand('apt-get', 'sed -i s/4.0/4.1/ "$desk/packages"');
   await tasks.startJob('j', task, 'update', ctx);
-  expect(await endOfJob(tasks, 'j', ctx)).toMatchObject({ exitCode: 0, changes: ['patroni 4.0 → 4.1'] });
+  expect(await endOfJob(tasks, 'j', ctx)).toMatchObject({
+    exitCode: 0,
+    changes: ['patroni 4.0 → 4.1'],
+    keptBack: ['postgresql-17'],
+  });
   expect(stub.calls('apt-mark')).toEqual(['showhold', 'hold postgresql-17', 'unhold postgresql-17']);
 });
 
