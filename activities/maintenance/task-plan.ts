@@ -112,7 +112,7 @@ function describeTask({ update, exclude = [], command, runAs, reboot, timeouts }
   const user = { login: '', owner: ' as the owner of the data', root: ' as root' }[runAs];
   return [
     update &&
-      `updates ${update === 'all' ? 'all packages' : update.join(', ')}, holding back ${['the database server', ...exclude].join(', ')}`,
+      `updates ${update === 'all' ? 'all packages' : update.join(', ')}, holding back ${['the database server', ...(update === 'all' ? ['etcd'] : []), ...exclude].join(', ')}`,
     command &&
       `runs \`${command.map((word) => (/\s/.test(word) ? JSON.stringify(word) : word)).join(' ')}\`${user}`,
     reboot !== 'never' &&

@@ -31,7 +31,6 @@ export async function playMaintenance(stage: DemoStage): Promise<boolean> {
   const cluster = await withTasks(sample.cluster, {
     'os-update': {
       update: 'all',
-      exclude: ['etcd-server'],
       reboot: 'if-required',
       timeouts: { reboot: '45s' },
     },

@@ -11,12 +11,14 @@ export type PackageManager = 'apt' | 'dnf';
 
 /** Returns the packages that an update holds back. The package manager also keeps those that require their version. */
 export function heldPackages(installer: PackageSettings, { update, exclude = [] }: TaskSpec): string[] {
-  if (!('name' in installer)) return exclude;
+  // A new minor version of etcd changes its storage format and APIs.
+  const others = [...(update === 'all' ? ['etcd', 'etcd-server'] : []), ...exclude];
+  if (!('name' in installer)) return others;
   const major = /^postgresql-(\d+)$/.exec(installer.name)?.[1];
   // An update of Debian's metapackages would install the next major version.
   const companions =
     major === undefined ? [] : [`postgresql-client-${major}`, 'postgresql', 'postgresql-contrib'];
-  return [installer.name, ...(update === 'all' ? companions : []), ...exclude];
+  return [installer.name, ...(update === 'all' ? companions : []), ...others];
 }
 
 /** Returns the commands of an update in order. With apt, the caller must hold the packages in `held`. */

@@ -111,6 +111,16 @@ test.each([
   expect(() => parseTask(task)).toThrow();
 });
 
+test.each([
+  ['all', true],
+  [['etcd'], false],
+])('an update of %s holds back etcd: %s', async (update, isHeld) => {
+  stub.stand('apt-mark');
+  await tasks.startJob('j', parseTask({ update }), 'update', ctx);
+  await endOfJob(tasks, 'j', ctx);
+  expect(stub.calls('apt-mark').includes('hold etcd')).toBe(isHeld);
+});
+
 test("reboots only from the expected boot ID, and never the worker's host", async () => {
   await tasks.reboot?.('earlier', ctx);
   await tasks.reboot?.('first', ctx);
