@@ -50,7 +50,8 @@ function combine(growths: readonly ClusterGrowthSpec[]): ClusterGrowthSpec | und
   const last = growths.at(-1);
   const add = [...new Set(growths.flatMap((growth) => growth.add))];
   const rebuild = [...new Set(growths.flatMap((growth) => growth.rebuild))].filter((id) => !add.includes(id));
-  return last && { ...last, add, rebuild };
+  const [seed] = growths.flatMap((growth) => growth.seed ?? []);
+  return last && { ...last, add, rebuild, seed };
 }
 
 /** @param targets The versions that any stage installs on the cluster. */

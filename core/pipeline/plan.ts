@@ -1,4 +1,4 @@
-import { type GrowthPlanInput, planGrowth } from '../kinds/cluster-growth/plan.js';
+import { type GrowthPlanInput, isExpected, planGrowth } from '../kinds/cluster-growth/plan.js';
 import { type MaintenancePlanInput, planMaintenance } from '../kinds/maintenance/plan.js';
 import { planMigration } from '../kinds/major-upgrade/plan.js';
 import { planRollingUpgrade } from '../kinds/rolling-upgrade/plan.js';
@@ -83,7 +83,8 @@ function planStage(
     const { growth, seen } = stage;
     const plan = planGrowth(projectGrowth(before, seen, growth));
     const joined = [...seen.wanted.rebuild, ...seen.wanted.add];
-    const cures = [...(before.cures ?? []), ...(seen.prospect?.cures ?? [])];
+    const expected = seen.facts.view.obstacles.filter((o) => isExpected(seen, o)).map((o) => o.code);
+    const cures = [...(before.cures ?? []), ...(seen.prospect?.cures ?? []), ...expected];
     return { name: growth.name, kind: 'ClusterGrowth', plan, after: { ...before, joined, cures } };
   }
   if ('storageChange' in stage) {

@@ -1,4 +1,4 @@
-import type { GrowthPlanInput } from '../kinds/cluster-growth/plan.js';
+import { type GrowthPlanInput, isExpected } from '../kinds/cluster-growth/plan.js';
 import type { MaintenancePlanInput } from '../kinds/maintenance/plan.js';
 import type { MigrationPlanInput } from '../kinds/major-upgrade/plan.js';
 import { describeStorage } from '../kinds/storage-change/kind.js';
@@ -115,7 +115,7 @@ export function projectGrowth(
   seen: GrowthPlanInput,
   growth: ClusterGrowthSpec,
 ): GrowthPlanInput {
-  const { wanted, cluster } = seen;
+  const { wanted, cluster, prospect } = seen;
   const joined = (projection.joined ?? []).filter((id) => !growth.rebuild.includes(id));
   const members = [...wanted.members, ...joined];
   const isPending = (id: NodeId): boolean => !members.includes(id);
@@ -130,6 +130,14 @@ export function projectGrowth(
     'new and rebuilt nodes use the storage that their hosts are configured with, regardless of the earlier storage change';
   return {
     ...seen,
+    // The first growth converts the seed or finishes an interrupted join.
+    ...(projection.joined && {
+      start: { obstacles: [] },
+      prospect: prospect && {
+        ...prospect,
+        obstacles: prospect.obstacles.filter((o) => !isExpected(seen, o)),
+      },
+    }),
     growth,
     wanted: { ...wanted, members, add, rebuild: growth.rebuild.filter(isPending) },
     facts: {
@@ -159,26 +167,15 @@ export function projectStorage(projection: Projection, seen: StoragePlanInput): 
   const { storageChange, prospect } = seen;
   const facts = projectCluster(projection, seen.facts);
   const nodes = changingNodes({ cluster: facts.cluster, storageChange });
-  // A version that predates the target engine may not implement the storage operations at all.
-  const predatesEngine = (id: NodeId): boolean => {
-    const node = findNode(seen.facts.view, id);
-    const version = node && valueOf(node.version);
-    return (
-      version !== undefined &&
-      projection.version !== undefined &&
-      version !== projection.version &&
-      !(compareVersions(version, prospect?.minVersion ?? '') >= 0)
-    );
-  };
-  const deferred = (prospect?.obstacles ?? []).filter(
-    (o) => o.code === 'NODE_STATE_UNKNOWN' && predatesEngine(o.node ?? ''),
-  );
+  const deferred = (prospect?.obstacles ?? []).filter((o) => isPremature(projection, seen, o));
   const unchecked = deferred.map((o) => o.node);
-  const note = `the storage of ${unchecked.join(', ')} could not be inspected on the current version, and is checked when this stage starts (${deferred[0]?.message ?? ''})`;
+  const note = `the storage of ${unchecked.join(', ')} cannot be fully checked until the earlier stages complete (current result: ${deferred[0]?.message ?? ''})`;
   const storages = nodes.map((target) => {
-    const observed = unchecked.includes(target.node) ? undefined : seen.storages[target.node];
-    const current =
-      observed ?? known<StorageView>({ serves: 'old', name: 'not checked yet', hasOther: false });
+    const observed = seen.storages[target.node];
+    const isDeferred = !observed || (observed.kind === 'unknown' && unchecked.includes(target.node));
+    const current = isDeferred
+      ? known<StorageView>({ serves: 'old', name: 'not checked yet', hasOther: false })
+      : observed;
     return [
       target.node,
       current.kind === 'known' ? known(afterChanges(projection, target, current.value)) : current,
@@ -194,6 +191,23 @@ export function projectStorage(projection: Projection, seen: StoragePlanInput): 
       notes: [...prospect.notes, ...(deferred.length > 0 ? [note] : [])],
     },
   };
+}
+
+/** Whether a storage check failed for lack of something that an earlier stage provides. */
+function isPremature(
+  { version, joined }: Projection,
+  { facts: { view }, prospect }: StoragePlanInput,
+  { code, node: id = '' }: Obstacle,
+): boolean {
+  // A single server has no replication login yet, and a standalone server may not answer at all.
+  const isSingle = view.groups.some(({ nodes }) => nodes.length === 1 && nodes[0]?.id === id);
+  if (joined && isSingle) return code === 'REPLICATION_LOGIN' || code === 'NODE_STATE_UNKNOWN';
+  // A version that predates the target engine may not implement the storage operations.
+  const node = findNode(view, id);
+  const current = node && valueOf(node.version);
+  if (current === undefined || version === undefined || current === version) return false;
+  const hasEngine = compareVersions(current, prospect?.minVersion ?? '') >= 0;
+  return code === 'NODE_STATE_UNKNOWN' && !hasEngine;
 }
 
 /** Returns a node's storage after the earlier storage changes, relative to the target of this one. */

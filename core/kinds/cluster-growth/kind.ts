@@ -87,8 +87,11 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
   stage: {
     isUndoable: ({ nodes }) => nodes.some((n) => n.joins === 'add'),
     keeps({ nodes }) {
-      const rebuilt = nodes.filter((n) => n.joins === 'rebuild').map((n) => n.id);
-      return rebuilt.length > 0 ? `does not restore the previous data of ${rebuilt.join(', ')}` : undefined;
+      const kept = nodes.flatMap(({ id, joins, role }) => {
+        if (role === 'standalone') return `the conversion of ${id}`;
+        return joins === 'rebuild' ? `the rebuild of ${id}` : [];
+      });
+      return kept.length > 0 ? `does not undo ${kept.join(' or ')}` : undefined;
     },
     to: ({ growth }) => describeGrowth(growth),
     aim: (to) => to,

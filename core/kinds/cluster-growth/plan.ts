@@ -130,7 +130,7 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
 }
 
 /** Whether a blocker only reflects the state that the steps before `prepare` resolve. */
-function isExpected({ start, cluster }: GrowthPlanInput, { code, acceptAs }: Obstacle): boolean {
+export function isExpected({ start, cluster }: GrowthPlanInput, { code, acceptAs }: Obstacle): boolean {
   if (code === 'MEMBERS_UNKNOWN') return acceptAs === undefined && hasStartSteps(start);
   // A standalone server can be converted now and grown later.
   if (code === 'TOO_FEW_MEMBERS') return needsConversion(start) && cluster.nodes.length === 1;

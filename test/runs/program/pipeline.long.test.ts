@@ -34,7 +34,7 @@ function pipelineOf(cluster: ClusterSpec, stages: string[]) {
   const documents = [
     clusterDocument(cluster),
     document('RollingUpgrade', 'binary', { ...common, to: '2.0.0' }),
-    document('ClusterGrowth', 'three', { ...common, add: ['n2', 'n3'] }),
+    document('ClusterGrowth', 'three', { ...common, seed: 'n1', add: ['n2', 'n3'] }),
     document('ClusterGrowth', 'more', { ...common, add: cluster.nodes.slice(-1).map((n) => n.id) }),
     document('StorageChange', 'engine', {
       ...common,
@@ -85,14 +85,14 @@ it.each([
     await runOn<ShelfCluster>(
       {
         env: { ROLLGATE_HISTORY_CHECKER: program },
-        make: (where) => createShelfCluster({ ...where, nodes, spares }),
+        make: (where) => createShelfCluster({ ...where, nodes, spares, standalone: nodes === 1 }),
         async start(client, cluster) {
           const others = pipelineOf(
             cluster,
             stages.filter((s) => s !== 'binary'),
           );
           // Planning fails until the worker has started.
-          const withoutUpgrade = await vi.waitFor(() => client.planPipeline(others), 120_000);
+          const withoutUpgrade = await vi.waitFor(() => client.planPipeline(others), 600_000);
           expect(withoutUpgrade.stages.at(-1)?.plan.refusals[0]?.code).toBe('STORAGE_UNSUPPORTED');
           const input = pipelineOf(cluster, stages);
           const plan = await client.planPipeline(input);

@@ -102,6 +102,14 @@ describe.concurrent('R-SWITCH-5: cluster growth, storage changes and maintenance
     expect(running(model)).toEqual(all('a b c', '1.0 old'));
   });
 
+  it('restarts only the nodes that exist, and keeps that stage in a rollback', async () => {
+    const model = withoutData(new Model(), ['c']);
+    model.disks.compared = () => ({ verdict: 'hold' });
+    const state = await piped(model, ['restart', 'add c', 'storage']);
+    expect(outcomes(state)).toEqual(['completed', 'rolled-back', 'rolled-back']);
+    expect(running(model)).toEqual(all('a b', '1.0 old'));
+  });
+
   it('ignores a blocker that a restart resolves only in the stages after the restart', async () => {
     const model = new Model();
     model.obstacles = [{ code: 'DIFFERS', message: 'm', remedy: 'r', resolvedByRestart: true }];

@@ -46,8 +46,8 @@ it.each(files)('the guard accepts every activity input in %s', async (file) => {
   for (const task of tasks) {
     const input = inputOf(task);
     const { name } = task.activityType;
-    if (name === 'makeInPlacePlan') {
-      // Only the plan's pin admits the definition of the upgraded cluster.
+    if (name === 'makeInPlacePlan' || name === 'makePipelinePlan') {
+      // Only the plan's pin admits the definition of the upgraded cluster, or one without the absent nodes.
       const result = decode(results[0] ?? expect.unreachable()) as object;
       ({ pin } = await call(name, input, { ...options, result }));
     } else await call(name, { ...input, pin, place: input.place && place }, options);
