@@ -116,7 +116,7 @@ export function summarizeRun(state: RunState): RunSummary {
 }
 
 /** Adds up the probe results. An unverified stage could have lost writes, so "0 lost" requires all stages. */
-function totalWrites(stages: readonly RunState[]): RunSummary['writes'] {
+export function totalWrites(stages: readonly RunState[]): RunSummary['writes'] {
   const ledgers = stages.flatMap((stage) => stage.writes ?? []);
   const lost = sum(ledgers.map((ledger) => ledger.lost));
   const hasUnverifiedStage = stages.some((stage) => stage.steps.length > 0 && !stage.writes);

@@ -85,11 +85,13 @@ export function stageText(state: RunState): string | undefined {
   const { stage: index = pipeline.stage, rollback } = findChapterStage(state, pipeline);
   const stage = pipeline.stages[index];
   if (!stage) return undefined;
+  // The targets of these kinds are actions.
+  const separator = stage.kind === 'ClusterGrowth' || stage.kind === 'Maintenance' ? ':' : ' to';
   const before = chaptersOf(state)
     .slice(0, -1)
     .map((chapter) => `${chapterName(chapter, pipeline)} ${outcomeOf(chapter)}`);
   return [
-    `${rollback ? 'rollback of ' : ''}stage ${index + 1} of ${pipeline.stages.length} in pipeline ${pipeline.name}: ${stage.name} (${kindNamed(stage.kind)?.title ?? stage.kind} to ${stage.to})`,
+    `${rollback ? 'rollback of ' : ''}stage ${index + 1} of ${pipeline.stages.length} in pipeline ${pipeline.name}: ${stage.name} (${kindNamed(stage.kind)?.title ?? stage.kind}${separator} ${stage.to})`,
     ...(before.length > 0 ? [`earlier stages: ${before.join(', ')}`] : []),
   ].join('; ');
 }

@@ -1,3 +1,4 @@
+import { totalWrites } from '../api/summary.js';
 import type { GateVerdict } from '../gates/gate.js';
 import { kindOf } from '../kinds/registry.js';
 import { isPastNoReturn } from '../kinds/rolling-upgrade/undo.js';
@@ -78,10 +79,11 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
 }
 
 function headerLines(state: RunState): ViewLine[] {
-  const { run, step } = state;
+  const { run, step, pipeline } = state;
+  const stage = pipeline ? ` (stage ${pipeline.stage + 1} of pipeline ${pipeline.name})` : '';
   const endedAt = endedAtOf(state);
   return [
-    line(`${run.cluster}: ${run.system} ${kindOf(state).aim(state)}`, 'title'),
+    line(`${run.cluster}: ${run.system} ${kindOf(state).aim(state)}${stage}`, 'title'),
     line(
       `${phaseLabel(state)}: ${phaseOf(state)}${step === undefined ? '' : `, step ${stepName(step)}`}`,
       toneOf(state),
@@ -198,9 +200,13 @@ function stageLines(state: RunState): ViewLine[] {
   const { pipeline, chapters: finishedStages = [] } = state;
   const text = stageText(state);
   if (!pipeline || text === undefined) return [];
+  const total = totalWrites(chaptersOf(state));
+  const totals = total
+    ? `; probe writes in all stages: ${total.acknowledged} acknowledged, ${total.lost} lost`
+    : '';
   return [
     line(capitalized(text)),
-    ...(pipeline.outcome === undefined ? [] : [line(`Pipeline outcome: ${pipeline.outcome}`)]),
+    ...(pipeline.outcome === undefined ? [] : [line(`Pipeline outcome: ${pipeline.outcome}${totals}`)]),
     ...finishedStages.flatMap((stage) => {
       const { writes } = stage;
       const failed = currentFailure(stage) ?? stage.cause;

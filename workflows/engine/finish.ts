@@ -201,7 +201,7 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
   publish(state);
   recordEvent(run, {
     kind: outcome === 'completed' || outcome === 'rolled-back' ? 'step' : 'failure',
-    text: `The run ${outcomeTexts[outcome]}`,
+    text: `${state.pipeline ? `Stage ${state.run.name}` : 'The run'} ${outcomeTexts[outcome]}`,
     outcome,
   });
   // The report states whether the signature of an abort was valid.

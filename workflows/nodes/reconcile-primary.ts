@@ -142,8 +142,9 @@ function failWithoutPrimary(group: GroupId, message = ''): never {
 }
 
 /** Updates the displayed roles immediately, because a blocked switchover can delay the next observation. */
-function recordRoles({ state }: Run, group: GroupId, primary: NodeId): void {
+function recordRoles({ state, target }: Run, group: GroupId, primary: NodeId): void {
   for (const node of state.nodes.filter((n) => n.group === group)) {
-    node.roleAfter = node.id === primary ? 'primary' : 'replica';
+    if (target.cluster.nodes.some(({ id }) => id === node.id))
+      node.roleAfter = node.id === primary ? 'primary' : 'replica';
   }
 }

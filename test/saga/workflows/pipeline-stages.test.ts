@@ -108,6 +108,7 @@ describe.concurrent('R-SWITCH-5: cluster growth, storage changes and maintenance
     const state = await piped(model, ['restart', 'add c', 'storage']);
     expect(outcomes(state)).toEqual(['completed', 'rolled-back', 'rolled-back']);
     expect(running(model)).toEqual(all('a b', '1.0 old'));
+    expect(state.nodes.find((n) => n.id === 'c')?.roleAfter).toBe('none');
   });
 
   it('ignores a blocker that a restart resolves only in the stages after the restart', async () => {
