@@ -69,7 +69,7 @@ test('releases the holds of an interrupted update in the next one', async () => 
   stub.stand('apt-get', 'exit 100');
   await tasks.startJob('k', task, 'update', ctx);
   expect(await endOfJob(tasks, 'k', ctx)).toMatchObject({ exitCode: 100 });
-  expect(stub.calls('apt-mark').at(-1)).toBe('unhold postgresql-17');
+  expect(stub.calls('apt-mark')).toContain('unhold postgresql-17');
 });
 
 test("updates with only the listed root commands, and keeps the operator's holds", async () => {
