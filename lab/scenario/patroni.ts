@@ -1,11 +1,25 @@
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import { type Clients, startClients } from '../patroni/clients.js';
-import { createPatroniCluster, type PatroniCluster } from '../patroni/cluster.js';
+import { createPatroniCluster, type PatroniCluster, type PatroniClusterOptions } from '../patroni/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
 /** A Patroni cluster with application clients connected through its proxies. */
 export interface ServedCluster extends PatroniCluster {
   readonly clients: Clients;
+}
+
+export async function createServedCluster(where: PatroniClusterOptions): Promise<ServedCluster> {
+  const sample = await createPatroniCluster(where);
+  // The run takes minutes, so a light load is sufficient and saves CPU time.
+  const clients = await startClients({ writers: 3, readers: 3, pauseMs: 100 });
+  return {
+    ...sample,
+    clients,
+    async destroy() {
+      await clients.leave();
+      await sample.destroy();
+    },
+  };
 }
 
 /** Runs a rolling upgrade from PostgreSQL 17.5 to 17.10 under Patroni on the test machines. */
@@ -15,19 +29,7 @@ export const runPatroniScenario = (
 ): Promise<ScenarioResult> =>
   runOn(
     {
-      async make(where): Promise<ServedCluster> {
-        const sample = await createPatroniCluster(where);
-        // The run takes minutes, so a light load is sufficient and saves CPU time.
-        const clients = await startClients({ writers: 3, readers: 3, pauseMs: 100 });
-        return {
-          ...sample,
-          clients,
-          async destroy() {
-            await clients.leave();
-            await sample.destroy();
-          },
-        };
-      },
+      make: createServedCluster,
       start: (client, cluster) =>
         client.start({
           cluster,
