@@ -35,6 +35,8 @@ export interface SwitchoverDeps {
   readonly input: ReconcileInput;
   readonly ctx: EffectContext;
   readonly journal: Journal;
+  /** The primary that is restarted in place. If it keeps its role, read sessions need not move. */
+  readonly restarted?: NodeId;
 }
 
 interface CommandDeps extends SwitchoverDeps {
@@ -135,7 +137,10 @@ async function applyChange(
 
 async function releaseClients(deps: CommandDeps, primary: NodeId): Promise<void> {
   const { clients, journal, resumedAfterMs, elapsedMs } = deps;
-  const pausedMs = await clients.sendTo(primary);
+  const pausedMs = await clients.sendTo(
+    primary,
+    primary === deps.restarted ? { keepsRoles: true } : undefined,
+  );
   // An earlier attempt may have paused the clients as soon as it started.
   const waitedMs =
     resumedAfterMs > 0 && clients.canPause ? Math.round(resumedAfterMs + elapsedMs()) : pausedMs;

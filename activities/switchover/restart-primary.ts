@@ -33,7 +33,7 @@ export async function restartPrimary(
       ? await tryRestart(deps, clients, input, ctx)
       : undefined;
     const result = await runSwitchover(
-      { switchover, clients, input, ctx, journal },
+      { switchover, clients, input, ctx, journal, restarted: input.node },
       {
         ...input,
         timeoutMs: attemptMs,

@@ -2,19 +2,26 @@ import {
   type ClusterSpec,
   type EffectContext,
   messageOf,
+  type NodeId,
   RollgateError,
   unknown,
 } from '../../../core/index.js';
 import type { RestartFacet } from '../../../core/ports/restart.js';
-import { sleep } from '../../../util/poll.js';
+import { sleep, waitUntil } from '../../../util/poll.js';
 import { inspectRestarts } from '../restart/inspect.js';
 import type { RestartNode } from '../restart/limits.js';
 import { reconnectReplicas } from '../restart/primary.js';
+import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
 import { readDynamicConfig, triggerHaLoop } from './dynamic-config.js';
 import { loopGraceMs } from './maintenance.js';
-import { ClusterStatus } from './status.js';
+import { ClusterStatus, isSyncStandby } from './status.js';
+
+interface Dependencies {
+  readonly client: PatroniClient;
+  readonly sessions: Sessions;
+}
 
 type Parameters = Readonly<Record<string, unknown>>;
 
@@ -41,10 +48,38 @@ function withDynamicLimits(node: RestartNode, parameters: Parameters): RestartNo
   return { ...node, limits, pending: [...node.pending.filter((name) => !(name in limitRules)), ...changed] };
 }
 
+/** Clients are paused during this wait. */
+const syncLimits = { timeoutMs: 5000, pollMs: 100 };
+
+/**
+ * If Patroni finds no replica right after the restart, it makes commits asynchronous until a later HA loop. Trigger
+ * that loop as soon as a replica streams.
+ */
+async function awaitSyncStandby(
+  { client, sessions }: Dependencies,
+  cluster: ClusterSpec,
+  primary: NodeId,
+  ctx: EffectContext,
+): Promise<void> {
+  const hasSyncStandby = async (): Promise<boolean> => {
+    const states = await sessions.withClient(cluster, primary, (session) =>
+      queryValues<string>(session, "SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming'"),
+    );
+    if (states.length > 0) await triggerHaLoop(client, cluster, primary);
+    return states.some((state) => state !== 'async');
+  };
+  if (await waitUntil(hasSyncStandby, syncLimits, ctx)) return;
+  throw new RollgateError(
+    'NODE_UNHEALTHY',
+    `Patroni did not select a synchronous standby within ${syncLimits.timeoutMs} ms, so new commits may exist only on ${primary}`,
+    `Check the Patroni log on ${primary}.`,
+  );
+}
+
 /** Adapts rolling restarts to clusters that Patroni manages. */
 export function restartsUnderPatroni(
   base: Required<RestartFacet>,
-  { client, sessions }: { readonly client: PatroniClient; readonly sessions: Sessions },
+  { client, sessions }: Dependencies,
 ): RestartFacet {
   const lastSeen = new Map<string, string>();
   /** Members write a change to their files only in their next HA loop, up to `loop_wait` after `edit-config`. */
@@ -77,11 +112,12 @@ export function restartsUnderPatroni(
         if (!isManaged(cluster)) return base.primary.restart(cluster, node, options, ctx);
         const { stopMs, startMs, beforeStop } = options;
         // Check that Patroni responds. A hung Patroni would restart later, when the clients are no longer paused.
-        await client.get(cluster, node, '/cluster', ClusterStatus);
+        const { members } = await client.get(cluster, node, '/cluster', ClusterStatus);
         await beforeStop();
         const body = { timeout: Math.ceil(startMs / 1000) };
         await client.send(cluster, node, 'POST', '/restart', body, stopMs + startMs);
         await reconnectReplicas(sessions, cluster, node);
+        if (members.some(isSyncStandby)) await awaitSyncStandby({ client, sessions }, cluster, node, ctx);
       },
     },
   };

@@ -330,6 +330,7 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
       {
         code: 'PG_COLLATIONS',
         acceptAs: 'collation-versions',
+        blocksSwitchover: true,
         message: expect.stringMatching(/pg-3: .*ICU 1\.2/) as string,
       },
     ];
