@@ -63,13 +63,14 @@ it('stops at the first replica if a setting prevents a start, even while a limit
 it('promotes a replica without loss if only the primary cannot start again', async () => {
   const { state } = await runRestartScenario({
     pending: ['max_connections = 80'],
-    maintenance: { onFailure: 'wait', timeouts: { start: '8s' } },
+    maintenance: { onFailure: 'wait', timeouts: { start: '15s' } },
     before: async (sample) => {
       await queryNode(sample, 'pg-1', `ALTER SYSTEM SET ${fatalSetting}`);
       return sample.cluster;
     },
     during: async ({ until, handle, sample }) => {
-      await until('the step has failed', (s) => currentFailure(s)?.step === 'restart-first/pg-1');
+      const blocked = await until('the run is blocked', (s) => s.status.kind === 'blocked');
+      expect(currentFailure(blocked)?.step, runLog(blocked)).toBe('restart-first/pg-1');
       await waitUntil(
         'pg-2 is the primary',
         async () => (await queryNode(sample, 'pg-2', 'SELECT pg_is_in_recovery()'))[0] === false,

@@ -44,11 +44,34 @@ export const restorePrimary =
     }
     await host.files.remove(standbySignal, ctx);
     if (!isPrimary) {
-      await host.lifecycle.start(launch, ctx);
-      await awaitRole(deps, cluster, primary, 'primary', options, ctx);
+      try {
+        await host.lifecycle.start(launch, ctx);
+        await awaitRole(deps, cluster, primary, 'primary', options, ctx);
+      } catch (error) {
+        ctx.signal.throwIfAborted();
+        await restoreFence(deps, cluster, primary, options, ctx);
+        throw error;
+      }
     }
     await clearResumeGuard(host, ctx);
   };
+
+/** Guards a primary again if it exited before it wrote any WAL, so that a replica can still be promoted instead. */
+async function restoreFence(
+  deps: SwitchoverDependencies,
+  cluster: ClusterSpec,
+  primary: string,
+  limits: Limits,
+  ctx: EffectContext,
+): Promise<void> {
+  const host = deps.host(nodeSpec(cluster, primary));
+  const launch = deps.launch(cluster, primary);
+  const isStopped = (await host.lifecycle.status(launch, ctx)).kind === 'stopped';
+  if (!isStopped || !(await readControl(host, ctx)).cleanPrimary) return;
+  await writeGuard(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
+  // A service manager may have started the server again before the guard was written.
+  await host.lifecycle.stop(launch, limits, ctx);
+}
 
 /** The timeout of an immediate shutdown. PostgreSQL kills backends that have not exited 5 s after SIGQUIT. */
 const quitMs = 15_000;

@@ -48,7 +48,8 @@ describe("R-PLAN-2: blockers in Patroni's status", () => {
     const [found] = patroniObstacles(sampleFacts({ member: { pending_restart: true } }));
     expect(found).toMatchObject({
       acceptAs: 'pending-restart',
-      remedy: expect.stringMatching(/patronictl restart/) as string,
+      remedy: expect.stringMatching(/rollgate restart/) as string,
+      resolvedByRestart: true,
     });
   });
 
