@@ -182,6 +182,11 @@ export const postgresCodes: Codes = {
     help: 'Revert the change, apply it first with `rollgate restart FILE --if-pending`, or acknowledge the risk.',
     accept: 'pending-restart',
   },
+  PG_PENDING_LOCATION: {
+    means:
+      'A restart would change `port` or `data_directory`, so the node would no longer match the cluster file.',
+    help: 'Revert the change. To move a node, reconfigure it outside a run and update the cluster file.',
+  },
   PG_SHARED_MEMORY: {
     means:
       "After a restart, `shared_buffers` would exceed the host's memory, or its reserved huge pages if `huge_pages` is `on`.",

@@ -5,12 +5,14 @@ import {
   messageOf,
   type NodeId,
   type Observed,
+  type Obstacle,
   unknown,
   valueOf,
 } from '../../../core/index.js';
 import type { PendingRestarts } from '../../../core/ports/restart.js';
 import type { Sessions } from '../server/sessions.js';
 import { divergingSettingObstacles } from '../upgrade/promotion/settings.js';
+import { changeNotes } from './changes.js';
 import { loweredOn, nodesToRestartFirst, prematureLimits, type RestartNode } from './limits.js';
 import { memoryObstacles } from './memory.js';
 import { readRestartNode } from './read-node.js';
@@ -52,10 +54,16 @@ export async function inspectRestarts(
       changing.length === 0
         ? []
         : [
+            ...nodes.flatMap(relocationObstacles),
             ...(await memoryObstacles(sessions, cluster, changing)),
             ...(await divergingSettingObstacles(sessions, cluster)),
           ],
     notes: [
+      ...(await changeNotes(
+        sessions,
+        cluster,
+        nodes.map((node) => ({ ...node, pending: pendingOn(node) })),
+      )),
       ...(primary ? orderNotes(primary, first) : []),
       ...replicas
         .filter((node) => postponedOn(node).length > 0)
@@ -67,9 +75,19 @@ export async function inspectRestarts(
   };
 }
 
+const relocationObstacles = ({ id, pending }: RestartNode): Obstacle[] =>
+  pending
+    .filter((name) => ['port', 'data_directory'].includes(name))
+    .map((name) => ({
+      code: 'PG_PENDING_LOCATION',
+      node: id,
+      message: `${id} has a pending change of ${name}, so it would no longer match the cluster file after a restart`,
+      remedy: `Revert the change of ${name}. To move a node, reconfigure it outside a run and update the cluster file.`,
+    }));
+
 function orderNotes(primary: RestartNode, first: readonly NodeId[]): string[] {
   if (first.length === 0) return [];
-  const lowered = listed(loweredOn(primary).map(({ name, now, next }) => `${name} (${now} → ${next})`));
+  const lowered = listed(loweredOn(primary).map(({ name }) => name));
   const replicas = first.filter((id) => id !== primary.id);
   return [
     `primary ${primary.id} is restarted in place, because ${lowered} must be lowered on the primary before the replicas`,

@@ -1,3 +1,4 @@
+import { readFile, writeFile } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { known, type Obstacle } from '../../../../core/index.js';
 import { queryEachNode, queryNode, temporarySettings } from '../../../../lab/scenario/restart.js';
@@ -64,6 +65,7 @@ describe.each(['13.23', '17.5'] as const)('PostgreSQL %s', (version) => {
     await set(['pg-2'], 'shared_buffers', '48MB');
     expect(await inspect()).toMatchObject({
       pending: { 'pg-1': known([]), 'pg-2': known(['shared_buffers']) },
+      notes: [expect.stringMatching(/32MB.*48MB.*pg-2$/)],
       obstacles: [],
     });
     await set(['pg-2'], 'track_commit_timestamp', 'on');
@@ -82,6 +84,27 @@ describe.each(['13.23', '17.5'] as const)('PostgreSQL %s', (version) => {
     expect((await inspect())?.obstacles).toMatchObject(
       ['pg-2', 'pg-3'].map((node) => ({ code: 'PG_SHARED_MEMORY', node })),
     );
+  });
+
+  it.each(['max_conections = 200', 'shared_preload_libraries = a,b', 'work_mem = 4mb'])(
+    'treats the invalid line "%s" as pending, and fails the trial start',
+    async (line) => {
+      const file = String(await queryNode(real.sample, 'pg-2', 'SHOW config_file'));
+      const text = await readFile(file, 'utf8');
+      await writeFile(file, `${text}${line}\n`);
+      try {
+        expect((await inspect())?.pending['pg-2']).toEqual(known([expect.any(String)]));
+        const found = await real.system.rehearse?.(real.cluster, { nodes: ['pg-2'], versions: [] }, real.ctx);
+        expect(resolvable(found)).toContainEqual(['PG_WOULD_NOT_START', false]);
+      } finally {
+        await writeFile(file, text);
+      }
+    },
+  );
+
+  it('PG_PENDING_LOCATION: a restart would change the port', async () => {
+    await set(['pg-2'], 'port', '5433');
+    expect(await inspect()).toMatchObject({ obstacles: [{ code: 'PG_PENDING_LOCATION', node: 'pg-2' }] });
   });
 
   it('postpones a lowered limit on a delayed replica', async () => {
