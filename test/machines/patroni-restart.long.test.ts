@@ -42,8 +42,8 @@ async function expectCompleted(
   { state }: ScenarioResult,
 ): Promise<void> {
   const report = await sample.clients.finish();
-  console.log(runLog(state), describeClientReport(report));
-  expect(outcomeOf(state)).toBe('completed');
+  console.log(describeClientReport(report));
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
   expect([report.lost, report.errors]).toEqual([0, {}]);
   expect(await sqlOnAll(temporarySettings)).toEqual(['', '', '']);
   for (const { id } of sample.cluster.nodes)
@@ -64,6 +64,7 @@ it('lowers one limit and raises another under Patroni without a failover', async
       },
     },
   );
+  expect(state.plan?.notes).toContainEqual(expect.stringMatching(/^max_connections .*100.*90/));
   expect(state.plan?.nodes[0]?.pendingSettings).toBe(Object.keys(parameters).join(', '));
   expect(state.steps.map(({ id }) => id).slice(1, -1)).toEqual([
     'restart-first/n2',

@@ -5,7 +5,7 @@ import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import type { PatroniClient } from './client.js';
 import type { PatroniFacts } from './facts.js';
-import { triggerHaLoop } from './dynamic-config.js';
+import { checkTimeoutMs, triggerHaLoop } from './dynamic-config.js';
 import { isPaused } from './status.js';
 import { parseStopCallback } from './stop-callback.js';
 import { requirePatronictl } from './patronictl.js';
@@ -38,7 +38,7 @@ export async function checkAccess(
   );
   // Triggering the HA loop is an authenticated write request that changes nothing.
   const apiChecks = reachable.map(({ id }) =>
-    catchObstacle(id, () => triggerHaLoop(deps.client, cluster, id)),
+    catchObstacle(id, () => triggerHaLoop(deps.client, cluster, id, checkTimeoutMs)),
   );
   const callbacks: { readonly node: NodeId; readonly callback: string }[] = [];
   const hostChecks = reachable.map(({ id, scope }) =>

@@ -20,8 +20,15 @@ export const patchConfig = (client: PatroniClient, cluster: ClusterSpec, setting
  * Sends a change that has no effect. Patroni still authenticates it, and runs its HA loop without waiting for
  * `loop_wait`.
  */
-export const triggerHaLoop = (client: PatroniClient, cluster: ClusterSpec, node: NodeId): Promise<void> =>
-  client.send(cluster, node, 'PATCH', '/config', { rollgateWakes: null });
+export const triggerHaLoop = (
+  client: PatroniClient,
+  cluster: ClusterSpec,
+  node: NodeId,
+  timeoutMs?: number,
+): Promise<void> => client.send(cluster, node, 'PATCH', '/config', { rollgateWakes: null }, timeoutMs);
+
+/** The timeout of {@link triggerHaLoop} in a check. It exceeds Patroni's default `retry_timeout` for the DCS. */
+export const checkTimeoutMs = 15_000;
 
 /** Returns the current configuration from the DCS. */
 export const readDynamicConfig = (client: PatroniClient, cluster: ClusterSpec): Promise<DynamicConfig> =>

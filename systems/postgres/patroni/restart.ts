@@ -14,7 +14,7 @@ import { reconnectReplicas } from '../restart/primary.js';
 import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
-import { readDynamicConfig, triggerHaLoop } from './dynamic-config.js';
+import { checkTimeoutMs, readDynamicConfig, triggerHaLoop } from './dynamic-config.js';
 import { loopGraceMs } from './maintenance.js';
 import { ClusterStatus, isSyncStandby } from './status.js';
 
@@ -84,10 +84,12 @@ export function restartsUnderPatroni(
   const lastSeen = new Map<string, string>();
   /** Members write a change to their files only in their next HA loop, up to `loop_wait` after `edit-config`. */
   const loadParameters = async (cluster: ClusterSpec, ctx: EffectContext): Promise<Parameters> => {
-    const parameters = (await readDynamicConfig(client, cluster)).postgresql?.parameters ?? {};
+    const { pause, postgresql } = await readDynamicConfig(client, cluster);
+    const parameters = postgresql?.parameters ?? {};
     const text = JSON.stringify(parameters);
-    if (lastSeen.get(cluster.name) !== text) {
-      await Promise.all(cluster.nodes.map(({ id }) => triggerHaLoop(client, cluster, id)));
+    // In maintenance mode, which another check reports, an HA loop can cost a node the leader lock.
+    if (pause !== true && lastSeen.get(cluster.name) !== text) {
+      await Promise.all(cluster.nodes.map(({ id }) => triggerHaLoop(client, cluster, id, checkTimeoutMs)));
       await sleep(loopGraceMs, ctx.signal);
       lastSeen.set(cluster.name, text);
     }
