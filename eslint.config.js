@@ -68,6 +68,7 @@ const layers = {
     'hosts/artifact-digest.ts',
     'hosts/installed/access.ts',
     'hosts/installed/major/commands.ts',
+    'hosts/installed/tasks/commands.ts',
     'worker/index.ts',
     'embedded',
     'discovery/setup/index.ts',

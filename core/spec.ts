@@ -3,7 +3,7 @@ import { hookFields } from './hooks/spec.js';
 import { policyFields } from './policy/spec.js';
 import { absoluteTime, dayNames, timePatterns } from './schedule/syntax.js';
 import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
-import { taskFields } from './kinds/maintenance/task-spec.js';
+import { taskFields } from './kinds/maintenance/spec.js';
 
 /**
  * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an

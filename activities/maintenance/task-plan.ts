@@ -18,7 +18,7 @@ import {
   mayInterrupt,
   relatedServices,
 } from '../../core/kinds/maintenance/shared-host.js';
-import type { TaskSpec } from '../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../core/kinds/maintenance/spec.js';
 import type { HostFacts } from '../../core/ports/node/tasks.js';
 import type { TaskTarget } from '../../core/run/task-activities.js';
 import type { ActivityDependencies } from '../effect.js';

@@ -1,5 +1,4 @@
 import { type Plan, RollgateError } from '../../core/index.js';
-import { kindOfSpec } from '../../core/kinds/registry.js';
 import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/draft.js';
@@ -175,7 +174,7 @@ const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsigne
 function trainRemedy(remedy: string, run: TrainRunSpec): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
   const setting = (name: string): string =>
-    `\`${kindOfSpec(run).document}: { accept: [${name}] }\` in the ReleaseTrain spec`;
+    `\`${'maintenance' in run ? 'maintenance' : 'upgrade'}: { accept: [${name}] }\` in the ReleaseTrain spec`;
   // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that
   // sentence first, and then any other mention of the flag.
   const adapted =

@@ -1,4 +1,4 @@
-import type { TaskSpec } from '../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../core/kinds/maintenance/spec.js';
 
 /** Returns the command line of a task. The variable is an argument, because sudo resets the environment. */
 export const taskCommand = ({ command = [] }: TaskSpec, node: string): string[] => [

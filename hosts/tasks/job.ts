@@ -1,5 +1,5 @@
 import type { Obstacle } from '../../core/index.js';
-import type { TaskSpec } from '../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../core/kinds/maintenance/spec.js';
 import type { JobState } from '../../core/ports/node/tasks.js';
 import { quoted } from '../../shell/invocation.js';
 import { loadScript } from '../../shell/load-script.js';

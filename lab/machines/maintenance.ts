@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import type { ClusterSpec } from '../../core/index.js';
-import { taskFields } from '../../core/kinds/maintenance/task-spec.js';
+import { taskFields } from '../../core/kinds/maintenance/spec.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { taskSudoers } from '../../hosts/installed/tasks/commands.js';
 import { onMachine } from './machine.js';

@@ -1,5 +1,5 @@
 import { counted, formatMs, listed } from '../../core/format.js';
-import type { TaskSpec } from '../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../core/kinds/maintenance/spec.js';
 import type { JobPart } from '../../core/ports/node/tasks.js';
 import type { MaintenanceRunState } from '../../core/run/state.js';
 import type { TaskProgress, TaskReadingActivities, TaskTarget } from '../../core/run/task-activities.js';

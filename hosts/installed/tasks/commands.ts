@@ -1,5 +1,5 @@
 import type { ClusterSpec } from '../../../core/index.js';
-import type { TaskSpec } from '../../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../../core/kinds/maintenance/spec.js';
 import { taskCommand } from '../../tasks/command.js';
 import { repairCommand, rootRules } from '../access.js';
 import type { RootCommand } from '../root-command.js';

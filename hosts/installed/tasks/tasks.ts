@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
-import type { TaskSpec } from '../../../core/kinds/maintenance/task-spec.js';
+import type { TaskSpec } from '../../../core/kinds/maintenance/spec.js';
 import type { HostFacts, NodeTasks } from '../../../core/ports/node/tasks.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { taggedValues } from '../../../shell/output.js';

@@ -9,7 +9,7 @@ import {
 import type { RestartFacet } from '../../../core/ports/restart.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { inspectRestarts } from '../restart/inspect.js';
-import type { RestartNode } from '../restart/limits.js';
+import type { RestartNode } from '../server/limits.js';
 import { reconnectReplicas } from '../restart/primary.js';
 import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';

@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeId } from '../../../core/index.js';
 import { readSettings, type Setting } from '../server/effective-settings.js';
 import type { Sessions } from '../server/sessions.js';
 import { queryAllNodes } from '../upgrade/preflight/query-nodes.js';
-import type { RestartNode } from './limits.js';
+import type { RestartNode } from '../server/limits.js';
 
 function describeChange({ limits }: RestartNode, name: string, setting: Setting | undefined): string {
   const limit = limits.find((l) => l.name === name);

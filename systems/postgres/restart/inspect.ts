@@ -13,7 +13,7 @@ import type { PendingRestarts } from '../../../core/ports/restart.js';
 import type { Sessions } from '../server/sessions.js';
 import { divergingSettingObstacles } from '../upgrade/promotion/settings.js';
 import { changeNotes } from './changes.js';
-import { loweredOn, nodesToRestartFirst, prematureLimits, type RestartNode } from './limits.js';
+import { loweredOn, nodesToRestartFirst, prematureLimits, type RestartNode } from '../server/limits.js';
 import { memoryObstacles } from './memory.js';
 import { readRestartNode } from './read-node.js';
 

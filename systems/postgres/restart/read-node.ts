@@ -2,7 +2,7 @@ import type { ClusterSpec, NodeId } from '../../../core/index.js';
 import { queryRow } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { pendingSettingsSql } from '../upgrade/preflight/pending-restart.js';
-import { limitsSql, type RestartNode } from './limits.js';
+import { limitsSql, type RestartNode } from '../server/limits.js';
 
 /** Patroni passes some settings on the command line, and writes their next values to the main configuration file. */
 const pendingOptionsSql = `

@@ -14,7 +14,7 @@ import { filterNodes, ifReachable, isPrimaryServer, locatePrimary, serverOf } fr
 import { queryRow } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { limitSlots, maxMegabytes, removeSlotLimit } from '../server/slot-limit.js';
-import { loweredOn, prematureLimits, type RestartNode } from './limits.js';
+import { loweredOn, prematureLimits, type RestartNode } from '../server/limits.js';
 import { readRestartNode } from './read-node.js';
 
 /*

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { SpecialReplica, NodeSpec, Observed, Position } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
-import { type Limit, limitsSql } from '../restart/limits.js';
+import { type Limit, limitsSql } from '../server/limits.js';
 import { bookkeeping, senders } from '../server/objects.js';
 import { timelineSql } from '../server/primary.js';
 import { pidFileSql } from '../server/same-server.js';

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { EffectContext } from '../../../core/index.js';
-import { taskFields, type TaskSpec } from '../../../core/kinds/maintenance/task-spec.js';
+import { taskFields, type TaskSpec } from '../../../core/kinds/maintenance/spec.js';
 import type { JobState, NodeTasks } from '../../../core/ports/node/tasks.js';
 import { poll } from '../../../util/poll.js';
 
