@@ -1,9 +1,9 @@
 import type { GrowthPreflight } from '../ports/growth.js';
-import type { SeedProgress } from '../kinds/cluster-growth/seed.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { SpecialReplica, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';
+import type { SeedProgress } from '../ports/seed.js';
 
 /*
  * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and

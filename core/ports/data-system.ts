@@ -30,6 +30,7 @@ import type { StorageFacet } from './storage.js';
 import type { ConsumersFacet } from './consumers.js';
 import type { DcsFacet } from './dcs.js';
 import type { RestartFacet } from './restart.js';
+import type { NodeChange } from './node-change.js';
 
 /**
  * The interface through which rollgate observes and controls a database or service. Related methods are
@@ -276,17 +277,6 @@ export type Switchover = FencedSwitchover | TransferSwitchover;
 /** A failed preflight check. It has an `ErrorCode`, because it can also fail a step. */
 export interface PreflightObstacle extends Obstacle {
   readonly code: ErrorCode;
-}
-
-/** A change made to a node. It becomes an event in the run's timeline. */
-export interface NodeChange {
-  readonly node: NodeId;
-  /** Completes a sentence that starts with the node's name, unless `isSentence` is set. */
-  readonly text: string;
-  /** Whether `text` is a complete event text, such as "Promoted pg-2 to primary". */
-  readonly isSentence?: true;
-  /** When the change completed, in ISO 8601 format. Defaults to the time at which the call returned. */
-  readonly at?: string;
 }
 
 /** The timeout and polling interval for an operation on a node's process. */
@@ -642,7 +632,7 @@ export interface FormationFacet {
   discard(cluster: ClusterSpec, seed: NodeId, ctx: EffectContext): Promise<void>;
 }
 
-export type { OverrideRequest };
+export type { NodeChange, OverrideRequest };
 
 export interface SystemDependencies {
   readonly host: HostLookup;

@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../spec.js';
 import type { NodeId } from '../view.js';
 import type { EffectContext } from './context.js';
-import type { NodeChange } from './data-system.js';
+import type { NodeChange } from './node-change.js';
 
 /**
  * Preserves what a stopped node needs to rejoin, such as WAL. A system that implements this interface must set

@@ -1,6 +1,7 @@
 import type { ClusterSpec } from '../spec.js';
 import type { NodeId, Obstacle } from '../view.js';
 import type { EffectContext } from './context.js';
+import type { ModeRecord } from './node/data.js';
 
 type Operation<T> = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) => Promise<T>;
 
@@ -21,3 +22,6 @@ export interface SeedFacet {
   /** Deletes the copy. Returns false, and changes nothing, if `swap` can no longer be reverted. */
   readonly discard: Operation<boolean>;
 }
+
+/** The part of the seed's mode file that a run keeps in its state. */
+export type SeedProgress = Pick<ModeRecord, 'mode' | 'checkpoint' | 'kept' | 'expansion' | 'wasRunning'>;

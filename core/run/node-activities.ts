@@ -1,4 +1,4 @@
-import type { SeedCheckpoint, SeedProgress } from '../kinds/cluster-growth/seed.js';
+import type { SeedCheckpoint } from '../kinds/cluster-growth/seed.js';
 import type { StorageViews } from '../kinds/storage-change/run.js';
 import type { Plan } from '../plan/plan.js';
 import type { Joining, GrowthRequest } from '../ports/growth.js';
@@ -6,6 +6,7 @@ import type { ChangingNode, StorageComparison, WhichStorage } from '../ports/sto
 import type { ClusterGrowthSpec, ClusterSpec, MaintenanceSpec, StorageChangeSpec } from '../spec.js';
 import type { NodeId, Position } from '../view.js';
 import type { PendingRestarts } from '../ports/restart.js';
+import type { SeedProgress } from '../ports/seed.js';
 
 /*
  * The signatures of the Temporal activities for growth, storage changes and maintenance. The names are stored in workflow histories

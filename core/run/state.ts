@@ -1,5 +1,4 @@
 import type { GroupMembership } from '../kinds/cluster-growth/membership.js';
-import type { SeedProgress } from '../kinds/cluster-growth/seed.js';
 import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
 import type { FormationState } from '../kinds/cluster-formation/state.js';
@@ -31,6 +30,7 @@ import type { DataProgress } from './progress.js';
 import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
 import type { NodeWork } from '../kinds/maintenance/next-step.js';
 import type { TaskProgress } from './task-activities.js';
+import type { SeedProgress } from '../ports/seed.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow

@@ -1,10 +1,5 @@
 import { CancellationScope } from '@temporalio/workflow';
-import {
-  type SeedCheckpoint,
-  seedGates,
-  seedOrder,
-  type SeedProgress,
-} from '../../core/kinds/cluster-growth/seed.js';
+import { type SeedCheckpoint, seedGates, seedOrder } from '../../core/kinds/cluster-growth/seed.js';
 import type { NotAfter } from '../../core/run/activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
@@ -16,6 +11,7 @@ import { checkInterrupt } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { startChange } from '../engine/windows.js';
 import { type GrowthRun, isStepPending, resumeCommand } from './growth-run.js';
+import type { SeedProgress } from '../../core/ports/seed.js';
 
 /*
  * Converts the standalone server `spec.seed` into the first member, before the ordinary growth starts. If the run

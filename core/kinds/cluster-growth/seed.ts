@@ -3,6 +3,7 @@ import type { Gate } from '../../gates/gate.js';
 import type { Draft } from '../../plan/steps.js';
 import type { DataMode, ModeRecord } from '../../ports/node/data.js';
 import type { GroupId, NodeId } from '../../view.js';
+import type { SeedProgress } from '../../ports/seed.js';
 
 /*
  * A growth can start by converting a standalone server into the first member of a cluster (the seed). The modes,
@@ -22,9 +23,6 @@ export const seedCheckpoints = {
 export type SeedCheckpoint = keyof typeof seedCheckpoints;
 
 export const seedOrder = Object.keys(seedCheckpoints) as SeedCheckpoint[];
-
-/** The part of the seed's mode file that a run keeps in its state. */
-export type SeedProgress = Pick<ModeRecord, 'mode' | 'checkpoint' | 'kept' | 'expansion' | 'wasRunning'>;
 
 export function seedProgressOf(record: ModeRecord | undefined): SeedProgress {
   const { mode = 'standalone', checkpoint = '', kept, expansion, wasRunning } = record ?? {};

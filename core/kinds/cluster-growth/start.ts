@@ -1,6 +1,7 @@
 import type { Draft } from '../../plan/steps.js';
 import type { NodeId, Obstacle } from '../../view.js';
-import { type SeedProgress, seedSteps } from './seed.js';
+import { seedSteps } from './seed.js';
+import type { SeedProgress } from '../../ports/seed.js';
 
 /** The work that a growth must do before the cluster can be expected to accept writes. */
 export interface GrowthStart {

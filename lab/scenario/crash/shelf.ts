@@ -46,6 +46,14 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
     version: '2.0.0',
     level: '1',
   },
+  'own-election': {
+    title: 'a custom service without leadership transfer is upgraded',
+    activities: ['stopLeader', 'awaitLeader'],
+    scenario: { sample: { lacks: ['leadership-transfer'] } },
+    outcome: 'completed',
+    version: '2.0.0',
+    level: '1',
+  },
   'own-shards': {
     title: 'two shards of a custom service are upgraded in sequence',
     activities: upgradeActivities,

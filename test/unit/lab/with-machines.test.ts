@@ -12,9 +12,10 @@ const working = {
   'mkdeb-patroni.sh': 'touch "$1/patroni_1.deb"',
   'lab.sh': '[ "$1" != built ]',
 };
-const silent = 'unshare apt-get systemd-nspawn mmdebstrap nft psql dpkg-scanpackages pip3 ssh mkdeb.sh'.split(
-  ' ',
-);
+const silent =
+  'unshare apt-get systemd-nspawn mmdebstrap nft psql dpkg-scanpackages pip3 ssh mkdeb.sh mkdeb-redis.sh'.split(
+    ' ',
+  );
 
 /** A host on which everything that with-machines.sh calls is a stub. */
 function hostWith(stubs: Record<string, string>) {
