@@ -34,7 +34,7 @@ export function trainProblems({ train, clusters }: TrainSpecs): FleetProblem[] {
 
 function* operationProblems({ train, clusters }: TrainSpecs): Iterable<FleetProblem> {
   const { to, upgrade, maintenance } = train;
-  if ((to === undefined) === (maintenance === undefined))
+  if ((to === '') === (maintenance === undefined))
     yield {
       path: ['to'],
       message: 'a release train requires exactly one of "to" and "maintenance"',

@@ -130,7 +130,7 @@ const inputs = {
     spec: object({
       ...sharedFields,
       name: text,
-      to: optional(text),
+      to: text,
       maintenance: optional(object(runFields)),
       waves: list(
         object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }),

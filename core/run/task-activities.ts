@@ -44,11 +44,9 @@ export interface TaskChangingActivities {
   /** Stops the node and its supervisor, checks the DCS quorum, and moves the DCS leader. Returns events. */
   vacateHost(input: TaskTarget): Promise<readonly string[]>;
   /** Starts the job unless it exists, waits for it, and returns the changed packages. */
-  runTaskJob(
-    input: TaskTarget & { job: string; part: JobPart; failedJobs: readonly string[] },
-  ): Promise<{
+  runTaskJob(input: TaskTarget & { job: string; part: JobPart; failedJobs: readonly string[] }): Promise<{
     readonly changes: readonly string[];
-    readonly keptBack: readonly string[];
+    readonly keptBack?: readonly string[];
     readonly log: string;
   }>;
   /** Reboots the host if it still has `bootId`, and returns the new boot ID. */

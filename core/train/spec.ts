@@ -82,7 +82,8 @@ const RunSettings = RollingUpgradeSpec.omit({
  */
 export const ReleaseTrainSpec = z.strictObject({
   name: Name,
-  to: VersionText.optional().describe(
+  // The released type is `string`, so a maintenance train has an empty version.
+  to: VersionText.default('').describe(
     'The target version for all clusters, such as "17.10". Required unless `maintenance` is set.',
   ),
   maintenance: MaintenanceSpec.omit({ name: true, cluster: true, nodes: true, windows: true, freezes: true })

@@ -111,7 +111,11 @@ async function runJob(run: TaskRun, node: NodeId, part: JobPart): Promise<void> 
   }
   const input = { ...targetOf(run, node, 'stop'), job: progress.job, part, failedJobs: progress.failedJobs };
   try {
-    const { changes, keptBack, log } = await interruptible(run, () =>
+    const {
+      changes,
+      keptBack = [],
+      log,
+    } = await interruptible(run, () =>
       actLong('runTaskJob', `Run the ${part} on the host of ${node}`, input),
     );
     progress.job = undefined;
