@@ -49,6 +49,7 @@ export function simulatedDeps(world: World, { judge, train, packs }: Actor, acti
       const plan = {
         kind,
         nodes: [{ from: `17.${cluster.minor}`, to }],
+        steps: [],
         refusals: kind === 'refused' ? [{ code: 'NO_QUORUM', message: 'a node is gone' }] : [],
         windows: cluster.isRisky ? [{ name: 'asynchronous-replication' }] : [],
       };
