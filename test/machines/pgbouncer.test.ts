@@ -146,7 +146,8 @@ describe('PgBouncer database entries in an included file', () => {
     await client.connect();
     await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
     const first = client.query('SELECT pg_backend_pid()');
-    await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx);
+    // After a change of roles, moving the readers also closes idle connections, which would hide a late reload.
+    await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx, { keepsRoles: true });
     expect((await client.query('SELECT pg_backend_pid()')).rows).toEqual((await first).rows);
     await client.end();
     const settings = "psql -XAt -h /run/pgbouncer-1 -p 6432 -U postgres pgbouncer -c 'SHOW CONFIG'";
