@@ -6,10 +6,8 @@ import type { AdapterDependencies } from './adapter.js';
 import { requestChange } from './request-change.js';
 import type { Observe } from './observe.js';
 
-/**
- * A call with a shorter timeout may fail only for lack of time, so its error does not replace an earlier one.
- */
-const minUsefulTimeoutMs = 2000;
+/** A call that ends this close to the deadline may have run out of time, so its error does not replace an earlier one. */
+const deadlineMarginMs = 2000;
 
 /**
  * Implements the switchover of a custom service. Each poll observes the group and, while `from` is still the
@@ -39,7 +37,8 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
         if (isSuperseded(error)) throw error;
         lastCallFailed = true;
         pendingReason = `${from} is still the primary`;
-        if (lastError === undefined || timeoutMs >= minUsefulTimeoutMs) lastError = messageOf(error);
+        if (lastError === undefined || deadline - performance.now() > deadlineMarginMs)
+          lastError = messageOf(error);
       }
     };
     const advance = async (): Promise<Promotion | undefined> => {

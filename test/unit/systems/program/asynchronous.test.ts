@@ -233,8 +233,7 @@ describe('R-OWN-1: a switchover without consensus', () => {
   });
 
   it("reports the adapter's error instead of the last call's timeout", async () => {
-    const changes =
-      'if [ "$ROLLGATE_WITHIN_MS" -gt 2000 ]; then echo NOPERM failover >&2; exit 1; fi; sleep 9';
+    const changes = '[ -e called ] || { touch called; echo NOPERM failover >&2; exit 1; }; sleep 9';
     const nodes = given({ a1: primary(1), a2: replica('a1', 1), a3: replica('a1', 1) }, { changes });
     await expect(move(nodes, 5000)).rejects.toThrow('NOPERM failover');
   });
