@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
 import { appendFileSync, existsSync, fsyncSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type {
@@ -8,6 +9,7 @@ import type {
   WorkerInterceptors,
 } from '@temporalio/worker';
 import type { Context } from '@temporalio/activity';
+import { scriptChannel, type ScriptRun } from '../shell/scripts.js';
 
 /* Fault injection for the workers of tests and demos. See `faultInterceptors`. */
 
@@ -31,6 +33,8 @@ export interface PlannedFault {
    * runs.
    */
   readonly step?: string;
+  /** For `during`, fires when a host script has finished whose text or arguments contain this string. */
+  readonly afterScript?: string;
 }
 
 export interface FiredFault extends PlannedFault {
@@ -87,10 +91,12 @@ function createInterceptor(directory: string, context: Context): ActivityInbound
       const frozen = pending.find((f) => f.at === 'frozen');
       if (frozen?.step !== undefined) beforeStep(context, frozen, () => freeze(directory, frozen));
       else if (frozen) setTimeout(() => freeze(directory, frozen), frozenAfterMs);
-      const timer = during?.step === undefined && during && setTimeout(() => die(directory, during), 30);
+      if (during?.afterScript !== undefined) afterScript(during.afterScript, () => die(directory, during));
+      const untimed = (during?.step ?? during?.afterScript) === undefined ? during : undefined;
+      const timer = untimed && setTimeout(() => die(directory, untimed), 30);
       const result: unknown = await next(input);
-      if (timer) clearTimeout(timer);
-      if (during && during.step === undefined) die(directory, during);
+      clearTimeout(timer);
+      if (untimed) die(directory, untimed);
       const after = pending.find((f) => f.at === 'after');
       if (after) die(directory, after);
       const reply = pending.find((f) => f.at === 'reply');
@@ -114,6 +120,13 @@ function beforeStep(context: Context, { step }: PlannedFault, inject: () => void
     heartbeat(details);
   };
   Object.defineProperty(context, 'heartbeat', { value: watched });
+}
+
+function afterScript(text: string, inject: () => void): void {
+  subscribe(`tracing:${scriptChannel}:asyncStart`, (message) => {
+    const { script, args } = message as ScriptRun;
+    if ([script, ...args].some((part) => part.includes(text))) inject();
+  });
 }
 
 /** Returns the planned faults that match this call and have not fired yet. */

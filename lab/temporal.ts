@@ -32,6 +32,8 @@ interface TemporalOptions {
   readonly namespaces?: readonly string[];
   /** The server's dynamic configuration, with JSON-encoded values. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** Keeps the server's default limit on polling its task queue. Defaults to false. */
+  readonly untuned?: boolean;
   /** Keeps the server running after this process exits, unless `stop()` is called. Defaults to false. */
   readonly outlive?: boolean;
 }
@@ -85,10 +87,9 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
       ...(options.metricsPort === undefined ? [] : ['--metrics-port', String(options.metricsPort)]),
       ...(options.namespaces ?? []).flatMap((name) => ['--namespace', name]),
       ...(options.dbFile === undefined ? [] : ['--db-filename', options.dbFile]),
-      ...Object.entries({ ...unthrottled, ...options.settings }).flatMap(([name, value]) => [
-        '--dynamic-config-value',
-        `${name}=${value}`,
-      ]),
+      ...Object.entries({ ...(!options.untuned && unthrottled), ...options.settings }).flatMap(
+        ([name, value]) => ['--dynamic-config-value', `${name}=${value}`],
+      ),
     ],
     { log, outlive: options.outlive ?? false },
   );

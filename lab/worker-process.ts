@@ -25,6 +25,7 @@ export function superviseWorker(options: {
   readonly log: string;
   readonly build?: string;
   readonly firstBuild?: string;
+  readonly restartDelayMs?: number;
   readonly onDeath?: (signal: string) => void;
   readonly onStart?: (pid: number) => void;
 }): WorkerProcess {
@@ -53,7 +54,7 @@ export function superviseWorker(options: {
         () => {
           if (!stopping) child = start();
         },
-        signal === 'SIGKILL' ? 0 : 1000,
+        options.restartDelayMs ?? (signal === 'SIGKILL' ? 0 : 1000),
       );
     });
     return started;

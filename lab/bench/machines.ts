@@ -1,16 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { EffectContext, RunState } from '../../core/index.js';
+import type { RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import { buildInvocation } from '../../shell/invocation.js';
 import { openShell } from '../../shell/shell.js';
-import { createHosts } from '../../registry/hosts.js';
-import { createSystems } from '../../registry/systems.js';
-import { createProbeRunner } from '../../probe/runner.js';
-import { createSecretResolver } from '../../registry/secrets.js';
-import { inCheckout } from '../checkout.js';
 import { machineName, sshConfig } from '../machines/machine.js';
 import {
   createMachineCluster,
@@ -19,35 +11,27 @@ import {
   type MachineCluster,
   unit,
 } from '../machines/postgres-cluster.js';
+import { sampleContext as ctx } from '../postgres/sample-cluster.js';
 import { runOn } from '../scenario/run.js';
-import { median } from './figures.js';
+import { type Figures, figuresOf, formatComparison, measureScript, probeSettings } from './baseline.js';
 import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
-const intervalMs = 20;
-const ctx: EffectContext = {
-  signal: new AbortController().signal,
-  heartbeat: () => undefined,
-  runId: 'bench',
-};
 
 /**
  * Compares the write gap of a rollgate switchover with that of a hand-written script. Both use SSH and
  * systemd on the test machines, and they alternate under the same write load.
  */
 export async function benchMachines(): Promise<void> {
-  const gaps = { script: [] as number[], rollgate: [] as number[] };
+  const results = { script: new Array<Figures>(), rollgate: new Array<Figures>() };
   await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) {
-      gaps.script.push(await measureScript());
-      gaps.rollgate.push((await upgradeOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
-      console.error(`round ${round}: ${JSON.stringify(gaps)}`);
+      results.script.push(await measureScript(createMachineCluster, scriptedSwitchover));
+      results.rollgate.push(figuresOf(await upgradeOnMachines()));
+      console.error(`round ${round}: ${JSON.stringify([results.script.at(-1), results.rollgate.at(-1)])}`);
     }
   });
-  const [script, rollgate] = [median(gaps.script), median(gaps.rollgate)];
-  console.log(
-    `write gap of a switchover over ssh and systemd, median of ${rounds}   script ${script} ms   rollgate ${rollgate} ms   ratio ${(rollgate / script).toFixed(2)}`,
-  );
+  console.log(`Write gap of a switchover with SSH and systemd\n${formatComparison('gapMs', results)}`);
 }
 
 export function upgradeOnMachines(): Promise<RunState> {
@@ -62,35 +46,12 @@ export function upgradeOnMachines(): Promise<RunState> {
             cluster: cluster.name,
             to: '17.10',
             soak: '0ms',
-            probe: { writers: 8, interval: `${intervalMs}ms` },
+            probe: probeSettings,
           }),
         }),
     },
     withoutFaults,
   ).then(requireCompleted);
-}
-
-/** Runs the scripted switchover on a new cluster and returns its write gap in milliseconds. */
-async function measureScript(): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
-  const sample = await createMachineCluster({ name: 'bench', directory });
-  try {
-    const systems = createSystems({ host: createHosts(), secrets: createSecretResolver() });
-    const entry = inCheckout('dist/probe/main.js');
-    const probe = createProbeRunner({ system: systems, directory, entry });
-    await systems('postgres').scratch.create(sample.cluster, ctx);
-    await probe.start(sample.cluster, 'bench', { writers: 8, interval: intervalMs, timeout: 5000 }, ctx);
-    await delay(1000);
-    await scriptedSwitchover(sample);
-    await delay(1000);
-    await probe.stop('bench', ctx);
-    const { writeGaps, lost } = await probe.ledger(sample.cluster, 'bench', ctx);
-    if (lost !== 0) throw new Error('the script lost writes');
-    return writeGaps[0]?.ms ?? Number.NaN;
-  } finally {
-    await sample.destroy();
-    rmSync(directory, { recursive: true });
-  }
 }
 
 /**

@@ -2,12 +2,14 @@ import { loadavg } from 'node:os';
 import { RollgateError } from '../../core/index.js';
 import { runWithMachines } from '../machines/machine.js';
 import { benchActions } from './actions/bench.js';
+import { benchEtcd } from './etcd.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
 import { benchManyTables } from './migration/tables.js';
 import { benchNodes } from './nodes.js';
-import { benchPatroni, upgradeUnderPatroni } from './patroni.js';
+import { benchPatroni, switchOverUnderPatroni } from './patroni/bench.js';
+import { benchRepeatedUpgrades } from './patroni/repeated.js';
 import { benchPlan } from './plan.js';
 import { benchTrace } from './trace/trace.js';
 import { benchKilled, benchRelease, benchUpgrade, localRoll } from './upgrade.js';
@@ -24,11 +26,14 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,
+  etcd: benchEtcd,
   machines: benchMachines,
   patroni: benchPatroni,
+  'repeat patroni': benchRepeatedUpgrades,
   trace: benchTrace('A switchover on one machine', localRoll),
   'trace machines': benchTrace('A switchover over ssh and systemd', upgradeOnMachines),
-  'trace patroni': benchTrace('A switchover under Patroni', upgradeUnderPatroni),
+  'trace patroni': benchTrace('A switchover under Patroni', switchOverUnderPatroni),
+  'trace distant patroni': benchTrace('A switchover 50 ms from the hosts', () => switchOverUnderPatroni(50)),
 };
 
 const words = process.argv.slice(2);

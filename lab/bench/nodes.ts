@@ -1,67 +1,60 @@
-import { makePlan } from '../../activities/make-plan.js';
-import { settlePrimary } from '../../activities/settle-primary.js';
-import { wireDependencies } from '../../worker/wiring.js';
-import { createSampleCluster } from '../postgres/cluster.js';
-import { type SampleCluster, sampleContext } from '../postgres/sample-cluster.js';
-import { sampleUpgrade } from '../scenario/run.js';
-import { median } from './figures.js';
-import { describeLoad, type CpuSample, measureCpu } from './cpu-usage.js';
+import { readFileSync } from 'node:fs';
+import { runScenario } from '../scenario/run.js';
+import { figuresOf } from './baseline.js';
+import { formatDurations, median } from './figures.js';
+import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 
-const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
+const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
+const sizes = [3, 30];
 
-/**
- * Compares 3 and 30 nodes on two operations: planning, and the observation that starts each iteration
- * (`turn`) of a run. Temporal and the CLI are excluded because their cost does not depend on the node count.
- */
+/** Compares the worker's CPU time for each upgraded node in a small and a large PostgreSQL cluster. Requires Linux. */
 export async function benchNodes(): Promise<void> {
-  const samples: SampleCluster[] = [];
-  try {
-    for (const nodes of [3, 30]) samples.push(await createSampleCluster({ nodes, name: `of-${nodes}` }));
-    const timings = samples.map((sample) => ({
-      work: createOperations(sample),
-      plan: [] as CpuSample[],
-      turn: [] as CpuSample[],
-    }));
-    // Round 0 is a warm-up.
-    for (let round = 0; round <= rounds; round++) {
-      for (const timing of timings) {
-        for (const operation of ['plan', 'turn'] as const) {
-          const spent = await measureCpu(() => timing.work[operation]());
-          if (round > 0) timing[operation].push(spent);
-        }
+  const results = sizes.map((nodes) => ({ nodes, cpuMs: new Array<number>(), tookMs: new Array<number>() }));
+  await withTemporal(async () => {
+    for (let round = 1; round <= rounds; round++) {
+      for (const result of results) {
+        const { cpuMs, tookMs } = await measureUpgrade(result.nodes);
+        result.cpuMs.push(cpuMs / result.nodes);
+        result.tookMs.push(tookMs / result.nodes);
       }
+      console.error(`round ${round}: ${JSON.stringify(results)}`);
     }
-    for (const operation of ['plan', 'turn'] as const) {
-      const [few = 0, many = 0] = timings.map((timing) =>
-        Math.round(median(timing[operation].map((s) => s.ms))),
-      );
-      const load = describeLoad(timings.at(-1)?.[operation] ?? [], 'in the worker');
-      console.log(
-        `${operation}, median of ${rounds}   3 nodes ${few} ms   30 nodes ${many} ms   ratio ${(many / few).toFixed(1)}   with 30: ${load}`,
-      );
-    }
-  } finally {
-    for (const sample of samples) await sample.destroy();
+  });
+  for (const { nodes, cpuMs, tookMs } of results) {
+    console.log(`${nodes} nodes, for each node
+  worker CPU time   ${formatDurations(cpuMs)}
+  elapsed time      ${formatDurations(tookMs)}`);
   }
+  const [small = 0, large = 0] = results.map(({ cpuMs }) => median(cpuMs));
+  console.log(`ratio of CPU times   ${(large / small).toFixed(2)}`);
 }
 
-function createOperations({ cluster, directory }: SampleCluster) {
-  const deps = wireDependencies({ artifacts: directory, temporal: 'bench' });
-  const target = { cluster, runId: sampleContext.runId };
-  return {
-    async plan(): Promise<void> {
-      const { refusals } = await makePlan(
-        deps,
-        { ...target, upgrade: sampleUpgrade(cluster) },
-        sampleContext,
-      );
-      if (refusals[0]) throw new Error(`the plan is refused: ${refusals[0].message}`);
+/** Measures from the end of planning, because the worker's startup would otherwise count against the small cluster. */
+async function measureUpgrade(nodes: number): Promise<{ cpuMs: number; tookMs: number }> {
+  let cpuMs = 0;
+  const result = await runScenario({
+    ...withoutFaults,
+    sample: { nodes },
+    upgrade: { soak: '0ms' },
+    async during({ until, worker }) {
+      await until('the plan is made', (state) => state.plan !== undefined);
+      cpuMs -= readCpuMs(worker.pids.at(-1));
     },
-    async turn(): Promise<void> {
-      const limits = { stopMs: 60_000, startMs: 60_000, pollMs: 20 };
-      const group = cluster.nodes[0]?.group ?? '';
-      await settlePrimary(deps, { ...target, ...limits, group }, sampleContext, 60_000);
-      await deps.system(cluster).observe(cluster, sampleContext);
+    after({ worker }) {
+      cpuMs += readCpuMs(worker.pids.at(-1));
+      return Promise.resolve();
     },
-  };
+  });
+  return { cpuMs, tookMs: figuresOf(requireCompleted(result)).tookMs };
+}
+
+/** Returns `utime` plus `stime`, which count hundredths of a second. https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html */
+function readCpuMs(pid: number | undefined): number {
+  const stat = readFileSync(`/proc/${String(pid)}/stat`, 'utf8');
+  const [user = 0, system = 0] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 13)
+    .map(Number);
+  return (user + system) * 10;
 }

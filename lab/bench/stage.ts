@@ -4,10 +4,10 @@ import { startTemporal } from '../temporal.js';
 
 /* Setup and result checks that the benchmarks share. */
 
-/** Runs `body` with a Temporal server, which new workers and clients find through `TEMPORAL_ADDRESS`. */
+/** Runs `body` with an untuned Temporal server, which new workers and clients find through `TEMPORAL_ADDRESS`. */
 export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
   const previous = process.env['TEMPORAL_ADDRESS'] ?? '';
-  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
+  const temporal = await startTemporal({ untuned: true, onProgress: (line) => console.error(line) });
   process.env['TEMPORAL_ADDRESS'] = temporal.address;
   try {
     const { connection, namespace } = await connectTemporal();

@@ -1,19 +1,13 @@
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
 import { nodeSpec, type RunState } from '../../core/index.js';
 import { createLocalHost } from '../../hosts/local/host.js';
-import { createHosts } from '../../registry/hosts.js';
-import { createSystems } from '../../registry/systems.js';
-import { createProbeRunner } from '../../probe/runner.js';
-import { createSecretResolver } from '../../registry/secrets.js';
 import { inCheckout } from '../checkout.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import { slotOf } from '../postgres/configuration.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../postgres/sample-cluster.js';
 import { runScenario, type Scenario } from '../scenario/run.js';
+import { type Figures, figuresOf, formatComparison, measureScript, probeSettings } from './baseline.js';
 import { median, formatDurations } from './figures.js';
 import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 import { prepareRelease } from '../released.js';
@@ -24,36 +18,18 @@ import { prepareRelease } from '../released.js';
  */
 
 const rounds = Number(process.env.ROLLGATE_BENCH_ROUNDS ?? 5);
-const intervalMs = 20;
-const writers = { writers: 8, interval: `${intervalMs}ms` };
-
-const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
-const killed = async (workers: number): Promise<number> =>
-  figuresOf(await localRoll({ faults: [kill], workers })).gapMs;
 
 export async function benchUpgrade(): Promise<void> {
-  const none = (): number[] => [];
-  const gaps = { script: none(), rollgate: none(), one: none(), two: none() };
-  const rolls = { script: none(), rollgate: none() };
-  for (let round = 1; round <= rounds; round++) {
-    gaps.script.push((await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2'))).gapMs);
-    rolls.script.push((await measured((sample) => plainRoll(sample, '17.10'))).tookMs);
-    await withTemporal(async () => {
-      const rollgate = figuresOf(await localRoll());
-      gaps.rollgate.push(rollgate.gapMs);
-      rolls.rollgate.push(rollgate.tookMs);
-      gaps.one.push(await killed(1));
-      gaps.two.push(await killed(2));
-    });
-    console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
-  }
-  const compare = ({ script, rollgate }: typeof rolls): string =>
-    `script ${median(script)} ms   rollgate ${median(rollgate)} ms   ratio ${(median(rollgate) / median(script)).toFixed(2)}`;
-  console.log(`median of ${rounds}, 8 writers with a pause of ${intervalMs} ms, 3 nodes, synchronous ANY 1
-write gap of a switchover        ${compare(gaps)}
-  the only worker is killed      ${formatDurations(gaps.one)}
-  one of two workers is killed   ${formatDurations(gaps.two)}
-whole roll                       ${compare(rolls)}`);
+  const results = { script: new Array<Figures>(), rollgate: new Array<Figures>() };
+  await withTemporal(async () => {
+    for (let round = 1; round <= rounds; round++) {
+      results.script.push(await measureScript(createSampleCluster, (sample) => plainRoll(sample, '17.10')));
+      results.rollgate.push(figuresOf(await localRoll()));
+      console.error(`round ${round}: ${JSON.stringify([results.script.at(-1), results.rollgate.at(-1)])}`);
+    }
+  });
+  console.log(`Write gap\n${formatComparison('gapMs', results)}`);
+  console.log(`Time to upgrade three nodes\n${formatComparison('tookMs', results)}`);
 }
 
 /** Compares the write gap of a switchover with that of a worker from the previous release. */
@@ -75,59 +51,25 @@ this checkout      ${formatDurations(gaps.current)}
 ratio of medians   ${(median(gaps.current) / median(gaps.released)).toFixed(2)}`);
 }
 
-/** Measures the write gap when one of two workers is killed during the promotion. */
+/** Measures the write gap when a worker is killed between the fence and the promotion. */
 export async function benchKilled(): Promise<void> {
-  const gaps: number[] = [];
+  const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
+  const gaps = { one: new Array<number>(), two: new Array<number>() };
   await withTemporal(async () => {
-    for (let round = 1; round <= rounds; round++) gaps.push(await killed(2));
+    for (let round = 1; round <= rounds; round++) {
+      gaps.one.push(figuresOf(await localRoll({ faults: [kill] })).gapMs);
+      gaps.two.push(figuresOf(await localRoll({ faults: [kill], workers: 2 })).gapMs);
+    }
   });
-  console.log(`write gap when one of two workers is killed   ${formatDurations(gaps)}`);
+  console.log(`Write gap
+  the only worker is killed      ${formatDurations(gaps.one)}
+  one of two workers is killed   ${formatDurations(gaps.two)}`);
 }
 
 export const localRoll = (
   options: Pick<Scenario, 'faults' | 'workers' | 'env' | 'firstBuild'> = withoutFaults,
 ): Promise<RunState> =>
-  runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(requireCompleted);
-
-/** Returns the longest write gap, and the time from the first drain until the last node is upgraded. */
-function figuresOf(state: RunState): { gapMs: number; tookMs: number } {
-  const starts = state.nodes.flatMap((n) => (n.startedAt === undefined ? [] : [Date.parse(n.startedAt)]));
-  const ends = state.nodes.flatMap((n) => (n.endedAt === undefined ? [] : [Date.parse(n.endedAt)]));
-  return {
-    gapMs: state.writes?.writeGaps[0]?.ms ?? Number.NaN,
-    tookMs: Math.max(...ends) - Math.min(...starts),
-  };
-}
-
-/** Runs a script on a new cluster and measures it with rollgate's write probe. */
-async function measured(
-  script: (sample: SampleCluster) => Promise<void>,
-): Promise<{ gapMs: number; tookMs: number }> {
-  const work = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
-  chmodSync(work, 0o755);
-  const sample = await createSampleCluster({ directory: join(work, 'cluster'), name: 'bench' });
-  try {
-    const secrets = createSecretResolver();
-    const systems = createSystems({ host: createHosts(), secrets });
-    const system = systems('postgres');
-    const entry = inCheckout('dist/probe/main.js');
-    const probe = createProbeRunner({ system: systems, directory: join(work, 'artifacts'), entry });
-    const ctx = { ...sampleContext, runId: 'bench' };
-    await system.scratch.create(sample.cluster, ctx);
-    await probe.start(sample.cluster, 'bench', { writers: 8, interval: intervalMs, timeout: 5000 }, ctx);
-    await delay(1000);
-    const startedAt = performance.now();
-    await script(sample);
-    const tookMs = Math.round(performance.now() - startedAt);
-    await delay(1000);
-    await probe.stop('bench', ctx);
-    const ledger = await probe.ledger(sample.cluster, 'bench', ctx);
-    return { gapMs: ledger.writeGaps[0]?.ms ?? 0, tookMs };
-  } finally {
-    await sample.destroy();
-    rmSync(work, { recursive: true, force: true });
-  }
-}
+  runScenario({ ...options, upgrade: { soak: '0ms', probe: probeSettings } }).then(requireCompleted);
 
 /**
  * The baseline is an operator's script without safety checks. It stops and starts processes as rollgate does,

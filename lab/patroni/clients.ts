@@ -25,6 +25,8 @@ export interface LoadOptions {
   readonly readers: number;
   /** The pause between a client's transactions. */
   readonly pauseMs: number;
+  /** Connects to HAProxy instead of PgBouncer. */
+  readonly bypassesPooler?: boolean;
 }
 
 /** A light load for tests that measure errors and waits rather than throughput. */

@@ -30,10 +30,14 @@ interface Entry {
  * Starts the clients and returns a function that stops them and verifies their writes. Like an application,
  * each client keeps its connection, and reconnects and retries after an error.
  */
-async function startLoad({ writers, readers, pauseMs }: LoadOptions): Promise<() => Promise<ClientReport>> {
-  const [primary, replicas]: ClientConfig[] = ['app', 'app_ro'].map((database) => ({
+async function startLoad(options: LoadOptions): Promise<() => Promise<ClientReport>> {
+  const { writers, readers, pauseMs, bypassesPooler } = options;
+  const endpoints = bypassesPooler
+    ? [5000, 5001].map((port) => ({ port, database: 'app' }))
+    : [{ database: 'app' }, { database: 'app_ro' }];
+  const [primary, replicas]: ClientConfig[] = endpoints.map((endpoint) => ({
     ...pooler,
-    database,
+    ...endpoint,
     connectionTimeoutMillis: timeoutMs,
     query_timeout: timeoutMs,
   }));

@@ -61,6 +61,8 @@ export interface ScenarioSteps<S extends Sample = SampleCluster> {
   readonly faults?: readonly PlannedFault[];
   /** The number of workers, 1 or 2. Defaults to 1, but a `frozen` fault always gets a second worker. */
   readonly workers?: number;
+  /** The time until a killed worker is restarted. Defaults to 0. */
+  readonly restartDelayMs?: number;
   /** Environment of the worker. */
   readonly env?: Record<string, string>;
   /** Gives the workers an inventory that contains the cluster. */
@@ -144,6 +146,7 @@ export async function runOn<S extends Sample>(
       superviseWorker({
         log: join(work, log),
         firstBuild: steps.firstBuild,
+        restartDelayMs: steps.restartDelayMs,
         onDeath: (how) => {
           if (how !== 'SIGKILL')
             failure = `the worker ended with ${how}: ${readFileSync(join(work, log), 'utf8').slice(-2000)}`;

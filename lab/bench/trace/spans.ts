@@ -39,6 +39,18 @@ export function rowsOf(spans: readonly Span[], shown: TimeRange): Row[] {
   });
 }
 
+/**
+ * Returns the length of the longest chain of requests and scripts in `range`, in which each starts after the
+ * previous one has finished. Every poll counts, so the result is meaningful only if round trips are slow.
+ */
+export function countSequential(spans: readonly Span[], range: TimeRange): number {
+  const calls = spans.filter((s) => ['request', 'process'].includes(s.kind) && s.to <= range.to);
+  let [count, finishedAt] = [0, range.from];
+  for (const { from, to } of calls.sort((a, b) => a.to - b.to))
+    if (from >= finishedAt) [count, finishedAt] = [count + 1, to];
+  return count;
+}
+
 const formatTotal = ({ parts }: Row): string =>
   `${parts.length > 1 ? `${parts.length} × = ` : ''}${Math.round(parts.reduce((ms, p) => ms + p.to - p.from, 0))} ms`;
 

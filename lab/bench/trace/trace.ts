@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunState } from '../../../core/index.js';
 import { withTemporal } from '../stage.js';
-import { renderSvg, asText, rowsOf, type Span, type TimeRange } from './spans.js';
+import { renderSvg, asText, countSequential, rowsOf, type Span, type TimeRange } from './spans.js';
 
 /** The margin shown before and after the switchover. */
 const marginMs = 10;
@@ -34,25 +34,20 @@ export const benchTrace = (title: string, run: () => Promise<RunState>) => async
 function printTimelines(title: string, { writes, spec, nodes }: RunState, spans: readonly Span[]): void {
   const ids = new Map(spec.cluster.nodes.map(({ id, address }) => [address, id]));
   const named = spans.map((span) => ({ ...span, where: ids.get(span.where) ?? span.where }));
-  const [fence, promotion] = ['fence', 'promote'].map((step) =>
-    spans.find((s) => s.kind === 'step' && s.what === step),
-  );
+  const pause = spans.find((s) => s.what.startsWith('pause.sh'));
+  const resume = spans.find((s) => s.what.startsWith('release.sh') && s.to > (pause?.to ?? Infinity));
   const [longest] = writes?.writeGaps ?? [];
-  if (!fence || !promotion || !longest) throw new Error('the run had no switchover or no probe');
-  const gap: Span = {
-    kind: 'gap',
-    where: '',
-    what: 'no write is acknowledged',
-    ...parseRange(longest.from, longest.to),
-  };
-  // Poolers resume clients after the probe's writes resume, and then clean up for seconds, so cap the range.
-  const end = Math.max(gap.to, Math.min(promotion.to, gap.to + lengthOf(gap)));
-  const switchover = { from: fence.from - marginMs, to: end + marginMs };
+  const blocked =
+    pause && resume ? { from: pause.from, to: resume.to } : longest && parseRange(longest.from, longest.to);
+  if (!blocked) throw new Error('the run had neither PgBouncer nor a probe');
+  const gap: Span = { kind: 'gap', where: '', what: 'writes are blocked', ...blocked };
+  const switchover = { from: gap.from - marginMs, to: gap.to + marginMs };
   const rows = rowsOf(
     [gap, ...named.filter((s) => s.kind !== 'activity' && s.to < switchover.to + outlastsMs)],
     switchover,
   );
   console.log(`${title}\n${asText(rows, lengthOf(switchover))}`);
+  console.log(`Sequential requests while writes were blocked: ${countSequential(spans, gap)}`);
   const chartPath = process.env['ROLLGATE_BENCH_PICTURE'];
   if (chartPath !== undefined)
     writeFileSync(chartPath, renderSvg(`${title}, ms`, rows, lengthOf(switchover)));

@@ -1,0 +1,47 @@
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { RunState } from '../../../core/index.js';
+import { machineName, onMachine } from '../../machines/machine.js';
+import { countErrors, describeClientReport } from '../../patroni/clients.js';
+import { routerMachine } from '../../patroni/routers.js';
+import { formatDurations } from '../figures.js';
+import { withTemporal } from '../stage.js';
+import { underClients, upgradeByRollgate, withCluster } from './stage.js';
+
+const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 50);
+
+/**
+ * Upgrades and downgrades one Patroni cluster repeatedly, to find rare client errors. After a run with an error,
+ * it saves the run's timeline and the logs of all hosts.
+ */
+export const benchRepeatedUpgrades = (): Promise<void> =>
+  withTemporal(() =>
+    withCluster(async (sample) => {
+      const waits: number[] = [];
+      let failedRuns = 0;
+      for (let round = 1; round <= rounds; round++) {
+        const to = round % 2 === 1 ? '17.10' : '17.5';
+        const { result, report } = await underClients(() => upgradeByRollgate(sample, to), sample);
+        console.error(`${round}, to ${to}: ${describeClientReport(report)}`);
+        waits.push(Math.max(report.longestWriteMs, report.longestReadMs));
+        if (countErrors(report) + report.lost === 0) continue;
+        failedRuns++;
+        console.error(`  logs: ${await saveLogs(result)}`);
+      }
+      console.log(
+        `${failedRuns} of ${rounds} runs had client errors   longest wait ${formatDurations(waits)}`,
+      );
+      if (failedRuns > 0) process.exitCode = 1;
+    }),
+  );
+
+async function saveLogs({ timeline }: RunState): Promise<string> {
+  const directory = mkdtempSync(join(tmpdir(), 'rollgate-client-errors-'));
+  writeFileSync(join(directory, 'timeline.log'), timeline.map(({ at, text }) => `${at} ${text}\n`).join(''));
+  for (const machine of [1, 2, 3, routerMachine]) {
+    const log = await onMachine(machine, 'journalctl -o short-iso-precise --since -5min');
+    writeFileSync(join(directory, `${machineName(machine)}.log`), log);
+  }
+  return directory;
+}
