@@ -49,10 +49,12 @@ const defaultTimeoutMs = 20_000;
 /** An idle shell is closed after this time. */
 const idleMs = 60_000;
 /**
- * The limit for each host. By default, sshd allows ten sessions on a connection and ten concurrent logins.
+ * The limits for each host. More shells may be open than busy, so that scripts of two users do not keep closing
+ * each other's shells. By default, sshd allows ten sessions on a connection and ten concurrent logins.
  * See `MaxSessions` and `MaxStartups` in https://man.openbsd.org/sshd_config.
  */
-const maxShells = 5;
+const maxBusyShells = 5;
+const maxShells = 9;
 
 const become = loadScript(import.meta.url, './become.sh');
 const environment = loadScript(import.meta.url, './environment.sh');
@@ -103,10 +105,11 @@ export function createScripts(): ScriptsForHost {
     open: () => Shell,
     signal: AbortSignal,
   ): Promise<Shell> => {
-    while (pool.busy >= maxShells) await waitForSlot(pool, signal);
+    while (pool.busy >= maxBusyShells) await waitForSlot(pool, signal);
     for (const idle of pool.idle.filter(({ shell }) => shell.ended)) removeIdle(pool, idle);
     const [oldest] = pool.idle;
-    const reusable = pool.idle.findLast((idle) => idle.user === user);
+    // Using the shells in turn keeps all of them open for as long as a run uses the host.
+    const reusable = pool.idle.find((idle) => idle.user === user);
     if (reusable) removeIdle(pool, reusable);
     else if (oldest && pool.busy + pool.idle.length >= maxShells) {
       removeIdle(pool, oldest);

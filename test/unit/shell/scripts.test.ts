@@ -79,6 +79,18 @@ test('R-HOST-4: limits concurrent connections to a host and lets queued calls be
   expect(Math.max(...counts)).toBeLessThanOrEqual(5);
 });
 
+test('R-HOST-4: scripts of two users keep reusing the same connections', async () => {
+  const scripts = createScripts()(stub.machine);
+  const shells = new Set<string>();
+  for (let round = 0; round < 3; round++) {
+    for (const run of [scripts.asLogin(), scripts.as(userInfo().username)]) {
+      const results = await Promise.all([1, 2, 3, 4].map(() => run('echo $$', [], ctx)));
+      for (const { stdout } of results) shells.add(stdout.toString());
+    }
+  }
+  expect(shells.size).toBe(8);
+});
+
 test('R-HOST-4: a connection that fails to open does not leak a pool slot', async () => {
   const run = createScripts()({ kind: 'command', command: ['no\0program'] }).asLogin();
   for (let i = 0; i < 7; i++) await expect(run('true', [], ctx)).rejects.toThrow(/null bytes/);
