@@ -1,6 +1,7 @@
 # Pauses PgBouncer's write clients before a switchover, so that they wait instead of failing. PAUSE returns
 # when their running transactions have finished. A failed pause is undone. Arguments 1 to 8 are the settings
-# in common.sh. The watchdog is a timer that resumes the clients if no worker does.
+# in common.sh. The watchdog is a timer that resumes the clients if no worker does. On success, the script
+# prints the state for release.sh.
 timeout_seconds=$9 watchdog_name=${10}
 EXIT_TIMED_OUT=75 EXIT_CANNOT_REDIRECT=76 TIMEOUT_COMMAND_EXPIRED=124
 . ./resume.sh
@@ -60,7 +61,7 @@ fi
 
 if [ "$pause_status" = 0 ]; then
   # Keep the pause only if the watchdog is still armed. Otherwise, a worker crash would leave clients paused.
-  if is_armed "$watchdog_name"; then exit 0; fi
+  if is_armed "$watchdog_name"; then print_paused_state; exit 0; fi
   echo 'the client pause was canceled because the watchdog timer that limits it had already expired' >&2
 fi
 # A pause outlives the console connection that requested it, so undo it explicitly.

@@ -7,8 +7,10 @@ primary=$9 attempts_left=${10} watchdog_name=${11}
 . ../../shell/watchdog-files.sh
 
 # The watchdog, a timer that limits the pause, is armed whenever rollgate has paused clients.
-if is_armed "$watchdog_name"; then expect_paused_entries; fi
-refresh_state
+# Any further arguments are the state that pause.sh has just printed, which saves querying it while clients wait.
+shift 11
+if is_armed "$watchdog_name"; then expect_paused_entries; else set --; fi
+if [ $# -gt 0 ]; then adopt_state "$@"; else refresh_state; fi
 if [ -z "$(paused_entries)$(misdirected_entries "$primary")" ]; then require_all_processes_reached; exit 0; fi
 
 # Wait until the primary, or the load balancer in front of it, accepts writes.

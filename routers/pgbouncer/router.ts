@@ -16,6 +16,8 @@ const timedOutCode = 75;
 const cannotRedirectCode = 76;
 /** The number of attempts, 0.1 seconds apart, that `release.sh` makes to reach the primary. */
 const releaseAttempts = 100;
+/** After a longer pause, `release.sh` queries PgBouncer again instead of using the state from `pause.sh`. */
+const stateValidMs = 2000;
 
 /**
  * Creates a router that pauses PgBouncer's write clients (`hold`) and resumes them on the new primary
@@ -56,16 +58,26 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
+  /** The output of the latest pause, which only the next release may use. */
+  let lastPause: { readonly state: readonly string[]; readonly at: number } | undefined;
+
   const pauseClients = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
+    // Renewals and monitoring run concurrently with the release. Open their shells now, because an SSH login can
+    // take longer than the whole switchover.
+    const openShell = () => host.run(':', [], ctx);
+    await Promise.all([openShell(), openShell(), openShell()]);
     if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
       throw pauseFailed(name, reason, 'rollgate retries the pause automatically.');
     }
     const args = [String(pauseTimeoutMs / 1000), watchdogName(cluster)];
-    const { code, stderr } = await host.run(scripts.pause, [...commonArgs(cluster), ...args], ctx);
+    const { code, stdout, stderr } = await host.run(scripts.pause, [...commonArgs(cluster), ...args], ctx);
+    if (code === 0) {
+      lastPause = { state: stdout.toString().split('\0').slice(0, -1), at: performance.now() };
+      return;
+    }
     // The script undoes a failed pause itself, so only the watchdog remains to be canceled.
-    if (code === 0) return;
     await cancelWatchdog(cluster, ctx);
     if (code === cannotRedirectCode) {
       throw refused(
@@ -146,7 +158,9 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     },
 
     async release(cluster, primary, ctx, options) {
-      const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster)];
+      const state = lastPause && performance.now() - lastPause.at < stateValidMs ? lastPause.state : [];
+      lastPause = undefined;
+      const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster), ...state];
       // The output is empty if no clients were paused.
       const resumed = await query(scripts.release, cluster, args, ctx);
       // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.

@@ -79,4 +79,11 @@ refresh_state() {
   try_refresh_state "$@" || die "could not reach the admin console of every PgBouncer process: $reachable_sockets"
 }
 
+# Prints the state after a successful pause, as the five arguments of `adopt_state`. Each ends with a NUL.
+print_paused_state() {
+  paused_states=$(echo "$entry_states" | awk '{ $3 = 1; print }')
+  printf '%s\0' "$console_rows" "$managed_entries" "$paused_states" "$config_files" "$declared_entries"
+}
+adopt_state() { console_rows=$1 managed_entries=$2 entry_states=$3 config_files=$4 declared_entries=$5; }
+
 require_all_processes_reached() { [ -z "$exited_sockets$unresponsive_sockets" ] || die "could not reach the admin console at$exited_sockets$unresponsive_sockets"; }
