@@ -64,12 +64,14 @@ export const createBackupWorkerActivities = (
 });
 
 /**
- * Takes over if the other worker becomes unresponsive after fencing the primary. Returns `undefined` if that
+ * Takes over if the other worker becomes unresponsive after it has paused clients or fenced the primary. Returns `undefined` if that
  * was not necessary.
  *
  * A takeover is safe even if the other worker is alive, because the newer fencing token supersedes it like
  * any retry. Temporal's next attempt in turn supersedes the backup, observes the nodes, and provides the
  * result that the run uses.
+ *
+ * The workflow first calls this without `input.move`, which only opens the connections for a takeover.
  */
 export async function standBy(
   deps: Dependencies,
@@ -78,6 +80,7 @@ export async function standBy(
   ctx: EffectContext,
   attemptMs: number,
 ): Promise<TakeoverResult | undefined> {
+  if (!input.move) return openConnections(deps, input, ctx);
   const startedAt = performance.now();
   await sleep(checkAfterMs, ctx.signal);
   for (;;) {
@@ -107,20 +110,40 @@ async function awaitSilence(
   }
 }
 
+/** Observes the nodes and proxies, which leaves their SSH sessions open. Logins would otherwise delay a takeover. */
+async function openConnections(
+  deps: Dependencies,
+  input: ReconcileInput,
+  ctx: EffectContext,
+): Promise<undefined> {
+  const { cluster } = input;
+  const router = deps.router(cluster);
+  // A takeover reports any failure that persists.
+  await Promise.allSettled([
+    isPastFence(deps, input, ctx),
+    router.waiting?.(cluster, ctx),
+    ...cluster.nodes.slice(0, 1).map((node) => router.state(cluster, node, ctx)),
+  ]);
+  return undefined;
+}
+
 /**
- * Returns whether the old primary is fenced or replaced, before which a takeover is not urgent. The check
- * uses no fencing token, and opens the connections that a takeover needs.
+ * Returns whether clients may be waiting, before which a takeover is not urgent. The check uses no fencing token.
  */
 async function isPastFence(
-  { system }: Dependencies,
+  deps: Dependencies,
   { cluster, group, move }: ReconcileInput,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const { switchover } = system(cluster);
+  const { switchover } = deps.system(cluster);
   if (switchover?.kind !== 'fence') return false;
   const nodes = await switchover.look(cluster, group, { quick: true, known: [] }, ctx);
-  // `move.from` is the old primary, and `closed` means that it has shut down cleanly.
-  return nodes.some(({ node, kind }) => kind === (node === move?.from ? 'closed' : 'primary'));
+  const canPauseClients = deps.router(cluster).hold !== undefined;
+  return nodes.some(({ node, kind, guard }) => {
+    if (node !== move?.from) return kind === 'primary';
+    // `closed` means that the old primary has shut down cleanly. Its guard is written just before clients are paused.
+    return kind === 'closed' || (kind === 'primary' && guard !== undefined && canPauseClients);
+  });
 }
 
 async function takeOver(

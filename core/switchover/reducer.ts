@@ -44,7 +44,7 @@
  * - An attempt completes at most one fence, except to fail back.
  * - A failed switchover is not restarted. The heartbeat passes the failure on to the next attempt.
  * - Clients resume before replicas are repaired, except during a failback.
- * - A backup worker only completes a switchover. It never starts or reverts one.
+ * - A backup worker only resumes clients and completes a switchover. It never starts or reverts one.
  *
  * ## Failback
  *
@@ -224,8 +224,9 @@ function selectStepForClients(state: SwitchoverState, observation: Observation):
   // Clients resume as soon as a node accepts writes, even after a crash or a promotion outside rollgate.
   if (primary && step.kind !== 'split' && !advancesFailback) {
     // Clients need no routing to a primary that is about to be fenced, but must not stay paused during
-    // `prepare`.
-    const needsRelease = step.kind === 'fence' ? observation.clientsPaused : !observation.clientsOnPrimary;
+    // `prepare`. A backup worker does not fence, and must assume that the unresponsive worker paused them.
+    const willFence = step.kind === 'fence' && !attempt.isBackupWorker;
+    const needsRelease = willFence ? observation.clientsPaused : !observation.clientsOnPrimary;
     if (needsRelease) return { kind: 'release', node: primary.node };
   }
   return step.kind === 'fence' && observation.usesHandover

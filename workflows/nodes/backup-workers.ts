@@ -56,6 +56,7 @@ export async function withBackupWorkers(
   const queues = await findStandBys
     .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId: input.runId }])
     .catch(reportUnavailable);
+  if (queues.length > 0 && patched('backup-workers-connect')) await connectBackupWorkers(queues, input);
   const scheduledAt = now();
   const takeovers: TakeoverResult[] = [];
   const runBackup = async (taskQueue: string): Promise<void> => {
@@ -86,6 +87,19 @@ export async function withBackupWorkers(
   const [first] = takeovers;
   const takeover = first && { silent: first.silent, by: first.by };
   return { ...last, fenced, promotedAt, takeover, did: results.flatMap((s) => s.did) };
+}
+
+/** Lets the backup workers log in to the hosts before writes are blocked. */
+async function connectBackupWorkers(queues: readonly string[], input: ReconcileInput): Promise<void> {
+  const options = { summary: 'Connect a backup worker to the hosts', scheduleToCloseTimeout: '3s' } as const;
+  // A worker that is unavailable is reported when it is asked to monitor the switchover.
+  await Promise.allSettled(
+    queues.map((taskQueue) =>
+      standBy.executeWithOptions({ ...options, taskQueue }, [
+        withAuthorization({ ...input, move: undefined }),
+      ]),
+    ),
+  );
 }
 
 const describeTakeover = ({ silent, by, waiting }: TakeoverResult): string =>

@@ -16,7 +16,10 @@ const promotion = { node: 'b', text: expect.stringContaining('epoch 2') as strin
 const silent = { heardAt: 0, token: 42, workers: { silent: '1@a', by: '2@b' } };
 
 /** Sets up a model cluster and a backup worker for a switchover from primary `a`. */
-function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({})) {
+function setup(
+  differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({}),
+  routing: Partial<Router> = {},
+) {
   const model = new Model();
   const cluster = model.cluster('c');
   const plain = modelSystem(model);
@@ -29,6 +32,7 @@ function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('routed'),
     release: (_cluster, { id }) => Promise.resolve(void released.push(id)),
+    ...routing,
   };
   const input: ReconcileInput = {
     cluster,
@@ -43,6 +47,7 @@ function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
   return {
     model,
     released,
+    connect: () => standBy(deps, { ...input, move: undefined }, () => Promise.resolve(silent), ctx, 60_000),
     fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
     /** Runs the backup worker. `answer` supplies Temporal's response to the nth poll. */
     stand: (answer: (nth: number) => AttemptStatus, move?: Partial<ReconcileInput['move']>) => {
@@ -88,6 +93,28 @@ describe.concurrent('R-SAGA-1: a backup worker', () => {
     const { model, released, stand } = setup();
     expect(await stand((nth) => (nth < 5 ? silent : 'over'))).toBeUndefined();
     expect([model.effects, released]).toEqual([[], []]);
+  });
+
+  it('resumes paused clients on a primary that is guarded but was not stopped', async () => {
+    const guard = { runId: 'r', was: 'primary', heir: 'b', at: '' } as const;
+    const { model, released, stand } = setup(
+      (own) => ({
+        look: async (...input) =>
+          (await own.look(...input)).map((n) => (n.node === 'a' ? { ...n, guard } : n)),
+      }),
+      { hold: () => Promise.resolve() },
+    );
+    await stand(() => silent);
+    expect([model.effects, released]).toEqual([[], ['a']]);
+  });
+
+  it('only contacts the nodes and proxies when it is asked to connect, and tolerates their errors', async () => {
+    const contacted: string[] = [];
+    const fail = (name: string) => () => (contacted.push(name), Promise.reject(new Error('unreachable')));
+    const { model, fence, connect } = setup(() => ({ look: fail('nodes') }), { state: fail('proxy') });
+    await fence();
+    expect(await connect()).toBeUndefined();
+    expect([model.effects, contacted]).toEqual([['fence a'], ['nodes', 'proxy']]);
   });
 
   it('never rolls back a switchover', async () => {
