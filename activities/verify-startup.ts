@@ -8,6 +8,7 @@ import {
   valueOf,
 } from '../core/index.js';
 import { nextPollDelay } from '../core/poll-delay.js';
+import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 
@@ -43,7 +44,7 @@ export async function verifyStartup(
         `Check the server log on ${node}. Fix the problem and retry the step, or roll back.`,
       );
     }
-    const view = valueOf(await observed(() => system(cluster).observe(cluster, ctx), ctx));
+    const view = valueOf(await observed(() => system(cluster).observe(withOnly(cluster, [node]), ctx), ctx));
     const nodeView = view && findNode(view, node);
     if (nodeView && valueOf(nodeView.reachable) === true) return;
     await sleep(nextPollDelay(performance.now() - startedAt, pollMs), ctx.signal);

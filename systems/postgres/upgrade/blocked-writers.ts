@@ -8,6 +8,9 @@ import { matchingStandbys, parseStandbyNames } from '../server/standby-names.js'
 /** The minimum timeout of the status query. */
 const minTimeoutMs = 500;
 
+/** The primaries that each monitor last found. Replicas have no waiting commits, so they are polled only to find a new one. */
+const lastPrimaries = new WeakMap<ClusterSpec, readonly string[]>();
+
 interface CommitStatus {
   readonly primary: boolean;
   readonly rule: string;
@@ -22,13 +25,21 @@ interface CommitStatus {
  * https://www.postgresql.org/docs/17/monitoring-stats.html#WAIT-EVENT-IPC-TABLE
  */
 export async function findBlockedWriters(sessions: Sessions, cluster: ClusterSpec): Promise<WaitingWriter[]> {
-  const statuses = await Promise.all(
-    cluster.nodes.map(async ({ id }) => {
+  const findPrimaries = async (ids: readonly string[]) => {
+    const statuses = ids.map(async (id) => {
       const status = await queryInTime(cluster, id, minTimeoutMs, () => queryStatus(sessions, cluster, id));
-      return typeof status === 'string' ? [] : [{ id, ...status }];
-    }),
+      return typeof status !== 'string' && status.primary ? [{ id, ...status }] : [];
+    });
+    return (await Promise.all(statuses)).flat();
+  };
+  const previous = lastPrimaries.get(cluster) ?? [];
+  const others = cluster.nodes.map(({ id }) => id).filter((id) => !previous.includes(id));
+  const remaining = await findPrimaries(previous);
+  const primaries = remaining.length > 0 ? remaining : await findPrimaries(others);
+  lastPrimaries.set(
+    cluster,
+    primaries.map(({ id }) => id),
   );
-  const primaries = statuses.flat().filter((s) => s.primary);
   if (primaries.length === 0) return [{ key: 'no primary', what: 'no reachable node accepts writes' }];
   return primaries.flatMap(({ id, ...status }) => blockedCommits(id, status, isManaged(cluster)));
 }
