@@ -98,6 +98,8 @@ async function fencePrimary(
   onStopRequested: () => void,
 ): Promise<Fence> {
   const beforeStop = async (): Promise<void> => {
+    // A prepared release expires quickly, so it is prepared as late as possible.
+    await clients.prepareRelease(candidate);
     if (!clients.arePaused) await clients.hold(node);
     onStopRequested();
   };
@@ -113,15 +115,11 @@ async function applyChange(
   deps: CommandDeps,
   command: Exclude<ChangeCommand, { kind: 'fence' }>,
 ): Promise<void> {
-  const { switchover, clients, input, ctx, journal } = deps;
+  const { switchover, input, ctx, journal } = deps;
   const { cluster, asides: nonPromotable } = input;
   if (command.kind === 'prepare') {
-    const [changes] = await Promise.all([
-      // `quicken` applies temporary optimizations, such as TCP quickack.
-      switchover.quicken?.(cluster, ctx),
-      clients.prepareRelease(command.candidate),
-    ]);
-    journal.did.push(...timestamped(changes));
+    // `quicken` applies temporary optimizations, such as TCP quickack.
+    journal.did.push(...timestamped(await switchover.quicken?.(cluster, ctx)));
     // This comes last so that its checks of the candidate are still valid at the fence.
     await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
   } else if (command.kind === 'clean-up') {

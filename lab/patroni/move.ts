@@ -1,4 +1,5 @@
 import { subscribe } from 'node:diagnostics_channel';
+import { Client } from 'pg';
 import { settlePrimary } from '../../activities/settle-primary.js';
 import type { EffectContext, FencedSwitchover, NodeHost, NodeSpec } from '../../core/index.js';
 import { createHosts } from '../../registry/hosts.js';
@@ -60,6 +61,15 @@ const onFailover = (event: string, point: SwitchoverRequest['dies']): void =>
   });
 onFailover('undici:request:create', 'nobody has the lock');
 onFailover('undici:request:bodySent', 'a promotion is asked for');
+// The same two points in a direct promotion. An idle session sends its statement before `query` returns.
+const query = Reflect.get(Client.prototype, 'query') as (...args: unknown[]) => unknown;
+Reflect.set(Client.prototype, 'query', function (this: Client, ...args: unknown[]): unknown {
+  const isPromotion = typeof args[0] === 'string' && args[0].includes('pg_promote');
+  if (isPromotion) crashAt('nobody has the lock');
+  const result = query.apply(this, args);
+  if (isPromotion) crashAt('a promotion is asked for');
+  return result;
+});
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -27,6 +27,8 @@ has_leader() { [ "$(leader_state)" = present ]; }
 is_patroni_responding() { run_patronictl version "$scope" "$member" | grep -q ': Patroni'; }
 # Before rollgate stops a primary, it writes standby.signal with a JSON record of the node's role.
 is_fenced_primary() { grep -q '^{.*"was":"primary"' "$standby_signal" 2>/dev/null; }
+# rollgate records this before it promotes a candidate that does not hold the leader lock yet.
+is_candidate_promoting() { grep -q '"promoting":true' "$standby_signal" 2>/dev/null; }
 # Line 8 of postmaster.pid is the server's status.
 is_server_ready() { sed -n 8p "$data_dir/postmaster.pid" 2>/dev/null | grep -q ready; }
 
@@ -50,13 +52,14 @@ if is_fenced_primary; then
   # A restart is safe only if there is known to be no leader.
   while leader=$(leader_state); [ "$leader" = unknown ]; do sleep 1; done
   if [ "$leader" = absent ]; then
-    rm -f "$standby_signal"
+    # If the candidate may be a primary, this node starts as a standby, and takes part in Patroni's election.
+    if ! is_candidate_promoting; then rm -f "$standby_signal"; fi
     run_patronictl restart --force "$scope" "$member"
   fi
 fi
 
 # Give the fenced primary time to become the leader, but not indefinitely, because its host may be down.
-wait_up_to_30s_until has_leader
+if ! is_candidate_promoting; then wait_up_to_30s_until has_leader; fi
 
 # Limit the retries, because Patroni or its DCS may be permanently gone.
 tries=0

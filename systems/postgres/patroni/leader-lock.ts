@@ -1,6 +1,7 @@
 import {
   type ClusterSpec,
   type EffectContext,
+  type Fence,
   type Limits,
   type NodeId,
   nodeSpec,
@@ -82,33 +83,31 @@ export async function wakeAfterExit(
   return true;
 }
 
-/**
- * Waits until the old primary releases the leader lock, then asks the candidate's Patroni to acquire it and
- * promote.
- */
-export async function transferLeaderLock(
+export const promotionUnverified = (candidate: NodeId, reason: string): RollgateError =>
+  new RollgateError(
+    'PROMOTION_UNVERIFIED',
+    `${candidate} did not become the primary: ${reason}`,
+    'Check the Patroni logs. rollgate rechecks the cluster and continues automatically.',
+  );
+
+const renewWatchdogs = ({ maintenance }: Dependencies, cluster: ClusterSpec, ctx: EffectContext): void =>
+  void maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
+
+/** Waits until the candidate's Patroni reports that the leader lock is free or its own, in maintenance mode. */
+export async function awaitLockRelease(
   deps: Dependencies,
   cluster: ClusterSpec,
-  { id: candidate, client: session }: Candidate,
+  candidate: NodeId,
   old: NodeId,
   { timeoutMs }: Limits,
   ctx: EffectContext,
 ): Promise<void> {
-  const { client, maintenance } = deps;
-  const unverified = (reason: string): RollgateError =>
-    new RollgateError(
-      'PROMOTION_UNVERIFIED',
-      `${candidate} did not become the primary: ${reason}`,
-      'Check the Patroni logs. rollgate rechecks the cluster and continues automatically.',
-    );
-  const onPoll = (): void =>
-    void maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
   // The fence has already woken the old primary's Patroni once.
   let wokenAt = performance.now();
   const lock: { holder?: NodeId | undefined } = { holder: old };
   const isFree = async (): Promise<boolean> => {
-    onPoll();
-    const { members, pause } = await client.get(cluster, candidate, '/cluster', ClusterStatus);
+    renewWatchdogs(deps, cluster, ctx);
+    const { members, pause } = await deps.client.get(cluster, candidate, '/cluster', ClusterStatus);
     // Outside maintenance mode, Patroni may have restarted the old primary.
     if (pause !== true) throw maintenanceEnded(cluster);
     lock.holder = members.find(isLeader)?.name;
@@ -119,13 +118,31 @@ export async function transferLeaderLock(
     return false;
   };
   if (!(await waitUntil(isFree, { timeoutMs, pollMs: lockPollMs }, ctx)))
-    throw unverified(`Patroni on ${old} did not release the leader lock`);
+    throw promotionUnverified(candidate, `Patroni on ${old} did not release the leader lock`);
   if (lock.holder !== undefined && lock.holder !== candidate)
-    throw unverified(`${lock.holder} holds the Patroni leader lock`);
+    throw promotionUnverified(candidate, `${lock.holder} holds the Patroni leader lock`);
+}
+
+/**
+ * Waits until the old primary releases the leader lock, then asks the candidate's Patroni to acquire it and
+ * promote.
+ */
+export async function transferLeaderLock(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  { id: candidate, client: session }: Candidate,
+  { node: old }: Pick<Fence, 'node'>,
+  limits: Limits,
+  ctx: EffectContext,
+): Promise<void> {
+  const { client, maintenance } = deps;
+  const { timeoutMs } = limits;
+  await awaitLockRelease(deps, cluster, candidate, old, limits, ctx);
   // If this worker was suspended after verifying the fence, the watchdog may be restarting the old primary.
   if (!maintenance.isRecentlyArmed(cluster, old)) throw maintenanceEnded(cluster);
   const request = (): Promise<void> =>
     client.send(cluster, candidate, 'POST', '/failover', { candidate }, timeoutMs);
+  const onPoll = (): void => renewWatchdogs(deps, cluster, ctx);
   const reason = await requestPromotion(request, () => isPrimaryServer(session), { timeoutMs, onPoll }, ctx);
-  if (reason !== undefined) throw unverified(reason);
+  if (reason !== undefined) throw promotionUnverified(candidate, reason);
 }

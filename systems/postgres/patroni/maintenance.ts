@@ -49,8 +49,8 @@ const noticeMs = 20_000;
 /** The time allowed for HA loops that started before maintenance mode to finish. */
 export const loopGraceMs = 1500;
 const renewEveryMs = 4000;
-/** The time reserved for a Patroni request to complete before a watchdog fires. */
-const marginMs = 5000;
+/** The time reserved for a promotion request to complete before a watchdog fires. */
+export const marginMs = 5000;
 
 export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Maintenance {
   const renewedAt = new Map<string, number>();

@@ -30,3 +30,24 @@ export async function requirePatronictl(host: NodeHost, scope: string, ctx: Effe
     `Check the ctl section of the Patroni configuration file. This command must succeed on ${host.node.id} as the PostgreSQL system user: patronictl -c FILE version ${scope} ${host.node.id}`,
   );
 }
+
+/**
+ * Runs a script that reads Patroni's configuration or runs a callback, and returns its output. The data directory
+ * is its first argument.
+ */
+export async function runScript(
+  host: NodeHost,
+  script: string,
+  extraArgs: readonly string[],
+  ctx: EffectContext,
+): Promise<string> {
+  const args = ['-c', script, 'rollgate', dataDirOf(host.node), ...extraArgs];
+  const tool = { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 };
+  const { code, stdout, stderr } = await host.exec.run(tool, ctx);
+  if (code === 0) return stdout;
+  throw new RollgateError(
+    'HOST_UNKNOWN',
+    `could not read or run the Patroni callbacks on ${host.node.id} (exit code ${code}): ${stderr}`,
+    `Check that Patroni is running on ${host.node.id} and that postgresql.callbacks is correct.`,
+  );
+}

@@ -1,15 +1,9 @@
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type NodeId,
-  nodeSpec,
-  RollgateError,
-} from '../../../core/index.js';
+import { type ClusterSpec, type EffectContext, type NodeId, nodeSpec } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { standbySignal } from '../upgrade/replica.js';
 import type { Dependencies } from './leader-lock.js';
 import { NodeStatus } from './status.js';
-import { dataDirOf } from './patronictl.js';
+import { runScript } from './patronictl.js';
 
 /*
  * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted
@@ -54,7 +48,9 @@ export async function findStopCallback(
   running: NodeId,
   ctx: EffectContext,
 ): Promise<readonly string[]> {
-  const callback = parseStopCallback(await runScript(deps, cluster, node, [printCallbacks], ctx));
+  const callback = parseStopCallback(
+    await runScript(deps.host(nodeSpec(cluster, node)), printCallbacks, [], ctx),
+  );
   if (!callback?.isRunnable) return [];
   const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
   // Patroni passes the action, the role and the cluster name to a callback. Version 4 renamed the role.
@@ -71,27 +67,5 @@ export async function runStopCallback(
 ): Promise<void> {
   if (command.length === 0) return;
   const runIfFenced = `[ -e "$1/${standbySignal}" ] || exit 0; shift; exec "$@"`;
-  await runScript(deps, cluster, node, [runIfFenced, ...command], ctx);
-}
-
-/** Runs a script on the node's host with the data directory as `$1`, and returns its output. */
-async function runScript(
-  { host }: Deps,
-  cluster: ClusterSpec,
-  node: NodeId,
-  [script, ...extraArgs]: readonly [string, ...string[]],
-  ctx: EffectContext,
-): Promise<string> {
-  const spec = nodeSpec(cluster, node);
-  const args = ['-c', script, 'rollgate', dataDirOf(spec), ...extraArgs];
-  const { code, stdout, stderr } = await host(spec).exec.run(
-    { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 },
-    ctx,
-  );
-  if (code === 0) return stdout;
-  throw new RollgateError(
-    'HOST_UNKNOWN',
-    `could not read or run the Patroni on_stop callback on ${node} (exit code ${code}): ${stderr}`,
-    `Check that Patroni is running on ${node} and that postgresql.callbacks is correct.`,
-  );
+  await runScript(deps.host(nodeSpec(cluster, node)), runIfFenced, command, ctx);
 }

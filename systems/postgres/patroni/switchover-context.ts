@@ -27,6 +27,11 @@ export interface PatroniSwitchoverDeps extends Dependencies {
   readonly postgres: FencedSwitchover;
   /** The `on_stop` callbacks by node address. They are read before the fence, so that clients do not wait for that. */
   readonly stopCallbacks: Map<string, readonly string[]>;
+  /** How each attempt promotes its candidate. This is also determined before the fence. */
+  readonly promotionMethods: WeakMap<
+    EffectContext,
+    { readonly candidate: NodeId; readonly isDirect: boolean }
+  >;
 }
 
 /** Queries Patroni for whether the cluster is in maintenance mode. */

@@ -11,11 +11,18 @@ import {
 } from '../../../core/index.js';
 import { sleep } from '../../../util/poll.js';
 import { settingsOf } from '../server/sessions.js';
+import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
-import { respondsAs } from '../upgrade/switchover/resume.js';
 import { createSwitchover } from '../upgrade/switchover/switchover.js';
+import { canPromoteDirectly, promoteDirectly } from './direct-promotion.js';
 import { handOver } from './handover.js';
-import { type Dependencies, transferLeaderLock, wakeEveryMs, wakeAfterExit } from './leader-lock.js';
+import {
+  type Dependencies,
+  maintenanceEnded,
+  transferLeaderLock,
+  wakeEveryMs,
+  wakeAfterExit,
+} from './leader-lock.js';
 import { logFailure } from './log-failure.js';
 import { enableDcsQuickack } from './quickack.js';
 import { checkPatroniSwitchover } from './preflight.js';
@@ -41,9 +48,8 @@ const reconnectMs = 8000;
  * Creates the switchover for a Patroni cluster. It runs in maintenance mode, where Patroni neither starts nor
  * promotes servers automatically, so rollgate can fence the primary and verify the candidate's LSN.
  *
- * The old primary's Patroni then releases the leader lock because its server is down. The candidate's Patroni
- * acquires the lock, promotes its server and runs its callbacks. Because the lock moves first, it agrees with
- * the primary whenever maintenance mode ends.
+ * The old primary's Patroni then releases the leader lock because its server is down. Only then is the candidate
+ * promoted, either directly (`direct-promotion.ts`) or by its Patroni, which also runs its callbacks.
  *
  * A watchdog timer on each host ends maintenance mode unless `maintenance.renew` resets it, and `requireMaintenance`
  * throws once the mode has ended. With a `handover`, Patroni performs the whole switchover instead.
@@ -56,8 +62,13 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
   });
   // `lead` replaces `pg_promote` in the plain PostgreSQL switchover.
   const idle = { ...base, launch };
-  const postgres = createSwitchover({ ...idle, lead: (...input) => transferLeaderLock(idle, ...input) });
-  const deps: PatroniSwitchoverDeps = { ...base, idle, postgres, stopCallbacks: new Map() };
+  const lead: SwitchoverDependencies['lead'] = async (cluster, candidate, fence, limits, ctx) => {
+    const isDirect = await choosePromotion(deps, cluster, candidate.id, ctx);
+    return (isDirect ? promoteDirectly : transferLeaderLock)(idle, cluster, candidate, fence, limits, ctx);
+  };
+  const postgres = createSwitchover({ ...idle, lead });
+  const caches = { stopCallbacks: new Map(), promotionMethods: new WeakMap() };
+  const deps: PatroniSwitchoverDeps = { ...base, ...caches, idle, postgres };
   const handover = (cluster: ClusterSpec): Handover | undefined =>
     usesHandover(cluster) ? (from, options, ctx) => handOver(deps, cluster, from, options, ctx) : undefined;
 
@@ -74,7 +85,8 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     fence: fence(deps),
 
     async promote(cluster, candidate, fence, options, ctx) {
-      await requireMaintenance(deps, cluster, fence.node, ctx);
+      // `lead` verifies maintenance mode together with the leader lock.
+      if (!(await deps.maintenance.ensureArmed(cluster, fence.node, ctx))) throw maintenanceEnded(cluster);
       return postgres.promote(cluster, candidate, fence, options, ctx);
     },
 
@@ -102,8 +114,8 @@ const usesHandover = (cluster: ClusterSpec): boolean => settingsOf(cluster).patr
  *   unreachable  any                          all `unknown`  not renewed
  *   paused       no primary, some `unknown`   observed       left to expire
  *   paused       otherwise                    observed       renewed
- *   active       no primary                   all `unknown`  not renewed
- *   active       a primary                    observed       not renewed
+ *   active       no primary, or no leader     all `unknown`  not renewed
+ *   active       otherwise                    observed       not renewed
  */
 const observe =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['look'] =>
@@ -127,7 +139,7 @@ const observe =
         ? undefined
         : maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
       if (!options.quick) await renewal;
-    } else if (!hasPrimary) {
+    } else if (!hasPrimary || !status.members.some(isLeader)) {
       // Patroni is electing a primary, so a promotion by rollgate could create a second one.
       await sleep(wakeEveryMs, ctx.signal);
       return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: 'Patroni is electing a primary' }));
@@ -168,10 +180,11 @@ const prepareFence =
   async (cluster, primary, candidate, ctx) => {
     const { maintenance, stopCallbacks } = deps;
     const { address } = nodeSpec(cluster, primary);
-    stopCallbacks.set(address, await findStopCallback(deps, cluster, primary, primary, ctx));
-    // Idle sessions expire quickly. Reopen them now instead of while writes are blocked.
-    for (const { id } of cluster.nodes)
-      void respondsAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
+    const [stopCallback] = await Promise.all([
+      findStopCallback(deps, cluster, primary, primary, ctx),
+      choosePromotion(deps, cluster, candidate, ctx),
+    ]);
+    stopCallbacks.set(address, stopCallback);
     // Maintenance mode may have expired during the canary write, or an operator may have ended it.
     if (!(await isInMaintenance(deps, cluster))) await maintenance.begin(cluster, ctx);
     // The primary may have restarted since the canary write. Until the candidate streams again, another
@@ -182,14 +195,30 @@ const prepareFence =
     ctx.signal.throwIfAborted();
   };
 
+/** Returns whether to promote `candidate` directly. If that cannot be determined, Patroni promotes it. */
+async function choosePromotion(
+  deps: PatroniSwitchoverDeps,
+  cluster: ClusterSpec,
+  candidate: NodeId,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const chosen = deps.promotionMethods.get(ctx);
+  if (chosen?.candidate === candidate) return chosen.isDirect;
+  const onFailure = logFailure(ctx, `check the Patroni configuration of ${candidate}`);
+  const isDirect = (await canPromoteDirectly(deps, cluster, candidate, ctx).catch(onFailure)) === true;
+  deps.promotionMethods.set(ctx, { candidate, isDirect });
+  return isDirect;
+}
+
 const fence =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['fence'] =>
   async (cluster, primary, options, ctx) => {
     const { idle, postgres } = deps;
     const { heir: candidate } = options;
     await requireMaintenance(deps, cluster, primary, ctx);
-    const checkedAt = performance.now();
     const beforeStop = async (): Promise<void> => {
+      await requireMaintenance(deps, cluster, primary, ctx);
+      const checkedAt = performance.now();
       await options.beforeStop?.();
       // Pausing the clients can take a while, because their transactions must finish.
       if (performance.now() - checkedAt >= recheckAfterMs)

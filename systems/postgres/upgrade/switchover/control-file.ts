@@ -2,6 +2,7 @@ import type { ClientBase } from 'pg';
 import {
   type ClusterSpec,
   type EffectContext,
+  type Fence,
   type HostLookup,
   type NodeHost,
   type LaunchSpec,
@@ -96,15 +97,14 @@ export function parseControlFile(bytes: Buffer): ControlFile {
       `unsupported pg_control version ${version} (supported: ${Object.keys(checkpointSizes).join(', ')})`,
     );
   }
-  // Called only for its error if the checksum is incorrect.
-  findChecksum(bytes);
+  const checksumOffset = findChecksum(bytes);
   // An incorrect structure size would silently produce an incorrect end of WAL.
   if (bytes.readDoubleLE(checkpointOffset + size + toFloatFormat) !== floatFormat) {
     throw unknownFormat(`pg_control version ${version} has an unrecognized layout on this platform`);
   }
   const state = bytes.readInt32LE(16);
   const start = bytes.readBigUInt64LE(32);
-  const segmentSize = findSegmentSize(bytes);
+  const segmentSize = findSegmentSize(bytes, checksumOffset);
   return {
     systemIdentifier: bytes.readBigUInt64LE(0).toString(),
     cleanPrimary: state === dbShutdowned,
@@ -151,8 +151,7 @@ function findChecksum(bytes: Buffer): number {
  * Finds `xlog_seg_size`, a power of two from 1 MiB to 1 GiB that follows `blcksz`, `relseg_size` and
  * `xlog_blcksz`.
  */
-function findSegmentSize(bytes: Buffer): bigint {
-  const end = findChecksum(bytes);
+function findSegmentSize(bytes: Buffer, end: number): bigint {
   for (let offset = 128; offset + 16 <= end; offset += 4) {
     const [block, segment, walBlock, walSegment] = [0, 4, 8, 12].map((o) => bytes.readUInt32LE(offset + o));
     if (block === undefined || segment === undefined || walBlock === undefined || walSegment === undefined)
@@ -220,7 +219,7 @@ export interface SwitchoverDependencies {
   readonly lead?: (
     cluster: ClusterSpec,
     candidate: Candidate,
-    old: string,
+    fence: Fence,
     options: Limits,
     ctx: EffectContext,
   ) => Promise<void>;

@@ -54,8 +54,12 @@ export const clearResumeGuard = (host: NodeHost, ctx: EffectContext): Promise<vo
 const parse = (text: string): Guard | undefined =>
   text.startsWith('{') ? GuardSchema.safeParse(tryParseJson(text)).data : undefined;
 
-export const writeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
-  host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);
+/** Only Patroni's watchdog (`end-maintenance.sh`) reads `promoting`. */
+export const writeGuard = (
+  host: NodeHost,
+  guard: Guard & { readonly promoting?: true },
+  ctx: EffectContext,
+): Promise<void> => host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);
 
 /** Clears the guard but keeps `standby.signal`, which leaves an ordinary replica. */
 export const clearGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>

@@ -4,10 +4,10 @@ import type { ClusterSpec, EffectContext, Fence, FencedSwitchover, Limits } from
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { senders } from '../../server/objects.js';
-import { parseLsn, queryTimeline } from '../../server/primary.js';
-import { yieldsRows, scalar } from '../../server/query.js';
+import { parseLsn, timelineSql } from '../../server/primary.js';
+import { queryRow, scalar } from '../../server/query.js';
 import { repoint } from '../replica.js';
-import type { Candidate, SwitchoverDependencies } from './control-file.js';
+import type { SwitchoverDependencies } from './control-file.js';
 import { describeControl, othersOf, readControl, requireIdentity } from './control-file.js';
 import { readSignal, writeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
@@ -73,7 +73,7 @@ export const promote =
         ]);
         requirePosition(candidate, before.replayed, fence, options.begun);
         const promoted =
-          lead?.(cluster, { id: candidate, client }, fence.node, options, ctx) ??
+          lead?.(cluster, { id: candidate, client }, fence, options, ctx) ??
           promoteServer(client, candidate, options, ctx);
         // Repoint only after the promotion. A replica that has seen an abandoned timeline cannot stream from
         // any other node.
@@ -83,7 +83,10 @@ export const promote =
         requirePromotedAtFence(candidate, before?.replayed ?? null, fence);
         repointing = repointOthers(client);
       }
-      const timeline = (await queryTimeline(client)) ?? 0;
+      const { timeline, hasSignalFile } = await queryRow<{ timeline: number; hasSignalFile: boolean }>(
+        client,
+        `SELECT ${timelineSql} AS timeline, ${signalFileExists} AS "hasSignalFile"`,
+      );
       // `epoch` is the fenced primary's timeline. An interrupted promotion (`begun`) may already have used
       // the next one.
       const isNext = timeline === fence.epoch + 1 || (options.begun && timeline > fence.epoch);
@@ -100,13 +103,14 @@ export const promote =
       const timeout = sleep(followWithinMs, [], { signal: ctx.signal });
       const repointed = (await Promise.race([repointing, timeout])).filter((r) => r.status === 'fulfilled');
       if (repointed.length > 0) await awaitReplicas(client, repointed.length, ctx);
-      await removeSignalFile(deps, cluster, { id: candidate, client }, ctx);
+      // A request that arrived too late leaves its signal file, which would otherwise remain until the next start.
+      if (hasSignalFile) await deps.host(nodeSpec(cluster, candidate)).files.remove(signalFile, ctx);
       return { group: fence.group, node: candidate, epoch: timeline, at };
     });
   };
 
 /**
- * Calls `pg_promote` and waits until recovery has ended.
+ * Calls `pg_promote`, unless the caller has done so (`isRequested`), and waits until recovery has ended.
  *
  * A standby that has just lost its upstream sleeps for the rest of `wal_retrieve_retry_interval` (5 s by
  * default). During that time it can miss the request, or accept it without acting. Another request wakes it
@@ -115,13 +119,13 @@ export const promote =
  * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-WAL-RETRIEVE-RETRY-INTERVAL
  * @throws `PROMOTION_UNVERIFIED`.
  */
-async function promoteServer(
+export async function promoteServer(
   client: ClientBase,
   candidate: string,
-  { timeoutMs }: Limits,
+  { timeoutMs, isRequested }: Limits & { readonly isRequested?: boolean },
   ctx: EffectContext,
 ): Promise<void> {
-  let requestedAt = -Infinity;
+  let requestedAt = isRequested ? performance.now() : -Infinity;
   let reloadedAt = performance.now();
   const isPrimary = async (): Promise<boolean> => {
     const now = performance.now();
@@ -153,20 +157,6 @@ async function promoteServer(
  */
 const signalFile = 'promote';
 const signalFileExists = `(pg_stat_file('${signalFile}', true)).size IS NOT NULL`;
-
-/**
- * Removes the signal file of a request that arrived too late, which would otherwise remain until the next
- * start.
- */
-async function removeSignalFile(
-  deps: SwitchoverDependencies,
-  cluster: ClusterSpec,
-  { id, client }: Candidate,
-  ctx: EffectContext,
-): Promise<void> {
-  if (!(await yieldsRows(client, `SELECT WHERE ${signalFileExists}`))) return;
-  await deps.host(nodeSpec(cluster, id)).files.remove(signalFile, ctx);
-}
 
 const awaitReplicas = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
   waitUntil(

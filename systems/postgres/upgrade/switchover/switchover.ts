@@ -1,4 +1,5 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
+import { sleepUnlessAborted } from '../../../../util/poll.js';
 import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
 import { registerTopology } from '../repmgr/metadata.js';
@@ -14,7 +15,7 @@ import {
 import { checkSwitchover } from '../preflight/switchover.js';
 
 import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
-import type { SwitchoverDependencies } from './control-file.js';
+import { othersOf, type SwitchoverDependencies } from './control-file.js';
 import { fence } from './fence.js';
 import { observeNodes } from './node-state.js';
 import { promote } from './promote.js';
@@ -36,7 +37,10 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   prepare: (...input) => prepare(deps, ...input),
   // `fence` tells the caller when to pause the clients.
   callsBeforeStop: true,
-  fence: fence(deps),
+  fence: (cluster, primary, options, ctx) =>
+    withOpenSessions(deps, cluster, othersOf(cluster, primary), () =>
+      fence(deps)(cluster, primary, options, ctx),
+    ),
   promote: promote(deps),
   abandon: forceStopPrimary(deps),
   revive: restartCandidate(deps),
@@ -55,6 +59,30 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
     return [...registered, ...done, ...warnings];
   },
 });
+
+/** This is shorter than the time after which an idle session is closed. */
+const keepAliveMs = 500;
+
+/** Keeps a session open on each node while `body` runs, so that no login is needed while writes are blocked. */
+async function withOpenSessions<T>(
+  { sessions }: SwitchoverDependencies,
+  cluster: ClusterSpec,
+  nodes: readonly NodeId[],
+  body: () => Promise<T>,
+): Promise<T> {
+  const done = new AbortController();
+  const keepOpen = async (node: NodeId): Promise<void> => {
+    do await sessions.withClient(cluster, node, (client) => client.query('SELECT'));
+    while (await sleepUnlessAborted(keepAliveMs, done.signal));
+  };
+  // The next observation reports a node that cannot be reached.
+  void Promise.allSettled(nodes.map(keepOpen));
+  try {
+    return await body();
+  } finally {
+    done.abort();
+  }
+}
 
 /** A checkpoint on a busy server can take minutes. */
 const checkpointLimits = { statementTimeoutMs: 300_000 };

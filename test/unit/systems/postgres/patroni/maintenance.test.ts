@@ -74,7 +74,7 @@ test('R-ROLL-7: requests no promotion while the watchdog restarts the old primar
     deps as never,
     cluster,
     { id: 'p2' } as never,
-    'p1',
+    { node: 'p1' },
     { timeoutMs: 1000, pollMs: 10 },
     ctx,
   );

@@ -27,7 +27,15 @@ const limits = { timeoutMs: 300, pollMs: 10 };
 /**
  * Fakes a cluster in rollgate's maintenance mode. `leader` holds the leader lock; `primary` accepts writes.
  */
-function switchoverWhere({ leader, primary }: { readonly leader?: string; readonly primary?: string }) {
+function switchoverWhere({
+  leader,
+  primary,
+  pause = true,
+}: {
+  leader?: string;
+  primary?: string;
+  pause?: boolean;
+}) {
   const changes: unknown[] = [];
   const members = cluster.nodes.map(({ id }) => ({
     name: id,
@@ -36,7 +44,7 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
   }));
   const client: PatroniClient = {
     get: (_cluster, _node, _path, schema) =>
-      Promise.resolve(schema.parse({ members, scope: 'demo', pause: true, rollgate: { run: 'test' } })),
+      Promise.resolve(schema.parse({ members, scope: 'demo', pause, rollgate: { run: 'test' } })),
     send: (...[, , , path, body]) => {
       if (path !== '/config' || !('rollgateWakes' in (body as object))) changes.push(path, body);
       return Promise.resolve();
@@ -84,6 +92,11 @@ test.each([
     expect(first).toMatchObject({ node: 'p1', kind });
   },
 );
+
+test('R-ROLL-7: outside maintenance mode, a primary counts only once it holds the leader lock', async () => {
+  const { look } = switchoverWhere({ primary: 'p1', pause: false });
+  expect((await look(cluster, 'all', { quick: false }, ctx))[0]).toMatchObject({ kind: 'unknown' });
+});
 
 test.each([undefined, 'p2'])(
   'R-ROLL-7: stays in maintenance mode until the primary holds the leader lock (holder: %s)',

@@ -138,6 +138,39 @@ onLinux('R-TRUTH-2: restarts a fenced primary after confirming there is no leade
   expect(existsSync(at('data/standby.signal'))).toBe(false);
 });
 
+onLinux(
+  'R-TRUTH-2: restarts a fenced primary as a standby if the candidate may have been promoted',
+  async () => {
+    const guard = '{"was":"primary","heir":"p2","promoting":true}\n';
+    await beginPatroni(at('data'));
+    stub.write('show-config', 'rollgate:\n');
+    stub.write('data/standby.signal', guard);
+    stub.write('list', '"Role": "Replica"\n');
+    const calls = await runWatchdog();
+    expect(calls.filter((call) => /^(restart|resume|list)/.test(call))).toEqual([
+      'list -f json',
+      'restart --force orders p1',
+      'resume',
+    ]);
+    expect(stub.read('data/standby.signal')).toBe(guard);
+  },
+);
+
+onLinux.each([
+  ['callbacks:\n    on_stop: /bin/vip\n    # on_role_change: /bin/vip', {}, ''],
+  ['callbacks: { on_role_change: /bin/vip }', {}, 'callbacks: { on_role_change: /bin/vip }'],
+  ['pre_promote: /bin/fence', {}, 'pre_promote: /bin/fence'],
+  ['\n"citus":\n  group: 1', {}, '"citus":'],
+  ['', { PATRONI_CITUS_GROUP: '1' }, 'PATRONI_CITUS_GROUP'],
+])('finds the settings that need a promotion by Patroni: %j %j', async (text, env, found) => {
+  const path = '../../../../../systems/postgres/patroni/print-promotion-hooks.sh';
+  const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('data')}\n  ${text}\n`);
+  await begin(at('bin/patroni'), [config], { env });
+  const script = loadScript(import.meta.url, path);
+  const { code, stdout } = await createScripts()(stub.machine).asLogin()(script, [at('data')], ctx);
+  expect([code, stdout.toString().trim()]).toEqual([0, found]);
+});
+
 onLinux('R-TRUTH-2: ignores the leader of another Citus group', async () => {
   await beginPatroni(at('data'));
   stub.write('show-config', 'rollgate:\n');
