@@ -1,25 +1,27 @@
-import {
-  type AwaitedApproval,
-  type TemporaryChange,
-  type ClusterFormationSpec,
-  type ClusterSpec,
-  type Ending,
-  endedAtOf,
-  currentFailure,
-  type FormationState,
-  isPauseRequested,
-  type MigrationState,
-  outcomeOf,
-  type Outcome,
-  type Phase,
-  phaseOf,
-  type RollingUpgradeSpec,
-  type RunFailure,
-  type RunState,
-  type StorageMigrationSpec,
-  type SwitchoverRecord,
-  awaitedApproval,
+import type {
+  AwaitedApproval,
+  TemporaryChange,
+  ClusterFormationSpec,
+  ClusterSpec,
+  Ending,
+  FormationState,
+  MigrationState,
+  Outcome,
+  Phase,
+  RollingUpgradeSpec,
+  RunFailure,
+  RunState,
+  StorageMigrationSpec,
+  SwitchoverRecord,
 } from '../core/index.js';
+import {
+  awaitedApproval,
+  currentFailure,
+  endedAtOf,
+  isPauseRequested,
+  outcomeOf,
+  phaseOf,
+} from '../core/run/status.js';
 
 /*
  * Keeps the run state properties and phase names of earlier releases available to users of the library. A run

@@ -24,3 +24,11 @@ export function canonicalDuration(text: string): string {
   const unit = (['d', 'h', 'm', 's'] as const).find((candidate) => ms % unitMs[candidate] === 0) ?? 'ms';
   return ms === 0 ? '0s' : `${ms / unitMs[unit]}${unit}`;
 }
+
+export const maxDurationMs = 366 * 86_400_000;
+
+/** The requirements for a duration, as they appear after "expected" in an error message. */
+export const durationRules = {
+  syntax: 'a duration such as 500ms, 30s, 5m, 2h or 1d',
+  limit: 'a duration of at most 366d',
+} as const;

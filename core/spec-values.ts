@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { durationMs, durationPattern } from './spec-durations.js';
+import { namePattern, nameRule, versionPattern } from './spec-constants.js';
+import { durationMs, durationPattern, durationRules, maxDurationMs } from './spec-durations.js';
 
 /* The schemas of single values in configuration documents, such as durations, names and addresses. */
 
@@ -9,9 +10,9 @@ const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
 const withUnit = (pattern: RegExp, expected: string) => z.string(expected).regex(pattern, expected);
 
 /** Parses a duration such as `500ms`, `30s`, `1h30m`, `1w` or `0` to milliseconds. */
-export const Duration = withUnit(durationPattern, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
+export const Duration = withUnit(durationPattern, durationRules.syntax)
   .transform(durationMs)
-  .refine((ms) => ms <= 366 * 86_400_000, 'a duration of at most 366d');
+  .refine((ms) => ms <= maxDurationMs, durationRules.limit);
 
 /** Parses a size such as `0B`, `64KiB`, `16MiB` or `1GiB` to bytes. */
 export const Size = withUnit(
@@ -24,12 +25,7 @@ export const Size = withUnit(
 });
 
 /** A name that is safe in workflow ids, file names and SQL identifiers made from it. */
-export const Name = z
-  .string()
-  .regex(
-    /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/,
-    'a name of up to 63 lowercase letters, digits, "-" and "." that starts and ends with a letter or digit',
-  );
+export const Name = z.string().regex(namePattern, nameRule);
 
 /**
  * Node names allow more characters than {@link Name}, because they must match existing names, such as
@@ -51,7 +47,7 @@ export const SecretRef = z
   );
 export type SecretRef = z.infer<typeof SecretRef>;
 
-export const VersionText = z.string().regex(/^\d+(\.\d+){0,3}$/, 'a version such as "17.10"');
+export const VersionText = z.string().regex(versionPattern, 'a version such as "17.10"');
 export const Sha256 = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
 
 /** `host:port`, with an IPv6 host in brackets and a port from 1 to 65535. */

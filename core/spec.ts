@@ -2,6 +2,7 @@ import { z, type ZodType } from 'zod';
 import { hookFields } from './hooks/spec.js';
 import { policyFields } from './policy/spec.js';
 import { absoluteTime, dayNames, timePatterns } from './schedule/syntax.js';
+import { formationStages } from './spec-constants.js';
 import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
 import { taskFields } from './kinds/maintenance/spec.js';
 
@@ -14,6 +15,7 @@ import { taskFields } from './kinds/maintenance/spec.js';
 /** The schema for the settings of one system, host kind or proxy, whether built in or from a plugin. */
 export type SettingsSchema = ZodType;
 
+export { formationStages };
 export * from './spec-values.js';
 
 export const NodeSpec = z.strictObject({
@@ -442,8 +444,6 @@ export const VersionSwitchSpec = z.strictObject({
  */
 export type VersionSwitchSpec = z.infer<typeof VersionSwitchSpec>;
 
-/** The stages of a cluster formation, in execution order. */
-export const formationStages = ['init', 'serve', 'expand', 'transfer-leader', 'remove-member'] as const;
 /** The name of a cluster formation stage. */
 export type FormationStage = (typeof formationStages)[number];
 

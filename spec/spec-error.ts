@@ -1,4 +1,4 @@
-import { RollgateError } from '../core/index.js';
+import { RollgateError } from '../core/errors.js';
 
 type SpecProblemCode = 'SPEC_INVALID' | 'SPEC_UNREADABLE';
 

@@ -2,19 +2,20 @@ import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import { aligned } from '../../core/format.js';
 import { hideUrlTokens } from '../../core/hooks/hide-urls.js';
-import { connectEmbedded } from '../../embedded/connect.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { ConnectEmbedded } from '../session.js';
 
 /*
  * The infrastructure that all commands share: output helpers, interrupt handling, and wrappers that turn the
  * body of a command into a Commander action. `program.ts` assembles the commands.
+ *
+ * Every execution loads `commands/`, which declares the arguments and help texts, so those modules must not
+ * import Temporal, Zod or `core/index.ts`. The bodies are in `actions/`, and only the selected one is loaded.
  */
 
-/** The global options, client and output helpers for one execution of a command. */
-export interface Invocation extends GlobalOptions {
+/** The global options and output helpers for one execution of a command. */
+export interface LocalInvocation extends GlobalOptions {
   readonly context: CliContext;
-  readonly client: RollgateClient;
   /**
    * The paths of the plugin modules. Commands load them only when needed, so that a broken plugin does not
    * prevent an operator from monitoring a run.
@@ -34,16 +35,26 @@ export interface Invocation extends GlobalOptions {
   log(line: string): void;
 }
 
-/** Wraps the body of a command as a Commander action. The body returns the exit code. */
-type Action = <A extends unknown[]>(
-  body: (invocation: Invocation, ...args: A) => Promise<number>,
+/** The invocation of a command that uses Temporal. */
+export interface Invocation extends LocalInvocation {
+  readonly client: RollgateClient;
+}
+
+/** The implementation of a command, which returns the exit code. */
+type Body<I, A extends unknown[]> = (invocation: I, ...args: A) => Promise<number>;
+
+/** Creates a Commander action that loads the body of a command and runs it. */
+type Action<I> = <A extends unknown[]>(
+  load: () => Body<I, A> | Promise<Body<I, A>>,
 ) => (...args: A) => Promise<void>;
 
 export interface Cli {
   /** Creates an action that exits immediately on an interrupt. */
-  readonly action: Action;
+  readonly action: Action<Invocation>;
   /** Creates an action whose body handles interrupts itself, using `context.signal`. */
-  readonly gracefulAction: Action;
+  readonly gracefulAction: Action<Invocation>;
+  /** Like `action`, but does not load the Temporal client. */
+  readonly localAction: Action<LocalInvocation>;
   exitCode(): number;
   close(): Promise<void>;
 }
@@ -52,27 +63,18 @@ export function createCli(context: CliContext, program: Command): Cli {
   let exitCode = 0;
   let client: RollgateClient | undefined;
 
-  function createInvocation(): Invocation {
+  function createLocalInvocation(): LocalInvocation {
     const globals = program.opts<GlobalOptions>();
     const log = (line: string): void => void context.stderr.write(`${line}\n`);
-    client = context.createClient(
-      {
-        taskQueue: globals.taskQueue,
-        codec: globals.codec,
-        signingKey: globals.signingKey,
-      },
-      () => connectEmbedded(globals, { ...context, log }),
-    );
     const print = (line: string): void => void context.stdout.write(`${line}\n`);
     const jsonLine = (value: unknown): void => print(JSON.stringify(value, hideUrlTokens));
-    const data: Invocation['data'] = (value, text) => {
+    const data: LocalInvocation['data'] = (value, text) => {
       if (globals.output === 'ndjson') jsonLine(value);
       else print(globals.output === 'json' ? JSON.stringify(value, hideUrlTokens, 2) : text);
     };
     return {
       ...globals,
       context,
-      client,
       plugins: globals.plugin ?? [],
       paint: paintFor(context.stdout, context.env),
       data,
@@ -86,15 +88,31 @@ export function createCli(context: CliContext, program: Command): Cli {
     };
   }
 
-  const gracefulAction: Action =
-    (body) =>
+  async function createInvocation(): Promise<Invocation> {
+    const invocation = createLocalInvocation();
+    const { taskQueue, codec, signingKey, log } = invocation;
+    const { connectEmbedded } = await import('../../embedded/connect.js');
+    client = await context.createClient({ taskQueue, codec, signingKey }, () =>
+      connectEmbedded(invocation, { ...context, log }),
+    );
+    return { ...invocation, client };
+  }
+
+  const actionWith =
+    <I>(invoke: () => I | Promise<I>, wait: (result: Promise<number>) => Promise<number>): Action<I> =>
+    (load) =>
     async (...args) => {
-      exitCode = await body(createInvocation(), ...args);
+      const [body, invocation] = await Promise.all([load(), invoke()]);
+      context.trapSignals?.();
+      exitCode = await wait(body(invocation, ...args));
     };
+  const interruptibly = (result: Promise<number>): Promise<number> =>
+    untilInterrupted(result, context.signal);
 
   return {
-    action: (body) => gracefulAction((...args) => untilInterrupted(body(...args), context.signal)),
-    gracefulAction,
+    action: actionWith(createInvocation, interruptibly),
+    gracefulAction: actionWith(createInvocation, (result) => result),
+    localAction: actionWith(createLocalInvocation, interruptibly),
     exitCode: () => exitCode,
     close: async () => {
       await client?.close();
@@ -111,10 +129,15 @@ export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** This signal is aborted on SIGINT or SIGTERM, or when the reader closes standard output. */
   readonly signal: AbortSignal;
+  /**
+   * Called when a command has loaded its modules. Until then, a signal terminates the process, so that an
+   * interrupted command cannot go on to start a run.
+   */
+  readonly trapSignals?: () => void;
   createClient(
     options: Pick<GlobalOptions, 'taskQueue' | 'codec' | 'signingKey'>,
     connectEmbedded: ConnectEmbedded,
-  ): RollgateClient;
+  ): RollgateClient | Promise<RollgateClient>;
   /** Prompts for a line of input. It is undefined if standard input is not a terminal. */
   readonly ask?: (question: string, signal?: AbortSignal) => Promise<string>;
 }

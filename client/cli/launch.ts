@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import {
   type ClusterSpec,
   type Kind,
@@ -17,10 +16,10 @@ import { activeRun } from '../follow-run.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
 import type { StartFormationInput, StartPipelineInput } from '../run-start.js';
-import { kindName, storedStep } from '../../spec/former-spellings.js';
+import { kindName } from '../../spec/former-spellings.js';
 import { checkCluster, loadSpecs } from '../../spec/index.js';
 import type { Invocation } from './cli.js';
-import { fileArguments, type FollowOptions, type FileOptions, verboseOption } from './options.js';
+import { fileArguments, type FollowOptions, type FileOptions } from './options.js';
 import { exitCodeOfPlan, exitCodes } from './print-error.js';
 import { describeRisk, openRisks, withAcknowledged } from './risks.js';
 import { outcomeLine } from './run-lines.js';
@@ -37,20 +36,6 @@ export interface ConfirmOptions {
   readonly verbose?: boolean;
   readonly yes?: boolean;
 }
-
-/** Adds the options that affect a plan or its display. */
-export const addPlanOptions = (command: Command): Command =>
-  command
-    .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')
-    .option(
-      '--approve-before <step...>',
-      'Require approval before these steps; use step IDs from the plan, or "start" for the start of the run',
-      (step: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), storedStep(step)],
-    )
-    .addOption(verboseOption());
-
-export const addConfirmOptions = (command: Command): Command =>
-  addPlanOptions(command).option('-y, --yes', 'Start without a confirmation prompt');
 
 /**
  * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.

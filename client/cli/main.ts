@@ -1,6 +1,4 @@
 #!/usr/bin/env node
-import { createInterface } from 'node:readline/promises';
-import { createClientWith } from '../rollgate-client.js';
 import { exitCodes } from './print-error.js';
 import { runCli } from './program.js';
 
@@ -10,12 +8,14 @@ import { runCli } from './program.js';
  */
 
 const interrupt = new AbortController();
-for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.on(signal, () => {
-    // A second signal exits immediately, without waiting for cleanup.
-    if (interrupt.signal.aborted) process.exit(exitCodes.interrupted);
-    interrupt.abort();
-  });
+function trapSignals(): void {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signal, () => {
+      // A second signal exits immediately, without waiting for cleanup.
+      if (interrupt.signal.aborted) process.exit(exitCodes.interrupted);
+      interrupt.abort();
+    });
+  }
 }
 // A reader can close the pipe early, as in `rollgate list | head`. Treat that as an interrupt, so that the
 // command can still revert its changes.
@@ -29,9 +29,11 @@ const code = await runCli(process.argv.slice(2), {
   stderr: process.stderr,
   env: process.env,
   signal: interrupt.signal,
-  createClient: createClientWith,
+  trapSignals,
+  createClient: async (...args) => (await import('../rollgate-client.js')).createClientWith(...args),
   ...(process.stdin.isTTY && {
     async ask(question: string, signal: AbortSignal = interrupt.signal) {
+      const { createInterface } = await import('node:readline/promises');
       const terminal = createInterface({ input: process.stdin, output: process.stderr });
       // Readline intercepts Ctrl-C and Ctrl-D, which would otherwise leave the question unanswered.
       const cancel = (): void => interrupt.abort();

@@ -1,7 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentUser } from '../current-user.js';
-import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
-import { formerMajorUpgradeFlag } from '../../spec/former-spellings.js';
+import { RollgateError } from '../../core/errors.js';
+import type { FormationStage, RunState } from '../../core/index.js';
+import { formationStages, namePattern, nameRule } from '../../core/spec-constants.js';
+import { durationMs, durationPattern, durationRules, maxDurationMs } from '../../core/spec-durations.js';
+import { formerMajorUpgradeFlag, storedStep } from '../../spec/former-spellings.js';
 import { shellQuote } from './shell-quote.js';
 
 /*
@@ -78,10 +81,15 @@ export const stageOption = (): Option =>
     });
 
 function parseDurationMs(text: string): number {
-  const parsed = Duration.safeParse(text);
-  if (!parsed.success)
-    throw new InvalidArgumentError(`Expected ${parsed.error.issues[0]?.message ?? 'a duration'}.`);
-  return parsed.data;
+  if (!durationPattern.test(text)) throw new InvalidArgumentError(`Expected ${durationRules.syntax}.`);
+  const ms = durationMs(text);
+  if (ms > maxDurationMs) throw new InvalidArgumentError(`Expected ${durationRules.limit}.`);
+  return ms;
+}
+
+export function checkName(text: string): string {
+  if (namePattern.test(text)) return text;
+  throw new RollgateError('USAGE', `invalid cluster name "${text}"`, `Specify ${nameRule}.`);
 }
 
 export function parseCount(text: string): number {
@@ -140,3 +148,23 @@ export const addFollowOptions = (command: Command): Command =>
     .option('--wait', 'Watch the run until it finishes, including while it waits for approval')
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'With --wait, exit with code 5 when a step is waiting for approval');
+
+/** Adds the options that affect a plan or its display. */
+export const addPlanOptions = (command: Command): Command =>
+  command
+    .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')
+    .option(
+      '--approve-before <step...>',
+      'Require approval before these steps; use step IDs from the plan, or "start" for the start of the run',
+      (step: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), storedStep(step)],
+    )
+    .addOption(verboseOption());
+
+export const addConfirmOptions = (command: Command): Command =>
+  addPlanOptions(command).option('-y, --yes', 'Start without a confirmation prompt');
+
+export const printSignedOption = (): Option =>
+  new Option(
+    '--print-signed',
+    'Print the signed request as JSON for the Temporal UI or a parent workflow instead of sending it',
+  );

@@ -1,8 +1,10 @@
 import { CommanderError } from 'commander';
+import { RollgateError } from '../../core/errors.js';
 import { counted } from '../../core/format.js';
-import { chaptersOf, isOver, type Plan, RollgateError, type RunState } from '../../core/index.js';
+import type { Plan, RunState } from '../../core/index.js';
+import { chaptersOf, isOver } from '../../core/pipeline/chapter.js';
 import { outcomeOf, awaitedApproval } from '../../core/run/status.js';
-import { describeProblem, SpecError, type SpecProblem } from '../../spec/index.js';
+import { describeProblem, SpecError, type SpecProblem } from '../../spec/spec-error.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
 /* Prints errors, and maps errors, plans and run outcomes to the exit codes of the CLI. */

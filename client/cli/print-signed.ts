@@ -1,4 +1,3 @@
-import { Option } from 'commander';
 import { RollgateError } from '../../core/index.js';
 import type { Invocation } from './cli.js';
 import { exitCodes } from './print-error.js';
@@ -6,12 +5,6 @@ import { exitCodes } from './print-error.js';
 export interface PrintSignedOptions {
   readonly printSigned?: boolean;
 }
-
-export const printSignedOption = (): Option =>
-  new Option(
-    '--print-signed',
-    'Print the signed request as JSON for the Temporal UI or a parent workflow instead of sending it',
-  );
 
 /** Implements `--print-signed` and returns the exit code. */
 export async function printSigned(

@@ -1,5 +1,5 @@
 import { Command, Help, Option } from 'commander';
-import { defaultTaskQueue } from '../../core/index.js';
+import { defaultTaskQueue } from '../../core/run/control.js';
 import { version } from '../../temporal/worker-identity.js';
 import {
   type Cli,

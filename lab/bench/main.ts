@@ -9,6 +9,7 @@ import { benchManyTables } from './migration/tables.js';
 import { benchNodes } from './nodes.js';
 import { benchPatroni, upgradeUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
+import { benchStartup } from './startup.js';
 import { benchTrace } from './trace/trace.js';
 import { benchKilled, benchRelease, benchUpgrade, localRoll } from './upgrade.js';
 
@@ -24,6 +25,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,
+  startup: benchStartup,
   machines: benchMachines,
   patroni: benchPatroni,
   trace: benchTrace('A switchover on one machine', localRoll),

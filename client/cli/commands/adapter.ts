@@ -1,19 +1,7 @@
-import { constants, copyFile, mkdir } from 'node:fs/promises';
-import { createRequire } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
-import { messageOf, RollgateError } from '../../../core/index.js';
-import { errorCode } from '../../../util/errors.js';
-import type { Tried } from '../../../worker/index.js';
-import { checkCluster, loadSpecs } from '../../../spec/index.js';
-import { type Cli, Interrupted, type Paint } from '../cli.js';
+import type { Cli } from '../cli.js';
 import { fileOption } from '../options.js';
-import { exitCodes } from '../print-error.js';
-
-/*
- * Implements `rollgate adapter test` and `rollgate adapter init`. An adapter is a user's executable through
- * which rollgate observes and controls a custom service.
- */
+import { templates } from '../adapter-languages.js';
 
 export function adapterCommand(cli: Cli): Command {
   return new Command('adapter')
@@ -22,12 +10,6 @@ export function adapterCommand(cli: Cli): Command {
     )
     .addCommand(testCommand(cli))
     .addCommand(initCommand(cli));
-}
-
-interface TestOptions {
-  readonly file: readonly string[];
-  readonly breakNodes?: boolean;
-  readonly accept?: readonly string[];
 }
 
 function testCommand(cli: Cli): Command {
@@ -41,105 +23,8 @@ function testCommand(cli: Cli): Command {
       'Also run disruptive tests, which perform a switchover and suspend and kill nodes one at a time. The output lists any change that could not be reverted',
     )
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the test output')
-    .action(
-      cli.gracefulAction(async (invocation, options: TestOptions) => {
-        const { plugins } = invocation;
-        const cluster = checkCluster(
-          await loadSpecs(options.file, plugins),
-          'Pass the file of a single test cluster that is safe to disrupt.',
-        );
-        const { signal } = invocation.context;
-        // Import the worker lazily, because it loads the native Temporal module and the database drivers.
-        const { testAdapter } = await import('../../../worker/index.js');
-        try {
-          const checks = await testAdapter({
-            cluster,
-            plugins,
-            signal,
-            breakNodes: options.breakNodes === true,
-            announce: invocation.log,
-            accept: options.accept,
-            // Print each result when its test finishes. The `json` format prints one document at the end
-            // instead.
-            onTried: (result) => {
-              if (invocation.output !== 'json')
-                invocation.data(result, resultLines(result, invocation.paint).join('\n'));
-            },
-          });
-          const ok = checks.every((c) => c.kind !== 'fails' && c.kind !== 'blocked');
-          if (invocation.output === 'json') invocation.data({ ok, checks }, '');
-          invocation.log(summarize(checks));
-          return ok ? exitCodes.done : exitCodes.failed;
-        } catch (error) {
-          if (!signal.aborted) throw error;
-          throw new Interrupted(
-            'The changes made by the tests were reverted, except for any that are reported above.',
-          );
-        }
-      }),
-    );
+    .action(cli.gracefulAction(async () => (await import('../actions/adapter.js')).runAdapterTests));
 }
-
-/**
- * The label for each outcome of a test. `blocked` means that the cluster did not meet the test's
- * preconditions, and `not-offered` that the adapter lacks the capability. `not-put-back` means that the tests
- * left a harmless difference, such as a different primary.
- */
-const resultLabels: Readonly<Record<Tried['kind'], string>> = {
-  holds: 'ok',
-  fails: 'failed',
-  blocked: 'blocked',
-  'not-offered': 'not supported',
-  'not-tried': 'skipped',
-  'not-put-back': 'not restored',
-};
-
-/**
- * Formats a test result. `claim` is the expected behavior, and `seen` is the observed behavior. `slow`
- * describes an adapter call that took more than half of its timeout.
- */
-function resultLines(result: Tried, paint: Paint): string[] {
-  const mark = {
-    holds: paint('green', 'ok  '),
-    fails: paint('red', 'FAIL'),
-    blocked: paint('red', 'FAIL'),
-    'not-offered': '-   ',
-    'not-tried': '-   ',
-    'not-put-back': paint('yellow', 'note'),
-  }[result.kind];
-  return [
-    `${mark}  ${result.name}: ${result.claim}`,
-    `      ${result.kind === 'holds' ? '' : `${resultLabels[result.kind]}: `}${result.seen}`,
-    ...(result.slow === undefined ? [] : [`      ${paint('yellow', 'slow')}: ${result.slow}`]),
-    ...('remedy' in result && result.remedy !== '' ? [`      Fix: ${result.remedy}`] : []),
-  ];
-}
-
-/** Counts the results by kind, as in `6 ok, 5 skipped`. */
-const summarize = (checks: readonly Tried[]): string =>
-  Object.entries(resultLabels)
-    .map(([kind, label]) => ({ label, count: checks.filter((c) => c.kind === kind).length }))
-    .flatMap(({ label, count }) => (count > 0 ? [`${count} ${label}`] : []))
-    .join(', ');
-
-/** The template for each language. `program` is the command line that runs the adapter. */
-const templates = {
-  python: { file: 'adapter.py', program: ['adapter.py'] },
-  bash: { file: 'adapter.sh', program: ['adapter.sh'] },
-  typescript: {
-    file: 'adapter.mts',
-    // Node.js 20 cannot run TypeScript without a build step.
-    build: 'npx -p typescript -p @types/node tsc --module nodenext --target es2022 --types node adapter.mts',
-    program: ['node', 'adapter.mjs'],
-  },
-  go: { file: 'adapter.go', build: 'go build adapter.go', program: ['adapter'] },
-} as const;
-type Language = keyof typeof templates;
-
-const templateDirectory = join(
-  dirname(createRequire(import.meta.url).resolve('rollgate/package.json')),
-  'client/adapter-templates',
-);
 
 function initCommand(cli: Cli): Command {
   return new Command('init')
@@ -148,50 +33,5 @@ function initCommand(cli: Cli): Command {
     )
     .addArgument(new Argument('<language>', 'Template language').choices(Object.keys(templates)))
     .argument('[directory]', 'Output directory, created if it does not exist', '.')
-    .action(
-      cli.action(async (invocation, language: Language, outDir: string) => {
-        const template = templates[language];
-        const directory = resolve(outDir);
-        const path = join(directory, template.file);
-        await copyWithoutOverwrite(join(templateDirectory, template.file), path);
-        const build = 'build' in template ? template.build : undefined;
-        const argv = template.program.map((arg) => (arg === 'node' ? arg : join(directory, arg)));
-        const settings = { adapter: argv, process: 'your-program' };
-        invocation.data(
-          { path, build, settings },
-          [
-            path,
-            ...(build === undefined
-              ? []
-              : ['', 'After each change, build the adapter in its directory:', `  ${build}`]),
-            '',
-            'Add these settings to the cluster file:',
-            '  system: program',
-            '  settings:',
-            `    adapter: ${JSON.stringify(argv)}`,
-            `    process: ${settings.process} # The process name shown by \`ps -o comm\``,
-            '',
-            'Edit the sections marked YOURS, then test the adapter: rollgate adapter test -f cluster.yaml',
-          ].join('\n'),
-        );
-        return exitCodes.done;
-      }),
-    );
-}
-
-async function copyWithoutOverwrite(from: string, to: string): Promise<void> {
-  try {
-    await mkdir(dirname(to), { recursive: true });
-    await copyFile(from, to, constants.COPYFILE_EXCL);
-  } catch (error) {
-    const exists = errorCode(error) === 'EEXIST';
-    throw new RollgateError(
-      'USAGE',
-      exists ? `file ${to} already exists` : `could not write ${to}: ${messageOf(error)}`,
-      exists
-        ? 'Specify a different directory, or remove the existing file.'
-        : 'Specify a directory for which you have write permission.',
-      { cause: error },
-    );
-  }
+    .action(cli.localAction(async () => (await import('../actions/adapter.js')).initAdapter));
 }

@@ -16,7 +16,7 @@ export function completionCommand(cli: Cli): Command {
     )
     .addArgument(new Argument('<shell>', 'Shell that loads the script').choices(Object.keys(generators)))
     .action(
-      cli.action((invocation, shell: keyof typeof generators) => {
+      cli.localAction(() => (invocation, shell: keyof typeof generators) => {
         const script = generators[shell](listCommands(command.parent ?? command));
         invocation.data({ shell, script }, script);
         return Promise.resolve(exitCodes.done);

@@ -1,38 +1,9 @@
 import { Command, Option } from 'commander';
-import type { ControlAction, RunState } from '../../../core/index.js';
-import {
-  clusterOfRun,
-  controlActions,
-  type ControlInput,
-  isOver,
-  RollgateError,
-} from '../../../core/index.js';
-import { stepName } from '../../../core/plan/step-name.js';
-import { phaseOf, awaitedApproval } from '../../../core/run/status.js';
-import { approveCommand } from '../../../core/run/view.js';
-import { hasCode } from '../../../temporal/errors.js';
-import type { RunHandle } from '../../run-handle.js';
-import { buildDowngrade } from '../../downgrade.js';
+import type { ControlAction } from '../../../core/index.js';
+import { controlActions } from '../../../core/run/control.js';
 import type { Cli } from '../cli.js';
-import { type ConfirmOptions, confirm } from '../launch.js';
-import { byOption, durationOption, verboseOption } from '../options.js';
-import { exitCodes } from '../print-error.js';
-import { acceptedText } from '../run-lines.js';
-import { confirmAndUpgrade } from './upgrade.js';
-import { printSigned, printSignedOption, type PrintSignedOptions } from '../print-signed.js';
-import { signControl } from '../../signing.js';
-
-/*
- * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
- * the run has already completed, `rollback` starts a downgrade instead. A run is one operation on a cluster,
- * executed as a Temporal workflow, and a control request is an update of that workflow.
- */
-
-/**
- * Excludes the controls that have their own commands: `rejoin` waits for the node, and `reschedule` reads
- * files.
- */
-type PlainControl = Exclude<ControlAction, 'rejoin' | 'reschedule'>;
+import { byOption, durationOption, verboseOption, printSignedOption } from '../options.js';
+import type { PlainControl } from '../actions/control.js';
 
 export const plainControls = controlActions.filter(
   (a): a is PlainControl => a !== 'rejoin' && a !== 'reschedule',
@@ -54,10 +25,6 @@ const descriptions: Readonly<Record<PlainControl, string>> = {
   proceed:
     'Start one step outside the maintenance window.\n\nThe step that is waiting for a maintenance window or for the end of a change freeze starts immediately. Later steps still follow the schedule.',
 };
-
-type ControlOptions = ControlInput &
-  ConfirmOptions &
-  PrintSignedOptions & { readonly maxWritePause?: number };
 
 /** The controls that accept `--step`. */
 const stepControls: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
@@ -95,72 +62,5 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   // Rolling back a completed upgrade starts and watches a new run. `gracefulAction` leaves the handling of
   // Ctrl-C to that watcher, whereas `action` exits immediately.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
-  return command.action(
-    toAction(async (invocation, cluster: string, options: ControlOptions) => {
-      const handle = await invocation.client.get(cluster).catch((error: unknown) => {
-        throw action === 'rollback' ? withDowngradeAdvice(error) : error;
-      });
-      const { by, reason, step, planHash } = options;
-      const input = { by, reason, step, planHash, maxWritePauseMs: options.maxWritePause };
-      if (action === 'approve' && (step === undefined || planHash === undefined)) {
-        throw incompleteApprovalError(await handle.status());
-      }
-      const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
-      if (action === 'skip' && canPrompt) {
-        const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
-        const question =
-          'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
-        if (isMajorUpgrade && !(await confirm(invocation, question))) {
-          invocation.log('Canceled. Nothing was skipped.');
-          return exitCodes.failed;
-        }
-      }
-      if (options.printSigned === true)
-        return printSigned(invocation, (key) => signControl(handle, action, input, key));
-      const reply = await handle[action](input).catch(async (error: unknown) => {
-        const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
-        if (!ended) throw error;
-        // This throws `CONTROL_REFUSED` unless the run was a rolling upgrade that a downgrade can reverse.
-        return buildDowngrade(ended);
-      });
-      // If the run had already finished, `reply` is the input of a downgrade instead of a response.
-      if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
-      invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
-      return exitCodes.done;
-    }),
-  );
-}
-
-/** Adds advice to `RUN_NOT_FOUND`. The history may have expired, or may be on a different Temporal server. */
-function withDowngradeAdvice(error: unknown): unknown {
-  if (!(error instanceof RollgateError) || error.code !== 'RUN_NOT_FOUND') return error;
-  const remedy = `${error.remedy} Check that you are connected to the Temporal server that ran the upgrade. If you restarted a Temporal development server, it must use the same --db-filename as before. If the run history is no longer available, downgrade with: rollgate upgrade FILE --to PREVIOUS-VERSION --downgrade`;
-  return new RollgateError(error.code, error.message, remedy, { cause: error });
-}
-
-/**
- * Returns the final state if a control was rejected because the run has finished, and undefined otherwise.
- */
-async function stateIfFinished(handle: RunHandle, error: unknown): Promise<RunState | undefined> {
-  if (!hasCode(error, 'CONTROL_REFUSED', 'RUN_NOT_FOUND')) return undefined;
-  const state = await handle.status();
-  return isOver(state) ? state : undefined;
-}
-
-/** Creates the error for an `approve` without a step or plan hash. The remedy shows the complete command. */
-function incompleteApprovalError(state: RunState): RollgateError {
-  const command = approveCommand(state);
-  const waiting = awaitedApproval(state);
-  if (!waiting || command === undefined) {
-    return new RollgateError(
-      'USAGE',
-      `"approve" requires --step and --plan-hash, and no step is waiting for approval (run status: ${phaseOf(state)})`,
-      `Check the run with: rollgate status ${clusterOfRun(state)}`,
-    );
-  }
-  return new RollgateError(
-    'USAGE',
-    `"approve" requires --step and --plan-hash; step ${stepName(waiting.step)} (${waiting.title}) of plan ${state.plan?.hash ?? '?'} is waiting for approval`,
-    `Review the plan, then run: ${command}`,
-  );
+  return command.action(toAction(async () => (await import('../actions/control.js')).sendControl(action)));
 }

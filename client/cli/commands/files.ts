@@ -1,16 +1,22 @@
 import { Argument, Command, InvalidArgumentError } from 'commander';
-import { type Kind, kinds, messageOf, RollgateError } from '../../../core/index.js';
-import { digestDirectory } from '../../../hosts/artifact-digest.js';
-import { loadPlugins } from '../../../registry/plugins.js';
-import { adapterSchema, jsonSchema, workflowSchema } from '../../../spec/index.js';
+import type { Kind } from '../../../core/index.js';
 import type { Cli } from '../cli.js';
-import { exitCodes } from '../print-error.js';
 import { schemaName, storedKind } from '../../../spec/former-spellings.js';
 
-/*
- * Implements `rollgate schema` and `rollgate digest`, which help to write configuration files and do not need
- * Temporal.
- */
+/** Repeats the keys of `kinds`, whose module loads Zod. The type check rejects a missing key. */
+const kinds: Readonly<Record<Kind, true>> = {
+  Cluster: true,
+  RollingUpgrade: true,
+  VersionSwitch: true,
+  ClusterFormation: true,
+  ClusterGrowth: true,
+  StorageChange: true,
+  Maintenance: true,
+  StorageMigration: true,
+  InPlaceUpgrade: true,
+  Pipeline: true,
+  ReleaseTrain: true,
+};
 
 const schemaNames = [...Object.keys(kinds).map(schemaName), 'adapter', 'workflows'];
 
@@ -23,14 +29,6 @@ function parseSchemaName(name: string): string {
   throw new InvalidArgumentError(`Allowed choices are ${schemaNames.join(', ')}.`);
 }
 
-type SchemaName = Kind | 'adapter' | 'workflows';
-
-async function schemaNamed(name: SchemaName | undefined, modules: readonly string[]): Promise<object> {
-  if (name === 'adapter') return adapterSchema();
-  const plugins = await loadPlugins(modules);
-  return name === 'workflows' ? workflowSchema(plugins) : jsonSchema(name, plugins);
-}
-
 export function schemaCommand(cli: Cli): Command {
   return new Command('schema')
     .description(
@@ -41,13 +39,7 @@ export function schemaCommand(cli: Cli): Command {
         .choices(schemaNames)
         .argParser(parseSchemaName),
     )
-    .action(
-      cli.action(async (invocation, kind: SchemaName | undefined) => {
-        const schema = await schemaNamed(kind, invocation.plugins);
-        invocation.data(schema, JSON.stringify(schema, undefined, 2));
-        return exitCodes.done;
-      }),
-    );
+    .action(cli.localAction(async () => (await import('../actions/files.js')).printSchema));
 }
 
 export function digestCommand(cli: Cli): Command {
@@ -56,24 +48,5 @@ export function digestCommand(cli: Cli): Command {
       'Print the SHA-256 digest of an installation directory.\n\nUse the digest as the sha256 value of an entry under "artifacts" in the cluster file.',
     )
     .argument('<directory>', 'Installation directory')
-    .action(
-      cli.action(async (invocation, directory: string) => {
-        const sha256 = await digest(directory);
-        invocation.data({ path: directory, sha256 }, sha256);
-        return exitCodes.done;
-      }),
-    );
-}
-
-async function digest(directory: string): Promise<string> {
-  try {
-    return await digestDirectory(directory);
-  } catch (error) {
-    throw new RollgateError(
-      'USAGE',
-      `could not compute the digest of ${directory}: ${messageOf(error)}`,
-      'Specify a readable directory that contains only regular files, directories and symbolic links.',
-      { cause: error },
-    );
-  }
+    .action(cli.localAction(async () => (await import('../actions/files.js')).printDigest));
 }

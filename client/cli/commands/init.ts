@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { VersionText } from '../../../core/spec.js';
+import { versionPattern } from '../../../core/spec-constants.js';
 import type { Cli } from '../cli.js';
-import { initialize, type InitOptions } from '../init/initialize.js';
-import { checkName, parseAddress } from './discover.js';
+import type { InitOptions } from '../init/initialize.js';
+import { checkName } from '../options.js';
 
 export function initCommand(cli: Cli): Command {
   return new Command('init')
@@ -54,15 +54,11 @@ export function initCommand(cli: Cli): Command {
     .option('--ca <file>', 'CA bundle for HTTPS')
     .option('--cert <file>', 'Client certificate for HTTPS')
     .option('--key <file>', 'Client private key for HTTPS')
-    .action(
-      cli.action(async (invocation, args: readonly string[], options: InitOptions) =>
-        initialize(invocation, parseAddress(args), options),
-      ),
-    );
+    .action(cli.action(async () => (await import('../init/initialize.js')).initialize));
 }
 
 function parseTarget(text: string): string {
-  if (text === 'latest' || VersionText.safeParse(text).success) return text;
+  if (text === 'latest' || versionPattern.test(text)) return text;
   throw new InvalidArgumentError('Expected a version such as 17.10, or "latest".');
 }
 

@@ -1,13 +1,6 @@
 import { Command } from 'commander';
-import { MaintenanceSpec } from '../../../core/spec.js';
-import { taskMistakes } from '../../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
-import { documentFromFlags, requireNodes } from '../document-from-flags.js';
-import { addConfirmOptions, confirmAndLaunch, type ConfirmOptions, loadCluster } from '../launch.js';
-
-/* Implements `rollgate restart` and `rollgate maintain`, which both build a Maintenance document from flags. */
-
-type Options = ConfirmOptions & Partial<Pick<MaintenanceSpec, 'task' | 'ifPending' | 'switchBack' | 'nodes'>>;
+import { addConfirmOptions } from '../options.js';
 
 const procedure =
   'Replicas come first, and the primary follows after a switchover. rollgate shows the plan, prompts for confirmation, starts the run and displays its progress.';
@@ -34,19 +27,6 @@ function withMaintenanceAction(cli: Cli, command: Command): Command {
     .option('--nodes <node...>', 'Nodes to include (default: all)')
     .option('--switch-back', 'Return the primary role to its original node at the end');
   return addConfirmOptions(command).action(
-    cli.gracefulAction(async (invocation, file: string, options: Options) => {
-      const cluster = await loadCluster(invocation, file, 'Maintenance');
-      const { task, ifPending, switchBack, nodes } = options;
-      requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
-      const fields = { name: command.name(), task, ifPending, switchBack, nodes };
-      const maintenance = documentFromFlags(
-        MaintenanceSpec,
-        (document) => taskMistakes(document, cluster),
-        cluster,
-        fields,
-        options,
-      );
-      return confirmAndLaunch(invocation, { cluster, maintenance }, 'Apply this plan?', options);
-    }),
+    cli.gracefulAction(async () => (await import('../actions/maintain.js')).maintain(command.name())),
   );
 }

@@ -1,22 +1,7 @@
 import { Command, InvalidArgumentError } from 'commander';
-import { describeValidation } from '../../../report/migration-text.js';
-import {
-  formerCommands,
-  type MajorUpgradeSelection,
-  selectedMajorUpgrade,
-} from '../../../spec/former-spellings.js';
-import { checkMajorUpgrade, checkMigration, loadSpecs } from '../../../spec/index.js';
+import { formerCommands } from '../../../spec/former-spellings.js';
 import type { Cli } from '../cli.js';
-import { addConfirmOptions, type ConfirmOptions, confirmAndLaunch } from '../launch.js';
-import { addMajorUpgradeOption, fileOption } from '../options.js';
-import { exitCodes } from '../print-error.js';
-import { kindOfSpec } from '../../../core/kinds/registry.js';
-import { documentOf } from '../../../core/run/documents.js';
-
-/*
- * Implements `rollgate major` and its subcommands. In released and stored names, `migration` is the major
- * upgrade, `cluster` is its source and `destination` is its target.
- */
+import { addMajorUpgradeOption, fileOption, addConfirmOptions } from '../options.js';
 
 export const majorCommand = (cli: Cli): Command =>
   new Command('major')
@@ -43,30 +28,9 @@ function upgradeCommand(cli: Cli): Command {
     )
     .argument('<file...>', `Files or directories containing ${documents}`);
   return addConfirmOptions(addMajorUpgradeOption(command)).action(
-    cli.gracefulAction(
-      async (invocation, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
-        const specs = await loadSpecs(files, invocation.plugins);
-        const input = checkMajorUpgrade(specs, selectedMajorUpgrade(options));
-        const { accept, approvals } = documentOf(input);
-        const document = {
-          ...documentOf(input),
-          accept: union(accept, options.accept),
-          approvals: { ...approvals, before: union(approvals.before, options.approveBefore) },
-        };
-        return confirmAndLaunch(
-          invocation,
-          { ...input, [kindOfSpec(input).document]: document },
-          'Start this major upgrade?',
-          options,
-        );
-      },
-    ),
+    cli.gracefulAction(async () => (await import('../actions/major.js')).upgradeMajor),
   );
 }
-
-const union = (fromFile: readonly string[], fromFlags: readonly string[] = []): string[] => [
-  ...new Set([...fromFile, ...fromFlags]),
-];
 
 function discardCommand(cli: Cli): Command {
   const command = new Command('discard')
@@ -75,23 +39,7 @@ function discardCommand(cli: Cli): Command {
     )
     .addOption(fileOption(documents).makeOptionMandatory());
   return addMajorUpgradeOption(command).action(
-    cli.action(async (invocation, options: MajorUpgradeSelection & { readonly file: readonly string[] }) => {
-      const specs = await loadSpecs(options.file, invocation.plugins);
-      const input = checkMigration(specs, selectedMajorUpgrade(options));
-      // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
-      // fenced if the upgrade was finalized while the source was unreachable.
-      const open = await invocation.client.discardMigration(input);
-      const { cluster, destination } = input;
-      const isFenced = open.source.kind === 'known' && !open.source.value;
-      const note = isFenced
-        ? ` Cluster ${cluster.name} remains fenced: only the role that rollgate uses can log in.`
-        : '';
-      invocation.data(
-        { cluster: cluster.name, destination: destination.name, discarded: true, open },
-        `Cleaned up the major upgrade on ${cluster.name} and ${destination.name}.${note}`,
-      );
-      return exitCodes.done;
-    }),
+    cli.action(async () => (await import('../actions/major.js')).discard),
   );
 }
 
@@ -106,17 +54,7 @@ function validateCommand(cli: Cli): Command {
       '--values',
       'Also show the mismatched values, which are then stored in the Temporal workflow history',
     )
-    .action(
-      cli.action(async (invocation, cluster: string, options: { sample?: number; values?: boolean }) => {
-        const result = await invocation.client.validate(cluster, options);
-        const note =
-          result.mismatches === 0
-            ? ''
-            : '\nMore rows may differ, because --sample limits the number of rows listed and counted per table.';
-        invocation.data(result, describeValidation(result) + note);
-        return result.mismatches === 0 ? exitCodes.done : exitCodes.failed;
-      }),
-    );
+    .action(cli.action(async () => (await import('../actions/major.js')).validate));
 }
 
 function parseSampleSize(text: string): number {

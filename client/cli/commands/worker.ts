@@ -1,21 +1,6 @@
 import { Command } from 'commander';
-import { type ClusterSpec, RollgateError } from '../../../core/index.js';
-import { isSelected } from '../../../core/train/fleet.js';
-import { type Check, clusterChecks } from '../../diagnose.js';
-import type { RollgateClient } from '../../rollgate-client.js';
-import { loadSpecs, parseSpecs, type Specs } from '../../../spec/index.js';
-import type { Cli, Paint } from '../cli.js';
-import { fileOption, type FileOptions } from '../options.js';
-import { exitCodes } from '../print-error.js';
-
-/* Implements `rollgate worker`, and `rollgate doctor`, which checks Temporal, the workers and the nodes. */
-
-interface WorkerFlags {
-  readonly artifacts: string;
-  readonly clusters?: string;
-  readonly inventoryKey?: string;
-  readonly metrics?: string;
-}
+import type { Cli } from '../cli.js';
+import { fileOption } from '../options.js';
 
 export function workerCommand(cli: Cli): Command {
   return new Command('worker')
@@ -35,24 +20,7 @@ export function workerCommand(cli: Cli): Command {
       '--metrics <ip:port>',
       'Serve Prometheus metrics at /metrics on this address, including metrics for waiting runs and release trains',
     )
-    .action(
-      cli.gracefulAction(async (invocation, options: WorkerFlags) => {
-        // Import the worker lazily, because most commands need neither the native Temporal module nor the
-        // drivers.
-        const { runWorker } = await import('../../../worker/index.js');
-        await runWorker({
-          taskQueue: invocation.taskQueue,
-          artifacts: options.artifacts,
-          clusters: options.clusters,
-          inventoryKey: options.inventoryKey,
-          metrics: options.metrics,
-          plugins: invocation.plugins,
-          codec: invocation.codec,
-          signal: invocation.context.signal,
-        });
-        return exitCodes.done;
-      }),
-    );
+    .action(cli.gracefulAction(async () => (await import('../actions/worker.js')).startWorker));
 }
 
 export function doctorCommand(cli: Cli): Command {
@@ -62,67 +30,5 @@ export function doctorCommand(cli: Cli): Command {
     )
     .addOption(fileOption('the Cluster documents to check'))
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
-    .action(
-      cli.action(async (invocation, options: Partial<FileOptions> & { readonly accept?: string[] }) => {
-        const specs = options.file ? await loadSpecs(options.file, invocation.plugins) : parseSpecs([]);
-        const clusters = [...specs.clusters.values()];
-        const checks = [...(await invocation.client.diagnose())];
-        const reachable = checks.every((c) => c.ok);
-        for (const cluster of clusters) {
-          const accepted = [...(options.accept ?? []), ...acknowledgedRisks(specs, cluster)];
-          checks.push(
-            ...(reachable ? await nodeChecks(invocation.client, cluster, accepted) : [skippedCheck(cluster)]),
-          );
-        }
-        const ok = checks.every((c) => c.ok);
-        if (invocation.output === 'ndjson') for (const check of checks) invocation.jsonLine(check);
-        else
-          invocation.data({ ok, checks }, checks.flatMap((c) => checkLines(c, invocation.paint)).join('\n'));
-        return ok ? exitCodes.done : exitCodes.failed;
-      }),
-    );
-}
-
-function acknowledgedRisks(specs: Specs, cluster: ClusterSpec): string[] {
-  const { upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, migrations, trains } =
-    specs;
-  const runs = [upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, specs.maintenances];
-  return [
-    ...runs.flatMap((documents) =>
-      [...documents.values()].flatMap((run) => (run.cluster === cluster.name ? run.accept : [])),
-    ),
-    ...[...migrations.values()].flatMap((run) =>
-      [run.source, run.destination].includes(cluster.name) ? run.accept : [],
-    ),
-    ...[...trains.values()].flatMap((train) => (isSelected(train, cluster) ? train.upgrade.accept : [])),
-  ];
-}
-
-async function nodeChecks(
-  client: RollgateClient,
-  cluster: ClusterSpec,
-  accepted: readonly string[],
-): Promise<readonly Check[]> {
-  try {
-    return clusterChecks(await client.inspect(cluster), accepted);
-  } catch (error) {
-    if (!(error instanceof RollgateError)) throw error;
-    const { message, remedy } = error;
-    return [{ name: cluster.name, ok: false, observed: `could not inspect the cluster: ${message}`, remedy }];
-  }
-}
-
-const skippedCheck = (cluster: ClusterSpec): Check => ({
-  name: cluster.name,
-  ok: false,
-  observed: 'not checked, because inspecting nodes requires Temporal and a running worker',
-  remedy: 'Fix the failed checks above, then run "rollgate doctor" again.',
-});
-
-function checkLines(check: Check, paint: Paint): string[] {
-  const mark = check.ok ? paint('green', 'ok  ') : paint('red', 'FAIL');
-  return [
-    `${mark}  ${check.name}: ${check.observed}`,
-    ...(check.remedy === undefined ? [] : [`      Fix: ${check.remedy}`]),
-  ];
+    .action(cli.action(async () => (await import('../actions/worker.js')).runDoctor));
 }

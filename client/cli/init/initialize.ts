@@ -3,9 +3,9 @@ import { apiVersion } from '../../../core/index.js';
 import type { Questions, SetupContext, SetupOptions } from '../../../discovery/setup/index.js';
 import { checkCluster, parseSpecs } from '../../../spec/index.js';
 import type { Invocation } from '../cli.js';
-import { tlsFiles } from '../commands/discover.js';
-import { collectAccess } from '../commands/host-access.js';
-import { planUpgrade } from '../commands/upgrade.js';
+import { parseAddress, tlsFiles } from '../actions/discover.js';
+import { collectAccess } from '../actions/host-access.js';
+import { planUpgrade } from '../actions/upgrade.js';
 import { fileArguments } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { passwordPath, saveClusterFile, savePassword } from './files.js';
@@ -21,9 +21,10 @@ export type InitOptions = SetupOptions &
  */
 export async function initialize(
   invocation: Invocation,
-  address: URL | string,
+  args: readonly string[],
   given: InitOptions,
 ): Promise<number> {
+  const address = parseAddress(args);
   const { env, signal } = invocation.context;
   const questions = createQuestions(invocation.context);
   const options = { ...given, adminUser: await chooseAdmin(questions, given) };

@@ -1,6 +1,6 @@
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import type { RequiredAccess, SetupOptions } from '../../../discovery/setup/index.js';
-import type { Invocation } from '../cli.js';
+import type { LocalInvocation } from '../cli.js';
 import { createQuestions } from './questions.js';
 
 export type InstallOptions = Pick<SetupOptions, 'adminUser' | 'sudoPasswordFile' | 'yes'> & {
@@ -9,7 +9,7 @@ export type InstallOptions = Pick<SetupOptions, 'adminUser' | 'sudoPasswordFile'
 
 /** Installs the permissions for an existing cluster file, in the same sudoers files as `rollgate init`. */
 export async function installAccess(
-  { context }: Invocation,
+  { context }: LocalInvocation,
   cluster: ClusterSpec,
   access: readonly RequiredAccess[],
   options: InstallOptions,

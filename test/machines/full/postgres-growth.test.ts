@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { clusterFile } from '../../../client/cli/commands/discover.js';
+import { clusterFile } from '../../../client/cli/actions/discover.js';
 import { outcomeOf } from '../../../core/index.js';
 import { boot, cutPower, machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
 import {

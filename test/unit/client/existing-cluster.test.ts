@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { afterAll, describe, expect, it } from 'vitest';
-import { clusterFile } from '../../../client/cli/commands/discover.js';
+import { clusterFile } from '../../../client/cli/actions/discover.js';
 import type { StartInput } from '../../../client/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { parseSpecs } from '../../../spec/index.js';

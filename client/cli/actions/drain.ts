@@ -1,0 +1,68 @@
+import { checkCluster, loadSpecs } from '../../../spec/index.js';
+import type { Invocation } from '../cli.js';
+import type { AuditOptions } from '../options.js';
+import { exitCodeOf, exitCodes } from '../print-error.js';
+
+/*
+ * Implements `rollgate drain` and `rollgate rejoin`, which scripts call before and after they maintain a
+ * node. `drain` starts a run (a Temporal workflow) that takes the node out of service and stays open until
+ * `rejoin`. A rolling upgrade with `install: by-caller` also drains each node and waits for `rejoin`, so that
+ * the user's own tools can install the new version.
+ */
+
+/** The time limits in milliseconds for the node (`within`) and for the whole command (`timeout`). */
+interface TimeLimits {
+  readonly within?: number;
+  readonly timeout?: number;
+}
+
+interface DrainOptions extends TimeLimits {
+  readonly file: readonly string[];
+  readonly poll?: number;
+  readonly accept?: readonly string[];
+}
+
+export async function drain(invocation: Invocation, node: string, options: DrainOptions): Promise<number> {
+  const cluster = checkCluster(
+    await loadSpecs(options.file, invocation.plugins),
+    'Pass only the file of the cluster that contains the node.',
+  );
+  const { within: withinMs, poll: pollMs, accept } = options;
+  const timeoutMs = commandTimeoutMs(options);
+  if (cluster.policy?.approvals)
+    invocation.log(
+      `The cluster's policy may require an approval. Check with: rollgate status ${cluster.name}`,
+    );
+  const handle = await invocation.client.drain({ cluster, node, withinMs, pollMs, accept }, { timeoutMs });
+  const { workflowId, runId } = handle;
+  const rejoin = `rollgate rejoin ${cluster.name} ${node}`;
+  invocation.data(
+    { cluster: cluster.name, node, drained: true, workflowId, runId, rejoin },
+    `${node} is drained and can be stopped.\nWhen the node is running again, return it to service with: ${rejoin}`,
+  );
+  return exitCodes.done;
+}
+
+/**
+ * Returns the timeout of the command, so that an unattended script never waits forever for a worker. The
+ * default is the node's time limit plus ten minutes for the rest of the run.
+ */
+const commandTimeoutMs = ({ timeout, within = 60_000 }: TimeLimits): number => timeout ?? within + 600_000;
+
+export async function rejoin(
+  invocation: Invocation,
+  cluster: string,
+  node: string,
+  options: TimeLimits & AuditOptions,
+): Promise<number> {
+  const { within: withinMs, by, reason } = options;
+  const timeoutMs = commandTimeoutMs(options);
+  const state = await invocation.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });
+  invocation.data(
+    { cluster: state.run.cluster, node, serves: true, runId: state.run.id },
+    `${node} is back in service`,
+  );
+  // A drain finishes when its node rejoins. An upgrade continues with other nodes and has no outcome
+  // yet.
+  return 'drain' in state.spec ? exitCodeOf(state) : exitCodes.done;
+}

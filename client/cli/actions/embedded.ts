@@ -1,0 +1,41 @@
+import { once } from 'node:events';
+import { aligned } from '../../../core/format.js';
+import { send } from '../../../embedded/protocol.js';
+import { logFile, readState, stateDirectory, unfinishedWorkflows } from '../../../embedded/state.js';
+import type { LocalInvocation } from '../cli.js';
+import { exitCodes } from '../print-error.js';
+
+export async function stopService(
+  invocation: LocalInvocation,
+  { force = false }: { readonly force?: boolean },
+): Promise<number> {
+  const exchange = await send(stateDirectory(invocation.context.env), { kind: 'stop', force });
+  // The connection closes when the supervisor exits.
+  if (exchange) await once(exchange.socket, 'close');
+  return printStatus(invocation);
+}
+
+export async function printStatus(invocation: LocalInvocation): Promise<number> {
+  const directory = stateDirectory(invocation.context.env);
+  const { status, socket } = (await send(directory, { kind: 'status' })) ?? {};
+  socket?.destroy();
+  const unfinished = status?.unfinished ?? unfinishedWorkflows(await readState(directory));
+  const rows = [
+    ['Service:', status ? `running (PID ${status.pids.supervisor})` : 'stopped'],
+    ['Unfinished runs:', unfinished.join(', ') || 'none'],
+    ['State directory:', directory],
+    ['Log file:', logFile(directory)],
+  ];
+  if (status)
+    rows.push(
+      ['Temporal UI:', status.ui],
+      ['Worker PIDs:', status.pids.workers.join(', ') || 'none'],
+      ...status.warnings.map((warning) => ['Warning:', warning]),
+    );
+  else if (unfinished.length > 0) rows.push(['To resume:', 'rollgate list']);
+  invocation.data(
+    { running: status !== undefined, directory, ...status, unfinished },
+    aligned(rows).join('\n'),
+  );
+  return exitCodes.done;
+}

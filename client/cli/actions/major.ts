@@ -1,0 +1,73 @@
+import { describeValidation } from '../../../report/migration-text.js';
+import { type MajorUpgradeSelection, selectedMajorUpgrade } from '../../../spec/former-spellings.js';
+import { checkMajorUpgrade, checkMigration, loadSpecs } from '../../../spec/index.js';
+import type { Invocation } from '../cli.js';
+import { type ConfirmOptions, confirmAndLaunch } from '../launch.js';
+import { exitCodes } from '../print-error.js';
+import { kindOfSpec } from '../../../core/kinds/registry.js';
+import { documentOf } from '../../../core/run/documents.js';
+
+/*
+ * Implements `rollgate major` and its subcommands. In released and stored names, `migration` is the major
+ * upgrade, `cluster` is its source and `destination` is its target.
+ */
+
+export async function upgradeMajor(
+  invocation: Invocation,
+  files: readonly string[],
+  options: ConfirmOptions & MajorUpgradeSelection,
+): Promise<number> {
+  const specs = await loadSpecs(files, invocation.plugins);
+  const input = checkMajorUpgrade(specs, selectedMajorUpgrade(options));
+  const { accept, approvals } = documentOf(input);
+  const document = {
+    ...documentOf(input),
+    accept: union(accept, options.accept),
+    approvals: { ...approvals, before: union(approvals.before, options.approveBefore) },
+  };
+  return confirmAndLaunch(
+    invocation,
+    { ...input, [kindOfSpec(input).document]: document },
+    'Start this major upgrade?',
+    options,
+  );
+}
+
+const union = (fromFile: readonly string[], fromFlags: readonly string[] = []): string[] => [
+  ...new Set([...fromFile, ...fromFlags]),
+];
+
+export async function discard(
+  invocation: Invocation,
+  options: MajorUpgradeSelection & { readonly file: readonly string[] },
+): Promise<number> {
+  const specs = await loadSpecs(options.file, invocation.plugins);
+  const input = checkMigration(specs, selectedMajorUpgrade(options));
+  // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
+  // fenced if the upgrade was finalized while the source was unreachable.
+  const open = await invocation.client.discardMigration(input);
+  const { cluster, destination } = input;
+  const isFenced = open.source.kind === 'known' && !open.source.value;
+  const note = isFenced
+    ? ` Cluster ${cluster.name} remains fenced: only the role that rollgate uses can log in.`
+    : '';
+  invocation.data(
+    { cluster: cluster.name, destination: destination.name, discarded: true, open },
+    `Cleaned up the major upgrade on ${cluster.name} and ${destination.name}.${note}`,
+  );
+  return exitCodes.done;
+}
+
+export async function validate(
+  invocation: Invocation,
+  cluster: string,
+  options: { sample?: number; values?: boolean },
+): Promise<number> {
+  const result = await invocation.client.validate(cluster, options);
+  const note =
+    result.mismatches === 0
+      ? ''
+      : '\nMore rows may differ, because --sample limits the number of rows listed and counted per table.';
+  invocation.data(result, describeValidation(result) + note);
+  return result.mismatches === 0 ? exitCodes.done : exitCodes.failed;
+}

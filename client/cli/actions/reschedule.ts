@@ -1,0 +1,67 @@
+import { clusterOfRun, documentOf, RollgateError } from '../../../core/index.js';
+import { effectiveCalendars } from '../../../core/run/calendars.js';
+import { type Calendar, calendarOf } from '../../../core/schedule/calendar.js';
+import { documentKinds } from '../../../spec/document-kinds.js';
+import { kindName } from '../../../spec/former-spellings.js';
+import { loadSpecs } from '../../../spec/index.js';
+import type { Invocation } from '../cli.js';
+import type { AuditOptions } from '../options.js';
+import { exitCodes } from '../print-error.js';
+import { acceptedText } from '../run-lines.js';
+import { printSigned, type PrintSignedOptions } from '../print-signed.js';
+import { signControl } from '../../signing.js';
+
+type RescheduleOptions = AuditOptions & PrintSignedOptions & { readonly file: readonly string[] };
+
+/**
+ * Implements `rollgate reschedule`. A run has two calendars of maintenance windows and change freezes: one from
+ * its Cluster document and one from its own document. The latter is kept if the files do not define that
+ * document.
+ *
+ * A run is an operation in progress, such as a RollingUpgrade, executed as a Temporal workflow. The workflow
+ * holds a copy of its documents, so edited files take effect only when this command sends the new calendars.
+ */
+export async function reschedule(
+  invocation: Invocation,
+  name: string,
+  options: RescheduleOptions,
+): Promise<number> {
+  const { file, by, reason } = options;
+  const specs = await loadSpecs(file, invocation.plugins);
+  const handle = await invocation.client.get(name);
+  const state = await handle.status();
+  const cluster = specs.clusters.get(clusterOfRun(state));
+  if (!cluster) {
+    const message = `the input files do not define Cluster "${clusterOfRun(state)}"`;
+    throw new RollgateError('USAGE', message, 'Pass the cluster file with -f.');
+  }
+  // Find the edited version of the run's document by kind and name. A drain is started from flags, so
+  // no file defines it.
+  const documents = state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].collection];
+  const documentName = documentOf(state.spec).name;
+  const document = documents?.get(documentName) as Calendar | undefined;
+  // A release train (an upgrade of many clusters) generates the documents of its runs and copies its
+  // own calendar into them.
+  if (!document)
+    invocation.log(
+      handle.train === undefined
+        ? `The input files do not define ${kindName(state.kind)} "${documentName}", so only the maintenance windows and change freezes in the Cluster document are updated.`
+        : `The run keeps the maintenance windows and change freezes of release train ${handle.train}. To change them, use: rollgate train update -f FILE`,
+    );
+  const calendars = {
+    run: calendarOf(document ?? effectiveCalendars(state).run),
+    cluster: calendarOf(cluster),
+  };
+  if (options.printSigned === true)
+    return printSigned(invocation, (key) =>
+      signControl(handle, 'reschedule', { by, reason, calendars }, key),
+    );
+  const reply = await handle.reschedule({ by, reason, calendars });
+  invocation.data(
+    { action: 'reschedule', cluster: handle.cluster, calendars, ...reply },
+    reply.effect === 'already'
+      ? 'The run already uses these maintenance windows and change freezes.'
+      : acceptedText('reschedule', reply),
+  );
+  return exitCodes.done;
+}
