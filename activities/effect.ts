@@ -146,22 +146,31 @@ export function toFailure(
   { final = false }: { final?: boolean } = {},
 ): Error {
   if (error instanceof CancelledFailure || error instanceof ApplicationFailure) return error;
+  const printable = (text: string): string => shortened(secrets.redact(text));
   if (error instanceof RollgateError) {
     return ApplicationFailure.create({
       type: error.code,
-      message: secrets.redact(error.message),
+      message: printable(error.message),
       nonRetryable: final || !error.retryable,
-      details: [{ remedy: secrets.redact(error.remedy) }],
+      details: [{ remedy: printable(error.remedy) }],
     });
   }
   const failure = ApplicationFailure.create({
     type: 'INTERNAL',
-    message: secrets.redact(messageOf(error)),
+    message: printable(messageOf(error)),
     details: [{ remedy: 'Check the worker log for details. Then retry the step or roll back.' }],
   });
-  if (error instanceof Error && error.stack) failure.stack = secrets.redact(error.stack);
+  if (error instanceof Error && error.stack) failure.stack = printable(error.stack);
   return failure;
 }
+
+/** An error can name every table of a database, and the run state keeps several copies of its text. */
+const maxErrorLength = 20_000;
+
+const shortened = (text: string): string =>
+  text.length > maxErrorLength
+    ? `${text.slice(0, maxErrorLength)} … (${text.length - maxErrorLength} more characters)`
+    : text;
 
 /** Temporal records an activity as canceled only if it throws `CancelledFailure`. */
 function rethrowAsCanceled(error: unknown, signal: AbortSignal | undefined): never {

@@ -6,10 +6,9 @@ import {
   type Pair,
   type PairTarget,
   RollgateError,
-  type TableHash,
-  type TableRange,
   type Verdict,
 } from '../core/index.js';
+import { limitMismatches, maxMismatchBytes } from '../core/kinds/major-upgrade/comparison.js';
 import { withoutAccepted } from '../core/kinds/major-upgrade/loss.js';
 import { planMigration } from '../core/kinds/major-upgrade/plan.js';
 import type { StandbyStart } from '../core/ports/standby-start.js';
@@ -20,6 +19,7 @@ import { type ActivityDependencies, changing, reading, requireFacet, toFailure }
 import { inspectPair } from './plan-facts.js';
 import { checkRouting } from './routing-obstacles.js';
 import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.js';
+import { compareTables, copyRanges, hashRanges, listTables } from './table-data.js';
 
 /*
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
@@ -54,12 +54,8 @@ const verdict = (
   result: { verdict: Verdict; observed: string; required: string },
 ): GateVerdict => ({ name, ...result, at: new Date().toISOString() });
 
-/** Temporal warns about a payload of 512 KB. Pages are large, because each one lists all tables again. */
-const pageBytes = 480_000;
-
-/** Returns the tables that consist of a single range. */
-const wholeTables = (ranges: readonly TableRange[]): string[] =>
-  ranges.filter(({ from, below }) => from === 0 && below === undefined).map(({ table }) => table);
+/** Each of these sequences becomes a manual task in the run state. */
+const maxUncertainSequences = 100;
 
 /** Creates the read-only activities that plan, monitor and validate a major upgrade. */
 export const createMigrationReading = (deps: ActivityDependencies) =>
@@ -71,43 +67,12 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
         Date.now(),
       ),
 
-    listTables: async ({ pair, side, direction, cut, from }, ctx) => {
-      const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx, cut);
-      let next = from;
-      for (let bytes = 0; next < tables.length && bytes < pageBytes; next++)
-        bytes += Buffer.byteLength(JSON.stringify(tables[next]));
-      return { tables: tables.slice(from, next), ...(next < tables.length && { next }) };
-    },
+    listTables: (input, ctx) => listTables(facetOf(deps, input.pair), input, ctx),
+    hashRanges: (input, ctx) => hashRanges(facetOf(deps, input.pair), input, ctx),
+    compareTables: (input, ctx) => compareTables(facetOf(deps, input.pair), input, ctx),
 
-    // Adds up the row counts and hashes of each table's ranges. `void` marks a result as invalid because the
-    // table was truncated or rewritten after the cut.
-    hashRanges: async ({ pair, cut, side, ranges }, ctx) => {
-      const resumed = parseHashProgress(ctx.resumed);
-      const sums = new Map<string, TableHash>(resumed.sums.map((s) => [s.table, s]));
-      let { done } = resumed;
-      const facet = facetOf(deps, pair);
-      // Heartbeats sent while hashing must preserve the progress from which a retry resumes.
-      const hashing = { ...ctx, heartbeat: () => ctx.heartbeat({ done, sums: [...sums.values()] }) };
-      const small = await facet.hashSmallTables?.(pair, cut, side, wholeTables(ranges.slice(done)), hashing);
-      for (const range of ranges.slice(done)) {
-        const hash = small?.get(range.table) ?? (await facet.hashRange(pair, cut, side, range, hashing));
-        const before = sums.get(range.table);
-        sums.set(range.table, {
-          table: range.table,
-          side,
-          rows: (before?.rows ?? 0) + hash.rows,
-          sum: (BigInt(before?.sum ?? '0') + BigInt(hash.sum)).toString(),
-          void: before?.void === true || hash.void === true,
-          ...((before?.dropped ?? hash.dropped) === true && { dropped: true }),
-        });
-        done++;
-        ctx.heartbeat({ done, sums: [...sums.values()] });
-      }
-      return [...sums.values()];
-    },
-
-    locateMismatches: ({ pair, cut, table, ...options }, ctx) =>
-      facetOf(deps, pair).locate(pair, cut, table, options, ctx),
+    locateMismatches: async ({ pair, cut, table, maxBytes = maxMismatchBytes, ...options }, ctx) =>
+      limitMismatches(await facetOf(deps, pair).locate(pair, cut, table, options, ctx), maxBytes),
 
     compareDefinitions: async ({ pair }, ctx) => {
       const differences = await facetOf(deps, pair).compareDefinitions(pair, ctx);
@@ -189,8 +154,13 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       },
       // Enables writes on the source after the target is permanently lost.
       openSurvivor: async ({ pair }, ctx) => {
-        const survival = await facet(pair).openSurvivor(pair, ctx);
-        return { ...survival, ...(await redirectClients(deps, pair, survival.node, ctx)) };
+        const { uncertain, ...survival } = await facet(pair).openSurvivor(pair, ctx);
+        return {
+          ...survival,
+          uncertain: uncertain.slice(0, maxUncertainSequences),
+          uncertainCount: uncertain.length,
+          ...(await redirectClients(deps, pair, survival.node, ctx)),
+        };
       },
       // Finalizes the upgrade, and returns tasks for the operator. `without` leaves out a lost source.
       // `compared` states that both clusters were just found equal, so the source need not pass its audit.
@@ -225,18 +195,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
     // Copies run concurrently, so they have no fencing token. A delayed attempt detects within its
     // transaction that the range is already copied.
     ...reading(deps, {
-      copyRanges: async ({ pair, cut, ranges }, ctx) => {
-        const total = { rows: 0, bytes: 0 };
-        const small = await facet(pair).copySmallTables?.(pair, cut, wholeTables(ranges), ctx);
-        for (const range of ranges) {
-          const { rows, bytes } =
-            small?.get(range.table) ?? (await facet(pair).copyRange(pair, cut, range, ctx));
-          total.rows += rows;
-          total.bytes += bytes;
-          ctx.heartbeat(total);
-        }
-        return total;
-      },
+      copyRanges: (input, ctx) => copyRanges(facet(input.pair), input, ctx),
     }),
   };
 };
@@ -261,17 +220,4 @@ async function cutBeforeDeadline(
       error instanceof RollgateError && error.code === 'CUT_REFUSED' && performance.now() >= deadline;
     throw final ? toFailure(error, deps.secrets, { final }) : error;
   }
-}
-
-interface HashProgress {
-  readonly done: number;
-  readonly sums: readonly TableHash[];
-}
-
-/** Reads the progress from the previous attempt's last heartbeat. Unrecognized details mean no progress. */
-function parseHashProgress(details: unknown): HashProgress {
-  if (typeof details !== 'object' || details === null || !('done' in details) || !('sums' in details)) {
-    return { done: 0, sums: [] };
-  }
-  return details as HashProgress;
 }

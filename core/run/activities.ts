@@ -16,8 +16,9 @@ import type {
   SideFence,
   SourceRecovery,
   TableRange,
-  TableSize,
 } from '../kinds/major-upgrade/migration.js';
+import type { Comparison } from '../kinds/major-upgrade/comparison.js';
+import type { TableGroup, TableListing } from '../kinds/major-upgrade/table-groups.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type {
   Backup,
@@ -546,17 +547,29 @@ export interface MigrationReadingActivities {
   makeMigrationPlan(input: PairTarget & { migration: StorageMigrationSpec }): Promise<Plan>;
   /**
    * Returns as many tables as fit in a Temporal payload, starting at index `from`. `next` is the index of the
-   * first remaining table, if any.
+   * first remaining table, if any. With `streams`, a long list is returned at once, with most tables in groups.
    */
   listTables(
-    input: PairTarget & { side: Side; direction?: Direction; cut?: Cut; from: number },
-  ): Promise<{ readonly tables: readonly TableSize[]; readonly next?: number }>;
+    input: PairTarget & {
+      side: Side;
+      direction?: Direction;
+      cut?: Cut;
+      from: number;
+      streams?: number;
+      onlyTables?: readonly string[];
+    },
+  ): Promise<TableListing & { readonly next?: number }>;
   /** Hashes table ranges. A retry resumes at the range that was interrupted. */
   hashRanges(
     input: PairTarget & { cut: Cut; side: Side; ranges: readonly TableRange[] },
   ): Promise<readonly TableHash[]>;
+  /** Hashes and compares the tables of a group on both clusters. A retry resumes after the last complete table. */
+  compareTables(
+    input: PairTarget & { cut: Cut; direction?: Direction; tableGroup: TableGroup },
+  ): Promise<Comparison>;
+  /** Returns up to `limit` mismatched rows, or fewer if they would exceed `maxBytes`. */
   locateMismatches(
-    input: PairTarget & { cut: Cut; table: string; limit: number; values: boolean },
+    input: PairTarget & { cut: Cut; table: string; limit: number; values: boolean; maxBytes?: number },
   ): Promise<readonly Mismatch[]>;
   compareDefinitions(input: PairTarget): Promise<GateVerdict>;
   /** Returns the unacknowledged blockers for a cutover in this direction. */
@@ -600,8 +613,9 @@ export interface MigrationChangingActivities {
   /** Takes the snapshot for the initial copy, and retains all later changes for the target. */
   exportSource(input: PairTarget): Promise<ExportCut>;
   createSchema(input: PairTarget): Promise<void>;
+  /** Copies either `ranges` or the tables of `tableGroup`. */
   copyRanges(
-    input: PairTarget & { cut: ExportCut; ranges: readonly TableRange[] },
+    input: PairTarget & { cut: ExportCut; ranges?: readonly TableRange[]; tableGroup?: TableGroup },
   ): Promise<{ readonly rows: number; readonly bytes: number }>;
   /** Creates the keys, indexes, constraints and triggers after the rows have been copied. */
   finishSchema(input: PairTarget): Promise<void>;

@@ -133,4 +133,5 @@ export const dataActivities: readonly string[] = [
   'discardInPlace',
   'copyRanges',
   'hashRanges',
+  'compareTables',
 ];

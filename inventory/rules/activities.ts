@@ -47,6 +47,7 @@ const runActivities = [
   'checkInPlace',
   'compareCopies',
   'compareDefinitions',
+  'compareTables',
   'findAbandonedConsumers',
   'inspectRestarts',
   'verifySettingsApplied',

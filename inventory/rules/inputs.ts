@@ -1,5 +1,6 @@
 import type { CheckContext } from '../../core/hooks/state.js';
 import type { SideFenceEvidence, TableRange } from '../../core/kinds/major-upgrade/migration.js';
+import type { TableGroup } from '../../core/kinds/major-upgrade/table-groups.js';
 import type { GrowthRequest, Joining } from '../../core/ports/growth.js';
 import type { ModeRecord } from '../../core/ports/node/data.js';
 import type { ChangingNode } from '../../core/ports/storage.js';
@@ -101,6 +102,16 @@ export const inputRules = {
   }),
   layout: fields<InPlaceLayout>({ primary: word, mode: word, replicas: listOf(word), spare: word }),
   ranges: listOf(fields<TableRange>({ table: text, from: number, below: number })),
+  tableGroup: fields<TableGroup>({
+    from: text,
+    below: text,
+    except: listOf(text),
+    rangePages: number,
+    tables: number,
+    ranges: number,
+    bytes: number,
+    work: number,
+  }),
   fence: fields<SideFenceEvidence>({
     side: word,
     position: labels,
@@ -150,6 +161,7 @@ export const inputRules = {
   // Free text
   accept: listOf(text),
   databases: listOf(text),
+  onlyTables: listOf(text),
   resumeHint: text,
   table: text,
 
@@ -159,6 +171,7 @@ export const inputRules = {
   jobs: number,
   limit: number,
   maxAgeMs: number,
+  maxBytes: number,
   maxRate: number,
   maxWritePauseMs: number,
   notAfter: number,
@@ -166,6 +179,7 @@ export const inputRules = {
   pollMs: number,
   startMs: number,
   stopMs: number,
+  streams: number,
   timeoutMs: number,
   waitMs: number,
   accessibleOnly: flag,

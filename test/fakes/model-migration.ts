@@ -1,5 +1,12 @@
 import type { ActivityDependencies } from '../../activities/index.js';
-import { RollgateError, type Direction, type ErrorCode, type Obstacle, type Side } from '../../core/index.js';
+import {
+  RollgateError,
+  type Direction,
+  type ErrorCode,
+  type MigrationFacet,
+  type Obstacle,
+  type Side,
+} from '../../core/index.js';
 import { ModelCopies } from './model-copies.js';
 import { migrationFacet } from './model-migration-facet.js';
 import { modelSystem } from './model-system.js';
@@ -47,6 +54,8 @@ export class MigrationModel {
   afterEffect: (effect: string) => void | Promise<void> = () => undefined;
   /** Receives facet calls with their arguments, such as `tables source`. Throw to fail the call. */
   onCall: (call: string) => void = () => undefined;
+  /** Replaces methods of the facet. */
+  extendFacet = (facet: MigrationFacet): MigrationFacet => facet;
 
   constructor() {
     for (const side of ['source', 'destination'] as const) {
@@ -114,7 +123,7 @@ export class MigrationModel {
 /** Returns the activity dependencies for one cluster of the model. */
 export function migrationDependencies(model: MigrationModel, side: Side): ActivityDependencies {
   const cluster = model.clusters[side];
-  const migration = migrationFacet(model);
+  const migration = model.extendFacet(migrationFacet(model));
   const deps = modelDependencies(cluster);
   return {
     ...deps,

@@ -358,6 +358,8 @@ export class Model {
     return this.command;
   }
 
+  probeBuckets: WriteLedger['buckets'] = [];
+
   cluster(name: string): ClusterSpec {
     return ClusterSchema.parse({
       name,
@@ -528,7 +530,7 @@ function modelProbe(model: Model, ledger: Partial<WriteLedger>): ProbeRunner {
         writers: 1,
         startedAt: at,
         endedAt: at,
-        buckets: [],
+        buckets: model.probeBuckets,
         ...(model.linearizability ? { linearizability: model.linearizability } : {}),
         ...ledger,
       }),

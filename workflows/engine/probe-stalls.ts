@@ -4,6 +4,7 @@ import { kindOf } from '../../core/kinds/registry.js';
 import { act } from './activities.js';
 import { withMonitor } from './monitor.js';
 import { toRunFailure } from './failure.js';
+import { isHistoryCritical } from './history.js';
 import { addEvent, recordError } from './record.js';
 import { type Run, writableCluster } from './run.js';
 import { compensate } from './saga.js';
@@ -33,6 +34,15 @@ async function watchProbe(run: Run): Promise<void> {
   try {
     await condition(() => state.probePlace !== undefined);
     while (state.probePlace) {
+      // A step such as a copy can last for days without continuing as new, which starts this monitor again.
+      if (state.status.kind === 'running' && isHistoryCritical() && patched('stalls-spare-history')) {
+        addEvent(
+          run,
+          'probe',
+          'Stopped reporting write stalls until the next step, because the workflow history is long',
+        );
+        return;
+      }
       // The activity returns when the status differs from `known`.
       const result = await watcherOf(run)('watchProbe', 'Monitor the probe for stalled writes', {
         runId: run.target.runId,

@@ -80,10 +80,12 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
   }
 }
 
+const maxReportedTables = 200;
+
 const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as const;
 
 /**
- * Stores an audit, which is `null` if the system supports none. `foreignWrites` keeps every reported table,
+ * Stores an audit, which is `null` if the system supports none. `foreignWrites` keeps the reported tables,
  * even after a repair.
  */
 function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
@@ -99,7 +101,7 @@ function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
   state.fenceAudit = audit;
   if (audit.kind === 'bypassed' && audit.tables.length > 0) {
     const tables = [...new Set([...(state.foreignWrites?.[audit.side] ?? []), ...audit.tables])];
-    state.foreignWrites = { ...state.foreignWrites, [audit.side]: tables };
+    state.foreignWrites = { ...state.foreignWrites, [audit.side]: tables.slice(0, maxReportedTables) };
   }
   recordVerdicts(run, [
     {

@@ -1,5 +1,15 @@
 import { streamGates } from '../../core/gates/step-gates.js';
 import {
+  compareHashes,
+  type Comparison,
+  type Excerpt,
+  listedExcerpt,
+  maxMismatchBytes,
+  mergeComparisons,
+  noTables,
+  withRecentDifferences,
+} from '../../core/kinds/major-upgrade/comparison.js';
+import {
   type Cut as SnapshotPair,
   type Direction,
   passedFrom,
@@ -10,17 +20,18 @@ import {
 import {
   groupIntoBatches,
   estimateBytes,
-  compareSums,
   splitIntoRanges,
   estimateWork,
 } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
+import { totalOf } from '../../core/kinds/major-upgrade/table-groups.js';
 import { sideName } from '../../core/kinds/major-upgrade/labels.js';
 import type { TableHash } from '../../core/run/activities.js';
-import { counted, listed, replicationName } from '../../core/format.js';
+import { counted, replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
+import { isHistoryCritical } from '../engine/history.js';
 import { clearProgressAfter, showProgress } from '../engine/progress.js';
 import { addEvent, recordVerdicts } from '../engine/record.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
@@ -32,6 +43,7 @@ import {
   type MigrationRun,
   migrationParts,
   listTables,
+  groupsTables,
 } from './migration-run.js';
 import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js';
 
@@ -40,9 +52,6 @@ import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js'
  * a pair of snapshots, one per cluster, that reflect the same source transactions. Taking them during
  * replication pauses writes briefly. A failed step releases them through the undo action of `trackChange`.
  */
-
-/** The maximum number of differing tables that are searched for individual mismatched rows. */
-const maxSearchedTables = 20;
 
 /** A table that is truncated or rewritten after the snapshots were taken requires another attempt. */
 const maxAttempts = 3;
@@ -75,20 +84,21 @@ export async function compareNewSnapshots(
     });
     const unread = await compareSnapshots(run, snapshots, name, direction);
     await releaseSnapshots(run, pairName);
-    if (unread.length === 0) return;
+    if (unread.count === 0) return;
     // The next attempt pauses writes again, possibly hours later, so it must recheck the maintenance window.
     run.deferrable = deferrable;
-    if (attempt === maxAttempts) {
+    // The attempts share one history, which can be long if the cluster documents are large.
+    if (attempt === maxAttempts || (isHistoryCritical() && groupsTables())) {
       failStep(
         'CUT_REFUSED',
-        `could not complete validation in ${maxAttempts} attempts, because tables were truncated or rewritten each time: ${listed(unread)}`,
+        `could not complete validation in ${counted(attempt, 'attempt')}, because tables were truncated or rewritten each time: ${listedExcerpt(unread)}`,
         'Suspend jobs that run TRUNCATE, VACUUM FULL or CLUSTER for the duration of the validation, then retry.',
       );
     }
     addEvent(
       run,
       'migration',
-      `Restarting validation, because tables were truncated or rewritten: ${listed(unread)}`,
+      `Restarting validation, because tables were truncated or rewritten: ${listedExcerpt(unread)}`,
     );
   }
 }
@@ -111,18 +121,97 @@ export async function compareSnapshots(
   snapshots: SnapshotPair,
   name: string,
   direction: Direction | undefined,
-): Promise<readonly string[]> {
+): Promise<Excerpt<string>> {
+  const { spec, state, pairInput } = migrationParts(run);
+  const startedAt = now();
+  const comparison = await compareChecksums(run, snapshots, name, direction);
+  const { tables, unequal, unread } = comparison;
+  if (unread.count > 0 && direction !== undefined) return unread;
+  const differing: TableDifference[] = [];
+  for (const { table, rows, only: onlyOnSide } of unequal.first) {
+    // A table that exists on only one cluster has no rows to compare.
+    const mismatches =
+      onlyOnSide === undefined
+        ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {
+            ...pairInput,
+            cut: snapshots,
+            table,
+            limit: spec.validation.mismatches,
+            values: spec.validation.values,
+            maxBytes: Math.floor(maxMismatchBytes / unequal.first.length),
+          })
+        : [];
+    differing.push({ table, rows, mismatches });
+  }
+  const validation: Validation = {
+    id: `${name}@${snapshots.position.text}`,
+    cut: name,
+    position: snapshots.position,
+    tables,
+    differing,
+    ...(comparison.hasExtraRows && groupsTables() && { hasExtraRows: true }),
+    ...(unread.count > 0 && { left: unread.count }),
+    rows: comparison.rows,
+    // A table with differing checksums counts as a mismatch even if no row was located.
+    mismatches: differing.reduce((n, t) => n + Math.max(0, t.mismatches.length - 1), unequal.count),
+    writePauseMs: snapshots.writePauseMs,
+    startedAt,
+    endedAt: now(),
+  };
+  state.validations = withRecentDifferences([...state.validations, validation]);
+  const compared = `${counted(validation.rows, 'row')} in ${counted(tables, 'table')}`;
+  const passes = passedFrom(validation) !== undefined;
+  recordVerdicts(run, [
+    {
+      name: 'copies-equal',
+      verdict: passes ? 'pass' : 'hold',
+      observed: `compared ${compared} at ${validation.id} and found ${counted(validation.mismatches, 'mismatched row')}${unread.count === 0 ? '' : ` (${counted(unread.count, 'table')} deferred to the next validation)`}`,
+      required: 'identical rows in matching snapshots of both clusters',
+      at: now(),
+    },
+  ]);
+  if (unread.count > 0) {
+    addEvent(
+      run,
+      'migration',
+      `Deferred ${listedExcerpt(unread)} to the validation before the cutover, because of a TRUNCATE or table rewrite during the copy`,
+    );
+  }
+  if (passes) {
+    addEvent(run, 'migration', `Validated ${compared} with no mismatches`);
+    return noTables;
+  }
+  const names = unequal.first.map((t) =>
+    t.only === undefined ? t.table : `${t.table} (only on the ${sideName(t.only)})`,
+  );
+  return failStep(
+    'COPIES_DIFFER',
+    `validation ${validation.id} found at least ${counted(validation.mismatches, 'mismatched row')} in ${listedExcerpt({ ...unequal, first: names })}`,
+    `List the mismatched rows with rollgate major validate or rollgate report. ${mismatchRemedies[state.authority]}`,
+  );
+}
+
+/** Computes and compares the checksums of all tables: first of those that are listed by name, then of the groups. */
+async function compareChecksums(
+  run: MigrationRun,
+  snapshots: SnapshotPair,
+  name: string,
+  direction: Direction | undefined,
+): Promise<Comparison> {
   const { spec, state, pairInput } = migrationParts(run);
   const startedAt = now();
   const { streams: concurrency } = spec.validation;
-  const sizes = {
-    source: await listTables(run, 'source', direction, snapshots),
-    destination: await listTables(run, 'destination', direction, snapshots),
-  };
+  const { tables: source, groups = [] } = await listTables(run, 'source', direction, snapshots, {
+    streams: concurrency,
+  });
+  const selection = groups.length > 0 ? { onlyTables: source.map(({ table }) => table) } : {};
+  const { tables: destination } = await listTables(run, 'destination', direction, snapshots, selection);
+  const sizes = { source, destination };
   const sides = (['source', 'destination'] as const).map((side) => {
-    const ranges = splitIntoRanges(sizes[side], concurrency);
+    const ranges = splitIntoRanges(sizes[side], concurrency, groups[0]?.rangePages);
     return { side, ranges, work: estimateWork(ranges, sizes[side]) };
   });
+  // A group is read on both clusters, so its size counts twice.
   const progress: Progress & { cut: string } = {
     cut: name,
     done: 0,
@@ -130,9 +219,9 @@ export async function compareSnapshots(
     bytes: 0,
     worked: 0,
     startedAt,
-    ranges: sides.reduce((n, s) => n + s.ranges.length, 0),
-    work: sides.reduce((n, s) => n + s.work, 0),
-    totalBytes: sizes.source.reduce((sum, t) => sum + t.bytes, 0),
+    ranges: sides.reduce((n, s) => n + s.ranges.length, 2 * totalOf(groups, 'ranges')),
+    work: sides.reduce((n, s) => n + s.work, 2 * totalOf(groups, 'work')),
+    totalBytes: sizes.source.reduce((sum, t) => sum + t.bytes, totalOf(groups, 'bytes')),
   };
   state.comparison = progress;
   const work = sides.map(({ side, ranges }) =>
@@ -140,7 +229,10 @@ export async function compareSnapshots(
   );
   const hashes: TableHash[] = [];
   const meter = createBatchMeter(`Validation ${name}`, progress, {
-    total: sides.reduce((sum, { side, ranges }) => sum + estimateBytes(ranges, sizes[side]), 0),
+    total: sides.reduce(
+      (sum, { side, ranges }) => sum + estimateBytes(ranges, sizes[side]),
+      2 * totalOf(groups, 'bytes'),
+    ),
     streams: sides.length * concurrency,
   });
   showProgress(run, [meter(0, Date.now())]);
@@ -156,71 +248,26 @@ export async function compareSnapshots(
     }
     showProgress(run, [meter(estimateBytes(ranges, sizes[side]), Date.now())]);
   });
-  await clearProgressAfter(run, hashing);
-  const { tables, unread } = compareSums(sizes, hashes);
+  const comparisons: Comparison[] = [];
+  const compareGroups = (): Promise<void> =>
+    processConcurrently(run, [groups], concurrency, async (tableGroup) => {
+      const summary = `Compare the checksums of ${counted(tableGroup.tables, 'table')}`;
+      const compared = await actLong('compareTables', summary, {
+        ...pairInput,
+        cut: snapshots,
+        direction,
+        tableGroup,
+      });
+      comparisons.push(compared);
+      progress.done += 2 * tableGroup.ranges;
+      progress.worked += 2 * tableGroup.work;
+      progress.rows += compared.rows;
+      progress.bytes += tableGroup.bytes;
+      showProgress(run, [meter(2 * tableGroup.bytes, Date.now())]);
+    });
+  await clearProgressAfter(run, groups.length > 0 ? hashing.then(compareGroups) : hashing);
   progress.endedAt = now();
-  if (unread.length > 0 && direction !== undefined) return unread;
-  const unequal = tables.filter((t) => !t.equal);
-  const differing: TableDifference[] = [];
-  for (const { table, rows, only: onlyOnSide } of unequal.slice(0, maxSearchedTables)) {
-    // A table that exists on only one cluster has no rows to compare.
-    const mismatches =
-      onlyOnSide === undefined
-        ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {
-            ...pairInput,
-            cut: snapshots,
-            table,
-            limit: spec.validation.mismatches,
-            values: spec.validation.values,
-          })
-        : [];
-    differing.push({ table, rows, mismatches });
-  }
-  const validation: Validation = {
-    id: `${name}@${snapshots.position.text}`,
-    cut: name,
-    position: snapshots.position,
-    tables: tables.length,
-    differing,
-    ...(unread.length > 0 && { left: unread.length }),
-    rows: tables.reduce((n, t) => n + t.rows.source, 0),
-    // A table with differing checksums counts as a mismatch even if no row was located.
-    mismatches: unequal.reduce((n, _, i) => n + Math.max(1, differing[i]?.mismatches.length ?? 0), 0),
-    writePauseMs: snapshots.writePauseMs,
-    startedAt,
-    endedAt: now(),
-  };
-  state.validations.push(validation);
-  const compared = `${counted(validation.rows, 'row')} in ${counted(tables.length, 'table')}`;
-  const passes = passedFrom(validation) !== undefined;
-  recordVerdicts(run, [
-    {
-      name: 'copies-equal',
-      verdict: passes ? 'pass' : 'hold',
-      observed: `compared ${compared} at ${validation.id} and found ${counted(validation.mismatches, 'mismatched row')}${unread.length === 0 ? '' : ` (${counted(unread.length, 'table')} deferred to the next validation)`}`,
-      required: 'identical rows in matching snapshots of both clusters',
-      at: now(),
-    },
-  ]);
-  if (unread.length > 0) {
-    addEvent(
-      run,
-      'migration',
-      `Deferred ${listed(unread)} to the validation before the cutover, because of a TRUNCATE or table rewrite during the copy`,
-    );
-  }
-  if (passes) {
-    addEvent(run, 'migration', `Validated ${compared} with no mismatches`);
-    return [];
-  }
-  const names = unequal.map((t) =>
-    t.only === undefined ? t.table : `${t.table} (only on the ${sideName(t.only)})`,
-  );
-  return failStep(
-    'COPIES_DIFFER',
-    `validation ${validation.id} found at least ${counted(validation.mismatches, 'mismatched row')} in ${listed(names)}`,
-    `List the mismatched rows with rollgate major validate or rollgate report. ${mismatchRemedies[state.authority]}`,
-  );
+  return comparisons.reduce(mergeComparisons, compareHashes(sizes, hashes));
 }
 
 /** The remedy depends on the cluster that accepts writes. */

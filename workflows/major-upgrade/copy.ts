@@ -6,6 +6,7 @@ import {
   estimateWork,
 } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
+import { totalOf } from '../../core/kinds/major-upgrade/table-groups.js';
 import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failInternal, toRunFailure, now, StepObsolete } from '../engine/failure.js';
@@ -64,18 +65,18 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
   const exported = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
   const { streams } = spec.copy;
   try {
-    const tables = await listTables(run, 'source', undefined);
-    const ranges = splitIntoRanges(tables, streams);
+    const { tables, groups = [] } = await listTables(run, 'source', undefined, undefined, { streams });
+    const ranges = splitIntoRanges(tables, streams, groups[0]?.rangePages);
     const { copy: earlier } = state;
     const snapshotLsn = exported.position.text;
     const progress: Progress = {
-      ranges: ranges.length,
+      ranges: ranges.length + totalOf(groups, 'ranges'),
       done: 0,
       rows: 0,
       bytes: 0,
       startedAt: now(),
-      totalBytes: estimateBytes(ranges, tables),
-      work: estimateWork(ranges, tables),
+      totalBytes: estimateBytes(ranges, tables) + totalOf(groups, 'bytes'),
+      work: estimateWork(ranges, tables) + totalOf(groups, 'work'),
       worked: 0,
       snapshotLsn,
       ...(earlier?.snapshotLsn === snapshotLsn && {
@@ -85,21 +86,35 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
     state.copy = progress;
     const meter = createBatchMeter('Copy', progress, { total: progress.totalBytes, streams });
     showProgress(run, [meter(0, Date.now())]);
+    const batches = [
+      ...groupIntoBatches(ranges, tables, streams).map((batch) => ({
+        input: { ranges: batch },
+        summary: `Copy ${counted(batch.length, 'chunk')}, starting with table ${batch[0]?.table ?? ''}`,
+        size: {
+          ranges: batch.length,
+          work: estimateWork(batch, tables),
+          bytes: estimateBytes(batch, tables),
+        },
+      })),
+      ...groups.map((group) => ({
+        input: { tableGroup: group },
+        summary: `Copy ${counted(group.tables, 'table')}`,
+        size: group,
+      })),
+    ];
     // The copy is interruptible, so that a rollback does not wait for it or for an unreachable target.
     await interruptible(run, () =>
-      processConcurrently(run, [groupIntoBatches(ranges, tables, streams)], streams, async (batch) => {
-        const [first] = batch;
-        const summary = `Copy ${counted(batch.length, 'chunk')}, starting with table ${first?.table ?? ''}`;
+      processConcurrently(run, [batches], streams, async ({ input, summary, size }) => {
         const { rows, bytes } = await actLong('copyRanges', summary, {
           ...pairInput,
           cut: exported,
-          ranges: batch,
+          ...input,
         });
-        progress.done += batch.length;
-        progress.worked += estimateWork(batch, tables);
+        progress.done += size.ranges;
+        progress.worked += size.work;
         progress.rows += rows;
         progress.bytes += bytes;
-        showProgress(run, [meter(estimateBytes(batch, tables), Date.now())]);
+        showProgress(run, [meter(size.bytes, Date.now())]);
       }),
     );
     showProgress(run, [{ ...meter(0, Date.now()), note: 'building indexes and constraints' }]);

@@ -1,3 +1,4 @@
+import { counted } from '../../core/format.js';
 import type { Side } from '../../core/kinds/major-upgrade/migration.js';
 import { shouldDiscard } from '../../core/kinds/major-upgrade/state.js';
 import { act, actLong } from '../engine/activities.js';
@@ -88,6 +89,15 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
     run.state.leftUndone.push({
       what: `sequence ${name} was not advanced because no column owns it, so it may repeat values that ${destination.name} already issued`,
       command: `SELECT setval('${name}', <a value beyond the last one issued>)`,
+      error: `${destination.name} was declared lost`,
+    });
+  }
+  const omitted = (survival.uncertainCount ?? 0) - survival.uncertain.length;
+  if (omitted > 0) {
+    run.state.leftUndone.push({
+      what: `${counted(omitted, 'more sequence')} without an owning column may also repeat values that ${destination.name} already issued`,
+      command:
+        'in each database, call setval for every sequence that no integer column owns (psql shows the owner with \\d SEQUENCE)',
       error: `${destination.name} was declared lost`,
     });
   }

@@ -1,6 +1,8 @@
+import { patched } from '@temporalio/workflow';
 import type { Cut, Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
 import { whyCannotEnterPhase } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgrade/state.js';
+import type { TableListing } from '../../core/kinds/major-upgrade/table-groups.js';
 import { phaseDescriptions } from '../../core/kinds/major-upgrade/labels.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
 import type { MigrationInput } from '../../core/run/input.js';
@@ -87,17 +89,22 @@ export const pairTarget = (
   ...(migration.copy.from === 'standby' && { start: 'standby' }),
 });
 
+/** Returns false when replaying a run of an earlier release, which passed every table through the workflow. */
+export const groupsTables = (): boolean => patched('tables-are-grouped');
+
 /**
  * Lists a cluster's tables page by page. The list is too large to keep in the run state, which every status
  * response contains.
  * @param direction The direction of replication, or `undefined` if it has not started.
+ * @param selection `streams` permits groups for this concurrency. `onlyTables` restricts the result.
  */
 export async function listTables(
   run: MigrationRun,
   side: Side,
   direction: Direction | undefined,
-  cut?: Cut,
-): Promise<TableSize[]> {
+  cut: Cut | undefined,
+  selection: { readonly streams?: number; readonly onlyTables?: readonly string[] },
+): Promise<TableListing> {
   const { pairInput, pair } = migrationParts(run);
   const tables: TableSize[] = [];
   for (let from: number | undefined = 0; from !== undefined;) {
@@ -106,12 +113,15 @@ export async function listTables(
       ...pairInput,
       side,
       from,
+      ...(groupsTables() && selection),
       ...(direction !== undefined && { direction, cut }),
     });
+    if (page.groups) return page;
     tables.push(...page.tables);
     from = page.next;
   }
-  return tables;
+  // A worker of an earlier release ignores `onlyTables`.
+  return { tables: tables.filter(({ table }) => selection.onlyTables?.includes(table) ?? true) };
 }
 
 /** Enters a phase, or fails the step if its preconditions are not met. */

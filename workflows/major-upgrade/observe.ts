@@ -1,5 +1,5 @@
 import { patched } from '@temporalio/workflow';
-import { listed } from '../../core/format.js';
+import { type Excerpt, listedExcerpt } from '../../core/kinds/major-upgrade/comparison.js';
 import { type Direction, passedFrom } from '../../core/kinds/major-upgrade/migration.js';
 import { postCutoverValidationName, validationOf } from '../../core/kinds/major-upgrade/phases.js';
 import { actLong } from '../engine/activities.js';
@@ -51,7 +51,7 @@ export async function monitorTarget(run: MigrationRun, approval: () => Promise<v
 export async function compareAtFence(run: MigrationRun, name: string, direction: Direction): Promise<void> {
   const { state } = migrationParts(run);
   if (state.fenceCut) {
-    let unread: readonly string[];
+    let unread: Excerpt<string>;
     try {
       unread = await compareSnapshots(run, state.fenceCut, name, direction);
     } catch (error) {
@@ -60,11 +60,11 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
       throw error;
     }
     await releaseFenceSnapshots(run);
-    if (unread.length === 0) return;
+    if (unread.count === 0) return;
     addEvent(
       run,
       'migration',
-      `Restarting validation, because tables were truncated or rewritten after the cutover: ${listed(unread)}`,
+      `Restarting validation, because tables were truncated or rewritten after the cutover: ${listedExcerpt(unread)}`,
     );
   }
   // A retry may find the snapshots released because this validation has already passed.

@@ -79,9 +79,10 @@ function declareLost({ state: { migration } }: MigrationRun, lost: Side): void {
 /** Whether the failure concerns rows that exist only on the fenced cluster, which an automatic rollback could discard. */
 function mayHaveOnlyCopy(run: MigrationRun): boolean {
   const code = currentFailure(run.state)?.code;
-  const hasExtraRows = migrationParts(run)
-    .state.validations.at(-1)
-    ?.differing.some(
+  const validation = migrationParts(run).state.validations.at(-1);
+  const hasExtraRows =
+    validation?.hasExtraRows ??
+    validation?.differing.some(
       ({ rows, mismatches }) => rows.destination > rows.source || mismatches.some((m) => m.kind === 'extra'),
     );
   return (

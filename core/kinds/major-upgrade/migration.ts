@@ -138,7 +138,7 @@ export interface Mismatch {
 export interface TableDifference {
   readonly table: string;
   readonly rows: Readonly<Record<Side, number>>;
-  /** The first mismatches, up to the `validation.mismatches` limit. */
+  /** The first mismatches, up to the `validation.mismatches` limit. Wide rows can reduce their number. */
   readonly mismatches: readonly Mismatch[];
 }
 
@@ -155,8 +155,13 @@ export interface Validation {
   readonly position: Position;
   /** The number of tables compared. */
   readonly tables: number;
-  /** The tables that differ. The list is truncated if many tables differ. */
+  /**
+   * The tables that differ. The list is truncated if many tables differ, and can be emptied after later validations
+   * have found many mismatches.
+   */
   readonly differing: readonly TableDifference[];
+  /** Set if a table, which `differing` may omit, has more rows on the target than on the source. */
+  readonly hasExtraRows?: true;
   /**
    * The number of tables that were truncated or rewritten after the snapshot was exported. These tables are
    * compared in the next validation.
@@ -235,6 +240,8 @@ export interface SourceRecovery {
   readonly node: NodeId;
   /** The sequences whose next value the target may already have issued. The source cannot determine this. */
   readonly uncertain: readonly string[];
+  /** The number of such sequences, if `uncertain` may be truncated. */
+  readonly uncertainCount?: number;
   /** Describes the data that is not replicated, and therefore lacks all changes since the cutover. */
   readonly unreplicated?: string | undefined;
   /** The time according to the worker's clock. */

@@ -25,7 +25,8 @@ const minBatchPages = 4096;
 /** The fixed cost of one statement, expressed in pages. */
 const minRangeWeight = 64;
 
-function rangePages(tables: readonly TableSize[], streams: number): number {
+/** Returns the size of a full range. */
+export function rangePages(tables: readonly TableSize[], streams: number): number {
   const total = tables.reduce((sum, t) => sum + t.pages, 0);
   let pages = defaultPages;
   while (streams > 1 && pages > minPages && total / pages < rangesPerStream * streams) pages /= 2;
@@ -37,8 +38,11 @@ function rangePages(tables: readonly TableSize[], streams: number): number {
  * covers any row that is visible in the snapshot beyond the measured size.
  * @param streams The number of ranges that are processed concurrently.
  */
-export function splitIntoRanges(tables: readonly TableSize[], streams = 1): TableRange[] {
-  const pages = rangePages(tables, streams);
+export function splitIntoRanges(
+  tables: readonly TableSize[],
+  streams = 1,
+  pages = rangePages(tables, streams),
+): TableRange[] {
   return [...tables]
     .sort((a, b) => b.pages - a.pages || (a.table < b.table ? -1 : 1))
     .flatMap(({ table, pages: size }) => {
@@ -106,7 +110,7 @@ export function groupIntoBatches(
 }
 
 /** The result of comparing one table. */
-interface TableSums {
+export interface TableSums {
   readonly table: string;
   readonly rows: Readonly<Record<Side, number>>;
   readonly equal: boolean;

@@ -129,7 +129,7 @@ export interface MigrationState {
   /** The latest check for client writes on the fenced cluster, which would be missing on the active one. */
   fenceAudit?: FenceAudit;
   /**
-   * Every table that an audit has reported, including those that an operator has repaired since. If the
+   * The first 200 tables that audits have reported, including those that an operator has repaired since. If the
    * source has an entry, an audit is no longer sufficient for `sourceVerifiedBy`.
    */
   foreignWrites?: Partial<Record<Side, readonly string[]>>;

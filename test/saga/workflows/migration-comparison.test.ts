@@ -213,6 +213,67 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     expect(JSON.stringify(state).length).toBeLessThan(50_000);
   });
 
+  describe('with tables in groups', () => {
+    function manyTables(): MigrationModel {
+      const model = new MigrationModel();
+      for (let i = 1000; i < 2100; i++)
+        model.copies.source.tables.set(`t${i}`, { rows: new Map([[0, 'value']]), file: 1 });
+      return model;
+    }
+    const afterCopy = (model: MigrationModel, change: () => void): void => {
+      model.afterEffect = (effect) => (effect === 'finish schema' ? change() : undefined);
+    };
+
+    it('finds a changed row, and a table that only the target has', async () => {
+      const model = manyTables();
+      afterCopy(model, () => {
+        model.copies.corrupt('destination', 't1500', 0, 'other');
+        model.copies.destination.tables.set('zebra', { rows: new Map(), file: 1 });
+      });
+      const state = await blocked(await harness.migrate(model));
+      expect(migrationIn(state)?.validations.at(-1)).toMatchObject({
+        tables: 1104,
+        mismatches: 2,
+        differing: [{ table: 't1500', mismatches: [{ kind: 'differs' }] }, { table: 'zebra' }],
+      });
+    });
+
+    it('does not roll back automatically if an unnamed table has rows that only the target has', async () => {
+      const model = manyTables();
+      afterCopy(model, () => {
+        for (let i = 1000; i < 1030; i++) model.copies.corrupt('destination', `t${i}`, 0, 'other');
+        model.copies.corrupt('destination', 't2000', 1, 'extra');
+      });
+      const state = await blocked(await harness.migrate(model, { onFailure: 'rollback' }));
+      expect(migrationIn(state)?.validations.at(-1)).toMatchObject({ mismatches: 31, hasExtraRows: true });
+    });
+
+    it('resumes a group after its last complete table', async () => {
+      const model = manyTables();
+      const hashed: string[] = [];
+      model.onCall = (call) => void (call.startsWith('hashRange source t') && hashed.push(call));
+      model.fail('hashRange destination t1500', 'SYSTEM_UNREACHABLE');
+      const state = await (await harness.migrate(model)).result();
+      expectAccepted(model, state);
+      expect(migrationIn(state)?.validations.map((v) => v.tables)).toEqual([1103, 1103, 1103]);
+      // Two of these tables make a full range, and are hashed together.
+      expect(hashed.length - 3 * 1100).toBeOneOf([1, 2]);
+    });
+
+    it('fails if a table disappears from the list after the groups were formed', async () => {
+      const model = manyTables();
+      let listings = 0;
+      model.extendFacet = (facet) => ({
+        ...facet,
+        tables: async (pair, side, direction, ...rest) => {
+          const tables = await facet.tables(pair, side, direction, ...rest);
+          return direction && ++listings > 2 ? tables.filter((t) => t.table !== 't1500') : tables;
+        },
+      });
+      expect(currentFailure(await blocked(await harness.migrate(model)))?.code).toBe('CUT_LOST');
+    });
+  });
+
   it('fails with CUT_REFUSED after three truncations, and takes new snapshots on retry', async () => {
     const model = new MigrationModel();
     truncateAt(model, ['before-cutover-1', 'before-cutover-1.2', 'before-cutover-1.3']);

@@ -470,6 +470,30 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     ]);
   });
 
+  it('shortens an error that names every table', async () => {
+    const model = new MigrationModel();
+    model.onCall = (call) => {
+      if (call === 'compareDefinitions')
+        throw new RollgateError('SYSTEM_REFUSED', 'table, '.repeat(500_000), '');
+    };
+    const state = await blocked(await harness.migrate(model));
+    expect(currentFailure(state)?.code).toBe('SYSTEM_REFUSED');
+    expect(JSON.stringify(state).length).toBeLessThan(100_000);
+  });
+
+  it('summarizes all but 100 of the sequences whose values only the lost target knew', async () => {
+    const model = new MigrationModel();
+    model.uncertain = Array.from({ length: 100_000 }, (_, i) => `public.s${i}`);
+    const run = await observing(harness, model);
+    model.loseDestination();
+    await run.update('rollback', { by: 'ann' });
+    await blocked(run);
+    await run.update('skip', { by: 'ann' });
+    const { leftUndone } = await run.result();
+    expect(leftUndone).toHaveLength(101);
+    expect(leftUndone.at(-1)?.what).toContain('99,900');
+  });
+
   it('finalizes and ends synchronous replication if the operator abandons a lost source', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '1h', acceptance: true } });

@@ -17,6 +17,7 @@ const implicitGates: Partial<Record<keyof Activities, GateName>> = {
   saveBackup: 'backup-verified',
   findObstacles: 'no-obstacles',
   hashRanges: 'copies-equal',
+  compareTables: 'copies-equal',
 };
 
 /** Background checks do not block a step. Their shorter timeout identifies them in the history. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
+import { createInspect, sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
 import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/check.js';
 import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
@@ -68,4 +68,28 @@ it('checks run without JIT compilation', async () => {
   expect(await onSource(async ({ client }) => (await client.query<object>('SHOW jit')).rows)).toEqual([
     { jit: 'off' },
   ]);
+});
+
+it('the findings do not grow with the number of affected tables', async () => {
+  const ctx = { runId: 'scale', signal: new AbortController().signal, heartbeat: () => undefined };
+  const inspectWith = async (from: number, below: number) => {
+    for (let first = from; first < below; first += 50) {
+      const batch = Array.from(
+        { length: 50 },
+        (_, i) =>
+          `CREATE TABLE public.bad${first + i} (a numeric, b xid8, c regclass, d timestamptz CHECK (d < now()));
+           CREATE UNLOGGED TABLE public.unlogged${first + i} (a int)`,
+      );
+      await two.sql('source', batch.join(';'));
+    }
+    const view = await createInspect(two.sessions)(two.pair, ctx);
+    const codes = view.obstacles.map(({ code }) => code);
+    return { codes, bytes: JSON.stringify({ ...view, tables: [] }).length };
+  };
+  const [few, many] = [await inspectWith(0, 50), await inspectWith(50, 2000)];
+  console.log({ few, many });
+  expect(many.codes).toEqual(
+    expect.arrayContaining(['PG_LOOSE_IDENTITY', 'PG_OID_COLUMNS', 'PG_SERVER_NUMBERS']),
+  );
+  expect(many.bytes).toBeLessThan(1.2 * few.bytes);
 });

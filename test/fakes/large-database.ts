@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto';
+import type { MigrationFacet, Mismatch, TableRange, TableSize } from '../../core/index.js';
+
+const pageBytes = 8192;
+const rowsPerPage = 60;
+const identifier = (text: string): string => `"${text.padStart(63, '_')}"`;
+
+/**
+ * Adds tables without stored rows to a `MigrationModel`. The results have the form of those in
+ * `systems/postgres/major`, and each name consists of three identifiers of PostgreSQL's maximum length.
+ */
+export class LargeDatabase {
+  readonly tables: ReadonlyMap<string, TableSize>;
+  /** The pages that were read, by table: under `copy`, and for each snapshot that was hashed. */
+  readonly read = new Map<string, Map<string, number>>();
+  /** Whether every table differs on the target, in rows of this many columns. */
+  mismatchedColumns: number | undefined;
+  /** Returns whether all tables were truncated after the snapshots of this name. */
+  isTruncated: (cut: string) => boolean = () => false;
+  /** The copy waits for this promise. */
+  beforeCopy: Promise<void> = Promise.resolve();
+
+  /** Half of the data is in 20 tables. The size of the others falls with their rank. */
+  constructor(count: number, totalBytes: number) {
+    const weights = Array.from({ length: count - 20 }, (_, i) => 1 / (i + 100));
+    const sum = weights.reduce((a, b) => a + b, 0);
+    const shares = [...Array.from({ length: 20 }, () => 1 / 40), ...weights.map((w) => w / sum / 2)];
+    this.tables = new Map(
+      shares.map((share, i) => {
+        const table = ['database', 'schema', `t${(i * 7919) % count}`].map(identifier).join('.');
+        const pages = Math.ceil((share * totalBytes) / pageBytes);
+        return [table, { table, pages, bytes: pages * pageBytes }];
+      }),
+    );
+  }
+
+  /** Records that a range was read, and returns its rows. Returns `undefined` for a table of the model. */
+  private readRange(reader: string, { table, from, below }: TableRange): number | undefined {
+    const size = this.tables.get(table);
+    if (!size) return undefined;
+    const pages = (below ?? size.pages) - from;
+    const read = this.read.get(reader) ?? new Map<string, number>();
+    this.read.set(reader, read.set(table, (read.get(table) ?? 0) + pages));
+    return pages * rowsPerPage;
+  }
+
+  readonly extend = (model: MigrationFacet): MigrationFacet => ({
+    ...model,
+    inspect: async (...args) => {
+      const view = await model.inspect(...args);
+      return { ...view, tables: [...view.tables, ...this.tables.values()], sequences: this.tables.size };
+    },
+    tables: async (...args) => [...(await model.tables(...args)), ...this.tables.values()],
+    copyRange: async (pair, cut, range, ctx) => {
+      await this.beforeCopy;
+      const rows = this.readRange('copy', range);
+      return rows === undefined ? model.copyRange(pair, cut, range, ctx) : { rows, bytes: 130 * rows };
+    },
+    hashRange: async (pair, cut, side, range, ctx) => {
+      const rows = this.readRange(cut.snapshots[side].id + cut.name, range);
+      if (rows === undefined) return model.hashRange(pair, cut, side, range, ctx);
+      const differs = side === 'destination' && this.mismatchedColumns !== undefined;
+      const hash = createHash('md5').update(`${range.table}${range.from}${differs}`).digest();
+      return { rows, sum: String(hash.readBigInt64BE() * 1000n), void: this.isTruncated(cut.name) };
+    },
+    locate: (_pair, _cut, table, { limit, values }) => {
+      const columns = Array.from({ length: this.mismatchedColumns ?? 0 }, (_, i) => ({
+        name: `column_${i}`,
+        ...(values && { source: 's'.repeat(200), destination: 't'.repeat(200) }),
+      }));
+      return Promise.resolve(
+        Array.from({ length: limit }, (_, i): Mismatch => ({
+          table,
+          kind: 'differs',
+          key: { id: `${i}` },
+          columns,
+        })),
+      );
+    },
+  });
+}
