@@ -17,6 +17,7 @@ import {
   groupTables,
   partition,
   sliceTables,
+  sortedByName,
   type TableGroup,
   tablesIn,
 } from '../core/kinds/major-upgrade/table-groups.js';
@@ -57,7 +58,7 @@ async function cachedListing(
   const key = JSON.stringify([runId, cut, side]);
   const cached = listings.get(key);
   if (cached) return cached;
-  const tables = await list();
+  const tables = sortedByName(await list());
   listings.set(key, tables);
   setTimeout(() => listings.delete(key), listingLifetimeMs).unref();
   return tables;
@@ -163,7 +164,8 @@ export const compareTables: Body<'compareTables'> = async (facet, input, ctx) =>
     ? ctx.resumed
     : { comparison: compareHashes({ source: [], destination: [] }, []) };
   // A retry resumes after a whole table, because the ranges depend on sizes that may have changed since.
-  const inner = { ...ctx, resumed: undefined, heartbeat: () => ctx.heartbeat(progress) };
+  // The activity's periodic heartbeats repeat the last details.
+  const inner = { ...ctx, resumed: undefined, heartbeat: () => undefined };
   const sizes = await onBothSides(async (side) => {
     const list = () => facet.tables(pair, side, direction, inner, direction && cut);
     return tablesIn(tableGroup, await cachedListing(input, side, list));
@@ -173,14 +175,15 @@ export const compareTables: Body<'compareTables'> = async (facet, input, ctx) =>
   const remaining = [...pages.keys()].filter((name) => name > (progress.last ?? '')).sort();
   const { rangePages } = tableGroup;
   for (const names of partition(remaining, (name) => pages.get(name) ?? 0, rangePages, sliceTables)) {
-    const inSlice = ({ table }: TableSize): boolean => names.includes(table);
+    const wanted = new Set(names);
+    const inSlice = ({ table }: TableSize): boolean => wanted.has(table);
     const slice = { source: sizes.source.filter(inSlice), destination: sizes.destination.filter(inSlice) };
     const hashes = await onBothSides((side) =>
       hashRanges(facet, { ...input, side, ranges: splitIntoRanges(slice[side], 1, rangePages) }, inner),
     );
     const compared = compareHashes(slice, [...hashes.source, ...hashes.destination]);
     progress = { last: names.at(-1), comparison: mergeComparisons(progress.comparison, compared) };
-    inner.heartbeat();
+    ctx.heartbeat(progress);
   }
   return progress.comparison;
 };

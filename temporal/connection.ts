@@ -61,9 +61,12 @@ export function nativeConnectOptions(): NativeConnectionOptions {
 /** Returns the address that {@link connectTemporal} uses, for messages. */
 export const temporalAddress = (): string => environmentConfig().connectionOptions.address ?? defaultAddress;
 
+/** A page of a large history can exceed gRPC's default of 4 MB. The SDK's own setting lacks the prefix and is ignored. */
+const largeResponses = { 'grpc.max_receive_message_length': 128 * 2 ** 20 };
+
 /** Connects lazily to the embedded server. `HTTPS_PROXY` must not redirect this connection. */
 export const connectLoopback = (address: string): TemporalConnection => ({
-  connection: Connection.lazy({ address, channelArgs: { 'grpc.enable_http_proxy': 0 } }),
+  connection: Connection.lazy({ address, channelArgs: { ...largeResponses, 'grpc.enable_http_proxy': 0 } }),
   namespace: 'default',
 });
 
@@ -85,7 +88,7 @@ function environmentConfig(overrideEnvVars?: Record<string, string>): ClientConn
 
 function openLazily(options: Parameters<typeof Connection.lazy>[0]): Connection {
   try {
-    return Connection.lazy(options);
+    return Connection.lazy({ ...options, channelArgs: { ...largeResponses, ...options?.channelArgs } });
   } catch (error) {
     throw badConfiguration(error);
   }

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MigrationFacet, Mismatch, TableRange, TableSize } from '../../core/index.js';
 
 const pageBytes = 8192;
@@ -19,6 +19,8 @@ export class LargeDatabase {
   isTruncated: (cut: string) => boolean = () => false;
   /** The copy waits for this promise. */
   beforeCopy: Promise<void> = Promise.resolve();
+  private readonly chunks = new Set<string>();
+  private calls = 0;
 
   /** Half of the data is in 20 tables. The size of the others falls with their rank. */
   constructor(count: number, totalBytes: number) {
@@ -35,12 +37,20 @@ export class LargeDatabase {
   }
 
   /** Records that a range was read, and returns its rows. Returns `undefined` for a table of the model. */
-  private readRange(reader: string, { table, from, below }: TableRange): number | undefined {
+  private async readRange(reader: string, { table, from, below }: TableRange): Promise<number | undefined> {
+    // Yield as real I/O does, so that the worker can send heartbeats.
+    if (++this.calls % 50 === 0) await nextTurn();
     const size = this.tables.get(table);
     if (!size) return undefined;
     const pages = (below ?? size.pages) - from;
     const read = this.read.get(reader) ?? new Map<string, number>();
-    this.read.set(reader, read.set(table, (read.get(table) ?? 0) + pages));
+    this.read.set(reader, read);
+    // A retried activity reads some ranges again.
+    if (from === 0 && below === undefined) read.set(table, pages);
+    else if (!this.chunks.has(`${reader}${table}${from}`)) {
+      this.chunks.add(`${reader}${table}${from}`);
+      read.set(table, (read.get(table) ?? 0) + pages);
+    }
     return pages * rowsPerPage;
   }
 
@@ -53,15 +63,14 @@ export class LargeDatabase {
     tables: async (...args) => [...(await model.tables(...args)), ...this.tables.values()],
     copyRange: async (pair, cut, range, ctx) => {
       await this.beforeCopy;
-      const rows = this.readRange('copy', range);
+      const rows = await this.readRange('copy', range);
       return rows === undefined ? model.copyRange(pair, cut, range, ctx) : { rows, bytes: 130 * rows };
     },
     hashRange: async (pair, cut, side, range, ctx) => {
-      const rows = this.readRange(cut.snapshots[side].id + cut.name, range);
+      const rows = await this.readRange(cut.snapshots[side].id + cut.name, range);
       if (rows === undefined) return model.hashRange(pair, cut, side, range, ctx);
       const differs = side === 'destination' && this.mismatchedColumns !== undefined;
-      const hash = createHash('md5').update(`${range.table}${range.from}${differs}`).digest();
-      return { rows, sum: String(hash.readBigInt64BE() * 1000n), void: this.isTruncated(cut.name) };
+      return { rows, sum: `${differs ? '-' : ''}9223372036854775807${rows}`, void: this.isTruncated(cut.name) };
     },
     locate: (_pair, _cut, table, { limit, values }) => {
       const columns = Array.from({ length: this.mismatchedColumns ?? 0 }, (_, i) => ({

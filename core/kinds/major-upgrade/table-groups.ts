@@ -45,9 +45,7 @@ export function groupTables(tables: readonly TableSize[], streams: number): Tabl
   const totalWork = tables.reduce((sum, table) => sum + workOf(table), 0);
   const maxWork = Math.max(minGroupWork, totalWork * groupShare);
   const large = tables.filter((table) => table.pages > maxWork);
-  const others = tables
-    .filter((table) => table.pages <= maxWork)
-    .sort((a, b) => (a.table < b.table ? -1 : 1));
+  const others = sortedByName(tables.filter((table) => table.pages <= maxWork));
   const maxTables = Math.max(sliceTables, tables.length * groupShare);
   const parts = partition(others, workOf, maxWork, maxTables);
   const groups = parts.map((part, i): TableGroup => {
@@ -69,8 +67,24 @@ export function groupTables(tables: readonly TableSize[], streams: number): Tabl
 const isBetween = (name: string, { from, below }: Pick<TableGroup, 'from' | 'below'>): boolean =>
   (from === undefined || name >= from) && (below === undefined || name < below);
 
-export const tablesIn = (group: TableGroup, tables: readonly TableSize[]): TableSize[] =>
-  tables.filter(({ table }) => isBetween(table, group) && !group.except.includes(table));
+export const sortedByName = (tables: readonly TableSize[]): TableSize[] =>
+  [...tables].sort((a, b) => (a.table < b.table ? -1 : 1));
+
+/** Selects the tables of a group from the result of {@link sortedByName}. */
+export function tablesIn({ from, below, except }: TableGroup, sorted: readonly TableSize[]): TableSize[] {
+  const countBelow = (name: string): number => {
+    let [low, high] = [0, sorted.length];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if ((sorted[middle]?.table ?? name) < name) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  };
+  return sorted
+    .slice(countBelow(from ?? ''), below === undefined ? undefined : countBelow(below))
+    .filter(({ table }) => !except.includes(table));
+}
 
 export const totalOf = (groups: readonly TableGroup[], key: 'ranges' | 'bytes' | 'work'): number =>
   groups.reduce((sum, group) => sum + group[key], 0);

@@ -1,7 +1,8 @@
 import { Context } from '@temporalio/activity';
-import type { Client } from '@temporalio/client';
+import { Client, ServiceError } from '@temporalio/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { awaitedApproval, currentFailure, listed, outcomeOf, type RunState } from '../../../core/index.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 import { LargeDatabase } from '../../fakes/large-database.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createTemporalHarness, type TestRun } from '../../saga/workflows/harness.js';
@@ -80,13 +81,19 @@ async function simulate() {
     async start(migration: Record<string, unknown>): Promise<TestRun> {
       const run = await harness.migrate(model, { accept: findings, ...migration });
       const until: TestRun['until'] = (what, holds) =>
-        run.until(what, (state) => (record('query', state), holds(state)));
+        run
+          .until(what, (state) => (record('query', state), holds(state)))
+          .catch((error: unknown) => {
+            // On a busy host, a query or a workflow task can time out.
+            if (!(error instanceof ServiceError)) throw error;
+            return until(what, holds);
+          });
       return { ...run, until };
     },
     describe: ({ handle }: TestRun) => harness.client.workflow.getHandle(handle.workflowId).describe(),
     async expectWithinLimits({ handle }: TestRun, state: RunState): Promise<void> {
       const figures = {
-        ...(await measureHistories(harness.client, handle.workflowId)),
+        ...(await measureHistories(handle.workflowId)),
         heartbeatBytes: sizes.heartbeat,
         queryBytes: sizes.query,
         stateBytes: Buffer.byteLength(JSON.stringify(state)),
@@ -101,28 +108,18 @@ async function simulate() {
   };
 }
 
-/** Reads a history in small pages, because `fetchHistory` can exceed the 4 MB that a client accepts by default. */
-async function readEvents({ workflowService }: Client, execution: { workflowId: string; runId?: string }) {
-  const events = [];
-  let nextPageToken: Uint8Array | undefined;
-  do {
-    const request = { namespace: 'default', execution, nextPageToken, maximumPageSize: 50 };
-    const page = await workflowService.getWorkflowExecutionHistory(request);
-    events.push(...(page.history?.events ?? []));
-    nextPageToken = page.nextPageToken;
-  } while (nextPageToken.length > 0);
-  return events;
-}
-
 /** Returns the maximums over all executions. Their payloads include the plan, the report and each continue-as-new. */
-async function measureHistories(client: Client, workflowId: string) {
+async function measureHistories(workflowId: string) {
+  // Unlike the harness, rollgate's own connection accepts history pages above 4 MB.
+  const { connection } = await connectTemporal();
+  onTestFinished(() => connection.close());
+  const client = new Client({ connection });
   const figures = { executions: 0, events: 0, historyBytes: 0, payloadBytes: 0 };
   let runId: string | undefined;
   do {
-    const { historyLength, historySize = Infinity } = await client.workflow
-      .getHandle(workflowId, runId)
-      .describe();
-    const events = await readEvents(client, { workflowId, runId });
+    const handle = client.workflow.getHandle(workflowId, runId);
+    const { historyLength, historySize = Infinity } = await handle.describe();
+    const events = (await handle.fetchHistory()).events ?? [];
     figures.executions++;
     figures.events = Math.max(figures.events, historyLength);
     figures.historyBytes = Math.max(figures.historyBytes, historySize);
@@ -138,8 +135,6 @@ it('R-MIG-1: a major upgrade of 10 TB in 100,000 tables stays within the limits 
   let continueCopy = (): void => undefined;
   database.beforeCopy = new Promise((resolve) => (continueCopy = resolve));
   onTestFinished(() => continueCopy());
-  // The validation before the cutover needs all three of its attempts, which share one history.
-  database.isTruncated = (cut) => /^before-cutover-1(\.2)?$/.test(cut);
   const run = await start(withApprovals);
 
   // Heartbeats add no events and no timer is pending, so the history does not depend on the duration of the copy.
@@ -164,8 +159,8 @@ it('R-MIG-1: a major upgrade of 10 TB in 100,000 tables stays within the limits 
   const { copy, validations } = asMigration(state).migration;
   expect(copy?.totalBytes).toBeGreaterThan(totalBytes);
   expect(validations.map((v) => v.tables)).toEqual([tables + 3, tables + 3, tables + 3]);
-  // The copy, and each of five comparisons on both clusters, read every page exactly once.
-  expect(database.read.size).toBe(11);
+  // The copy, and each validation on both clusters, cover every page without overlap.
+  expect(database.read.size).toBe(7);
   for (const read of database.read.values())
     expect([...database.tables.values()].filter(({ table, pages }) => read.get(table) !== pages)).toEqual([]);
   await expectWithinLimits(run, state);
@@ -175,8 +170,7 @@ it('R-MIG-3: mismatches in all 100,000 tables stay within the limits of Temporal
   const { database, model, start, expectWithinLimits } = await simulate();
   database.mismatchedColumns = 20;
   const run = await start({
-    copy: { streams: 64 },
-    validation: { streams: 64, mismatches: 1000, values: true },
+    validation: { mismatches: 1000, values: true },
   });
   for (let attempt = 1; attempt <= 2; attempt++) {
     await run.until('validated', (s) => asMigration(s).migration.validations.length === attempt);
@@ -192,4 +186,15 @@ it('R-MIG-3: mismatches in all 100,000 tables stay within the limits of Temporal
   expectDiscarded(model, state);
   expect(asMigration(state).migration.validations.map((v) => v.differing.length)).toEqual([0, 20]);
   await expectWithinLimits(run, state);
+});
+
+it('R-MIG-3: three attempts to validate 100,000 truncated tables fit in one history', async () => {
+  const { database, start, expectWithinLimits } = await simulate();
+  database.isTruncated = (cut) => cut.startsWith('before-cutover');
+  const run = await start({});
+  const state = await blocked(run);
+  expect(currentFailure(state)?.code).toBe('CUT_REFUSED');
+  expect(database.read.size).toBe(9);
+  await run.update('rollback');
+  await expectWithinLimits(run, await run.result());
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Mismatch, TableRange } from '../../../core/index.js';
 import { limitMismatches } from '../../../core/kinds/major-upgrade/comparison.js';
 import { splitIntoRanges } from '../../../core/kinds/major-upgrade/ranges.js';
-import { groupTables, tablesIn, totalOf } from '../../../core/kinds/major-upgrade/table-groups.js';
+import { groupTables, sortedByName, tablesIn, totalOf } from '../../../core/kinds/major-upgrade/table-groups.js';
 
 const sorted = (ranges: readonly TableRange[]): string[] => ranges.map((r) => JSON.stringify(r)).sort();
 const tablesOf = (count: number, pagesOf: (i: number) => number) =>
@@ -14,7 +14,7 @@ describe('groupTables', () => {
     ['equally large', () => 300_000],
     ['of mixed sizes', (i) => (i % 100 === 0 ? 30_000_000 : i * 20)],
   ])('yields the ranges of the ungrouped list if the tables are %s', (_, pagesOf) => {
-    const all = tablesOf(3000, pagesOf);
+    const all = sortedByName(tablesOf(3000, pagesOf));
     const { tables, groups = [] } = groupTables(all, 3);
     const ranges = groups.flatMap((g) => splitIntoRanges(tablesIn(g, all), 1, g.rangePages));
     expect(totalOf(groups, 'ranges')).toBe(ranges.length);
