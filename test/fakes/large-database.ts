@@ -70,7 +70,11 @@ export class LargeDatabase {
       const rows = await this.readRange(cut.snapshots[side].id + cut.name, range);
       if (rows === undefined) return model.hashRange(pair, cut, side, range, ctx);
       const differs = side === 'destination' && this.mismatchedColumns !== undefined;
-      return { rows, sum: `${differs ? '-' : ''}9223372036854775807${rows}`, void: this.isTruncated(cut.name) };
+      return {
+        rows,
+        sum: `${differs ? '-' : ''}9223372036854775807${rows}`,
+        void: this.isTruncated(cut.name),
+      };
     },
     locate: (_pair, _cut, table, { limit, values }) => {
       const columns = Array.from({ length: this.mismatchedColumns ?? 0 }, (_, i) => ({

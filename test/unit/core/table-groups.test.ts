@@ -2,7 +2,12 @@ import { describe, expect, it } from 'vitest';
 import type { Mismatch, TableRange } from '../../../core/index.js';
 import { limitMismatches } from '../../../core/kinds/major-upgrade/comparison.js';
 import { splitIntoRanges } from '../../../core/kinds/major-upgrade/ranges.js';
-import { groupTables, sortedByName, tablesIn, totalOf } from '../../../core/kinds/major-upgrade/table-groups.js';
+import {
+  groupTables,
+  sortedByName,
+  tablesIn,
+  totalOf,
+} from '../../../core/kinds/major-upgrade/table-groups.js';
 
 const sorted = (ranges: readonly TableRange[]): string[] => ranges.map((r) => JSON.stringify(r)).sort();
 const tablesOf = (count: number, pagesOf: (i: number) => number) =>
