@@ -11,6 +11,7 @@ import { benchNodes } from './nodes.js';
 import { benchPatroni, switchOverUnderPatroni } from './patroni/bench.js';
 import { benchRepeatedUpgrades } from './patroni/repeated.js';
 import { benchPlan } from './plan.js';
+import { benchStartup } from './startup.js';
 import { benchTrace } from './trace/trace.js';
 import { benchKilled, benchRelease, benchUpgrade, localRoll } from './upgrade.js';
 
@@ -27,6 +28,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   plan: benchPlan,
   nodes: benchNodes,
   etcd: benchEtcd,
+  startup: benchStartup,
   machines: benchMachines,
   patroni: benchPatroni,
   'repeat patroni': benchRepeatedUpgrades,
