@@ -19,6 +19,7 @@ import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, reading, requireFacet, toFailure } from './effect.js';
 import { inspectPair } from './plan-facts.js';
 import { checkRouting } from './routing-obstacles.js';
+import { watchReplication } from './watch-replication.js';
 import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.js';
 
 /*
@@ -137,6 +138,12 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
     // Returns once a commit has waited `forMs` for the other cluster.
     awaitStall: ({ pair, direction, forMs }, ctx) =>
       awaitStall(() => facetOf(deps, pair).stream(pair, direction, ctx), forMs, ctx.signal),
+
+    watchReplication: async (input, ctx) => {
+      const facet = facetOf(deps, input.pair);
+      const sampleWal = facet.sampleWal?.bind(facet, input.pair, ctx);
+      return sampleWal ? watchReplication(deps, sampleWal, input, ctx) : null;
+    },
 
     // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.
     auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),

@@ -200,8 +200,9 @@ export async function inspectPair(
   deps: ActivityDependencies,
   pair: Pair,
   ctx: EffectContext,
-  { copy: { from = 'rows' }, accept }: StorageMigrationSpec,
+  spec: StorageMigrationSpec,
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
+  const { from = 'rows' } = spec.copy;
   const { source, destination } = pair;
   // The call for the target only checks that its hosts have the required ports.
   const [sourceSystem] = [source, destination].map((cluster) => systemForPlan(deps, cluster));
@@ -221,9 +222,17 @@ export async function inspectPair(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
   );
+  const view = await facet?.inspect(pair, ctx, { allDatabases: !spec.accept.includes('other-databases') });
+  const measure = system?.migration?.measure?.bind(system.migration);
+  // An inspection that had to stop early has no write pause.
+  const work =
+    measure && view?.shortestWritePauseMs !== undefined
+      ? await observed(() => measure(pair, view, spec, ctx), ctx)
+      : undefined;
   return {
     pair,
-    view: await facet?.inspect(pair, ctx, { allDatabases: !accept.includes('other-databases') }),
+    view,
+    work: work?.kind === 'unknown' ? unknown(deps.secrets.redact(work.reason)) : work,
     obstacles: [
       ...locks.flat(),
       ...views.flatMap(healthObstacles),

@@ -1,8 +1,9 @@
 import type { GrowthPreflight } from '../ports/growth.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
-import type { SpecialReplica, GroupId, NodeId } from '../view.js';
+import type { SpecialReplica, GroupId, NodeId, Observed } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';
+import type { UpgradeEstimate } from '../kinds/major-upgrade/migration.js';
 import type { SeedProgress } from '../ports/seed.js';
 
 /*
@@ -155,6 +156,8 @@ export interface Plan {
    * the upgrade is limited to that one.
    */
   readonly databases?: readonly string[];
+  /** The estimated duration and disk space of a blue/green major upgrade. The hash does not cover them. */
+  readonly estimate?: Observed<UpgradeEstimate>;
   /** What clients can expect during the run, in sentences. Absent in plans from version 0.1.0. */
   readonly clientImpact?: readonly string[];
   /** The system capabilities available to the run. Plans from earlier releases may omit this field. */

@@ -1,8 +1,10 @@
 import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
+import type { WalSample } from '../kinds/major-upgrade/forecast.js';
 import type {
   Cut,
   Direction,
   ExportCut,
+  MeasuredWork,
   MigrationView,
   Mismatch,
   CutoverResult,
@@ -15,6 +17,7 @@ import type {
   TableRange,
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
+import type { StorageMigrationSpec } from '../spec.js';
 import type { OverrideRequest, NodeId, Observed, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';
@@ -52,6 +55,17 @@ export interface MigrationFacet {
    * @throws `SYSTEM_UNREACHABLE`.
    */
   inspect(pair: Pair, ctx: EffectContext, options?: { allDatabases: boolean }): Promise<MigrationView>;
+
+  /**
+   * Measures the servers for the plan's estimate, with either copy method. Read-only, and takes a few seconds
+   * at most. If it throws, the estimate is unknown.
+   */
+  measure?(
+    pair: Pair,
+    view: Pick<MigrationView, 'tables' | 'databases'>,
+    spec: Pick<StorageMigrationSpec, 'copy' | 'validation'>,
+    ctx: EffectContext,
+  ): Promise<MeasuredWork>;
 
   /**
    * Returns the blockers for a cutover in this direction, including objects that appeared after planning and
@@ -125,6 +139,8 @@ export interface MigrationFacet {
     ctx: EffectContext,
   ): Promise<void>;
   stream(pair: Pair, direction: Direction, ctx: EffectContext): Promise<StreamView>;
+  /** Samples the source's WAL and the progress of forward replication, from the initial copy on. Read-only. */
+  sampleWal?(pair: Pair, ctx: EffectContext): Promise<WalSample>;
   /**
    * Returns the setting that makes replication in this direction synchronous, in addition to the sender's
    * existing synchronous standbys. The caller applies it as a temporary override.

@@ -2,6 +2,7 @@ import type { SpecialReplicas } from '../special-replicas.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
+import type { ForecastLimits, ReplicationForecast } from '../kinds/major-upgrade/forecast.js';
 import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
 import type {
   Cut,
@@ -572,6 +573,18 @@ export interface MigrationReadingActivities {
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
   watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
+  /**
+   * Returns the first forecast after `waitMs` whose kind differs from `known`, or any forecast after
+   * `timeoutMs`. Returns `null` if the system cannot measure its WAL.
+   */
+  watchReplication(
+    input: PairTarget & {
+      known: string | undefined;
+      waitMs: number;
+      timeoutMs: number;
+      limits: ForecastLimits;
+    },
+  ): Promise<ReplicationForecast | null>;
   /** Returns the setting override that makes replication in this direction synchronous. */
   synchronousRequest(input: PairTarget & { direction: Direction }): Promise<OverrideRequest>;
   observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;

@@ -117,7 +117,8 @@ export function progressText(progress: DataProgress, now?: string): string {
     : `${text} (as of ${at})`;
 }
 
-const formatEstimate = (ms: number): string => (ms < 60_000 ? `${Math.ceil(ms / 1000)} s` : formatMs(ms));
+export const formatEstimate = (ms: number): string =>
+  ms < 60_000 ? `${Math.ceil(ms / 1000)} s` : formatMs(ms);
 
 /** The activities that copy or compare data. */
 export const dataActivities: readonly string[] = [

@@ -83,6 +83,7 @@ const runActivities = [
   'watchFence',
   'watchPrimaries',
   'watchProbe',
+  'watchReplication',
   'watchWriters',
 ] as const;
 

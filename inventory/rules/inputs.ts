@@ -185,6 +185,7 @@ export const inputRules = {
   held: inert,
   identities: inert,
   known: inert,
+  limits: inert,
   refused: inert,
   reported: inert,
   startedAt: inert,

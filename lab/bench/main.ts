@@ -4,8 +4,10 @@ import { runWithMachines } from '../machines/machine.js';
 import { benchActions } from './actions/bench.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
+import { benchSize } from './migration/size.js';
 import { benchStarts } from './migration/starts.js';
 import { benchManyTables } from './migration/tables.js';
+import { benchWrites } from './migration/writes.js';
 import { benchNodes } from './nodes.js';
 import { benchPatroni, upgradeUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
@@ -21,6 +23,8 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   commits: benchCommits,
   tables: benchManyTables,
   major: benchStarts,
+  size: benchSize,
+  writes: benchWrites,
   actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,

@@ -16,6 +16,7 @@ import type { Stage } from '../engine/stage.js';
 import { continueWithout } from './lost-cluster.js';
 import { whileAuditing } from './audit-fence.js';
 import { copyInitialData, compareExport, replicateChanges, exportSource } from './copy.js';
+import { whileForecasting } from './forecast.js';
 import { lockClusters } from './locks.js';
 import type { MigrationRun, Step } from './migration-run.js';
 import {
@@ -50,7 +51,8 @@ export async function storageMigration(input: MigrationInput): Promise<RunState>
 async function runMigration(run: MigrationRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  await finish(run, ending ?? (await whileAuditing(run, () => loop(run, 'migrating', iterate))));
+  const migrate = () => whileForecasting(run, () => loop(run, 'migrating', iterate));
+  await finish(run, ending ?? (await whileAuditing(run, migrate)));
 }
 
 async function planRun(run: MigrationRun, expectedHash: string | undefined): Promise<void> {

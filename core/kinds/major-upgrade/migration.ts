@@ -65,6 +65,42 @@ export interface MigrationView {
   readonly observedAt: string;
 }
 
+/** The work of a major upgrade, extrapolated from short measurements on its servers. */
+export interface MeasuredWork {
+  readonly walBytesPerSecond: number;
+  /** The assumed rate at which the target applies the source's WAL. A plan cannot measure it. */
+  readonly applyBytesPerSecond: number;
+  /** The most WAL that the source would retain for the target, if there is a known limit. */
+  readonly walLimitBytes?: number | undefined;
+  /** The time to copy or upgrade the schema, including all work that does not depend on the data size. */
+  readonly schemaMs: number;
+  /** The time for the row copy, or for one base backup. */
+  readonly copyMs: number;
+  readonly indexMs: number;
+  /** The time for one comparison of all rows. */
+  readonly validationMs: number;
+  /** The disk space that each target node needs. */
+  readonly targetBytes: number;
+}
+
+/** The estimated duration and disk space of a blue/green major upgrade, up to its cutover. */
+export interface UpgradeEstimate {
+  /** The durations by step ID. The step `dual-write` has none if replication may not keep up. */
+  readonly steps: readonly { readonly step: string; readonly ms?: number }[];
+  /** The sum of the known durations. It excludes waits for approvals and maintenance windows. */
+  readonly totalMs: number;
+  /** How long the source retains WAL before replication starts. */
+  readonly retentionMs: number;
+  /** The measured WAL rate of the source. */
+  readonly walBytesPerSecond: number;
+  /** The WAL that the source has retained when replication starts. */
+  readonly retainedWalBytes: number;
+  /** The most WAL that the source would retain for the target, if there is a known limit. */
+  readonly walLimitBytes?: number | undefined;
+  /** The disk space that each target node needs. */
+  readonly targetBytes: number;
+}
+
 /** A snapshot that the server keeps open until it is released, even if every worker exits. */
 export interface HeldSnapshot {
   /** The ID with which other sessions import the snapshot. */

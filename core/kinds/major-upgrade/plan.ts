@@ -6,9 +6,10 @@ import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.
 import { finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
 import type { ClusterSpec, StorageMigrationSpec } from '../../spec.js';
 import { duration, listed } from '../../format.js';
-import type { Obstacle } from '../../view.js';
+import { known, type Observed, type Obstacle } from '../../view.js';
+import { estimateNotes, estimateUpgrade } from './estimate.js';
 import { reverseAsynchronous, withoutAccepted } from './loss.js';
-import type { MigrationView, Pair, Side } from './migration.js';
+import type { MeasuredWork, MigrationView, Pair, Side } from './migration.js';
 import { type Draft, stepsFromStandby } from './standby-plan.js';
 import { maxValidationAgeMs } from './undo.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
@@ -18,6 +19,8 @@ export interface MigrationPlanInput {
   readonly migration: StorageMigrationSpec;
   /** The inspection of both clusters, or `undefined` if the system does not support major upgrades. */
   readonly view: MigrationView | undefined;
+  /** Absent if the system cannot measure its work, or if the inspection stopped early. */
+  readonly work?: Observed<MeasuredWork> | undefined;
   /** The general blockers observed on either cluster, which apply to every kind of run. */
   readonly obstacles: readonly Obstacle[];
   /** Whether a proxy of the source cluster redirects its clients at the cutover. */
@@ -37,7 +40,8 @@ export interface MigrationPlanInput {
  * The hash covers the plan's decisions, and approvals are bound to it.
  */
 export function planMigration(input: MigrationPlanInput): Plan {
-  const { pair, migration, view } = input;
+  const { pair, migration, view, work } = input;
+  const estimate = work?.kind === 'known' ? known(estimateUpgrade(work.value, pair, migration)) : work;
   const refusals = findRefusals(input);
   const kind = refusals.length > 0 ? 'refused' : 'possible';
   const steps = kind === 'possible' ? buildSteps(input) : [];
@@ -61,9 +65,14 @@ export function planMigration(input: MigrationPlanInput): Plan {
     steps,
     refusals,
     windows: risksOf(input),
-    notes: [...(view ? notesOf(view) : []), ...checkNotes(pair.source, migration, nodes)],
+    notes: [
+      ...(view ? notesOf(view) : []),
+      ...(estimate ? estimateNotes(estimate, migration) : []),
+      ...checkNotes(pair.source, migration, nodes),
+    ],
     routineNotes: view?.routineNotes ?? [],
     ...(view?.databases && { databases: view.databases }),
+    ...(estimate && { estimate }),
     clientImpact: clientImpactOf(input),
     pointOfNoReturn: kind === 'possible' ? 'accept' : undefined,
     observedAt: input.observedAt,

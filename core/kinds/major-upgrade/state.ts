@@ -1,5 +1,6 @@
 import type { NodeId, Position } from '../../view.js';
 import type { FenceAudit } from './fence-audit.js';
+import type { ReplicationForecast } from './forecast.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
 /*
@@ -120,6 +121,8 @@ export interface MigrationState {
   backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
   /** The progress of the current or latest validation. */
   comparison?: Progress & { readonly cut: string };
+  /** The latest prediction of whether replication will keep up. It is removed at the cutover. */
+  forecast?: ReplicationForecast & { readonly at: string };
   validations: Validation[];
   switches: SideSwitch[];
   /** The latest fence, kept until a cutover or rollback succeeds so that a retry can complete it. */

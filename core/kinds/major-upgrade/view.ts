@@ -2,6 +2,7 @@ import type { MigrationRunState } from '../../run/state.js';
 import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
 import type { StorageMigrationSpec } from '../../spec.js';
 import { counted } from '../../format.js';
+import { forecastText, needsAttention } from './forecast.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './labels.js';
@@ -27,11 +28,18 @@ export function migrationDetails(state: MigrationRunState): ViewLine[] {
   const since = state.migration.asynchronousSince;
   return [
     line(`Major upgrade: ${migrationText(state.migration, names)}`),
+    ...forecastLines(state),
     ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
     ...(indexes ? [line(`Indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(validationLines),
     ...state.migration.switches.map((s) => line(cutoverText(s, names))),
   ];
+}
+
+function forecastLines({ migration: { forecast }, spec, status }: MigrationRunState): ViewLine[] {
+  if (!forecast || status.kind === 'ended') return [];
+  const text = `${forecastText(forecast, spec.migration.timeouts.gate)} (as of ${forecast.at})`;
+  return [line(text, needsAttention(forecast) ? 'attention' : 'plain')];
 }
 
 export const indexesText = ({ checked, rebuilt }: StandbyProgress['indexes']): string =>

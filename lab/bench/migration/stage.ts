@@ -34,6 +34,7 @@ export interface BenchStage {
   readonly work: string;
   readonly artifacts: string;
   readonly signal: AbortSignal;
+  workerPid(): number | undefined;
   /** Prints a progress line to standard error. */
   say(line: string): void;
   /** Creates a cluster pair, populates the source with `fill`, runs `body` and destroys the pair. */
@@ -77,6 +78,7 @@ export async function onBenchStage<T>(
       artifacts,
       signal,
       say,
+      workerPid: () => worker.pids.at(-1),
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
       withPair: (name, fill, use, settings) =>

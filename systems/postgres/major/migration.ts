@@ -31,6 +31,7 @@ import { unfence } from './cutover/unfence.js';
 import { setDdlGuard } from './ddl-guard.js';
 import { createCompareDefinitions } from './definitions/definitions.js';
 import { createDiscard } from './discard.js';
+import { createMeasure } from './estimate/measure.js';
 import { createExport } from './export.js';
 import { createInspect } from './inspect.js';
 import { checkPgDump } from './pg-dump.js';
@@ -40,6 +41,7 @@ import { durabilityFollowUps } from './obstacles/durability.js';
 import { createWalLimit, checkTargetDisks, checkSourceWalSpace } from './obstacles/server.js';
 import { finishSchema, isSchemaCopied } from './schema.js';
 import { restoreWalLimit } from './stream/wal-retention.js';
+import { createSampleWal } from './stream/wal-sample.js';
 import { createStream } from './stream/stream.js';
 import { recordSuperusers } from './superusers.js';
 import { createListTables } from './tables.js';
@@ -119,6 +121,8 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         return { hostCtx: createHostContext(host(spec), ctx), bin };
       });
     },
+    measure: createMeasure(sessions, walLimit),
+    sampleWal: createSampleWal(sessions),
     obstacles: (pair, direction, ctx) =>
       lastingFindings(
         sessions,

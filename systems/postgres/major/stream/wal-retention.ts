@@ -3,7 +3,7 @@ import { formatBytes } from '../../../../core/format.js';
 import type { Direction, EffectContext } from '../../../../core/index.js';
 import { auditSlot, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { yieldsRows } from '../../server/query.js';
+import { scalar, yieldsRows } from '../../server/query.js';
 import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseSnapshot } from '../held-snapshot.js';
 import { slotName } from '../databases/scope.js';
@@ -56,7 +56,7 @@ export async function limitRetainedWal(
   const { client, end } = await openHolder(sender, holder);
   // An active slot cannot be dropped, so the loop terminates its WAL sender and waits up to 5 s for it to
   // exit. If the slot is in use again, the next iteration retries.
-  const text = `DO $watch$
+  const text = `DO $watch$ -- limit ${Math.floor(maxBytes)}
     DECLARE seen record;
     BEGIN
       LOOP
@@ -112,6 +112,21 @@ export async function restoreWalLimit(
     ),
   );
   if (isUnwatched) await limitRetainedWal(sender, direction, await walLimit(sender, ctx));
+}
+
+/**
+ * Returns the retained WAL at which a slot is lost: the limit that the running watchdog states in its first
+ * line, or `max_slot_wal_keep_size` if that is lower.
+ */
+export async function readWalLimit(client: ClientBase, direction: Direction): Promise<number | undefined> {
+  const limit = await scalar<number | null>(
+    client,
+    `SELECT least(min(substring(query FROM '-- limit ([0-9]+)')::float8),
+                  nullif(pg_size_bytes(current_setting('max_slot_wal_keep_size')), -1))
+       FROM pg_stat_activity WHERE starts_with(application_name, $1)`,
+    [`${holdPrefix}wal-${direction}`],
+  );
+  return limit ?? undefined;
 }
 
 /** Explains why the watchdog dropped a slot. Returns `undefined` if it did not. */
