@@ -33,7 +33,8 @@ export async function watchReplication(
     const isOverdue = ms >= input.timeoutMs;
     if (sample.kind === 'unknown') {
       // A brief outage is not reported.
-      if (isOverdue || ms - (samples.at(-1)?.ms ?? 0) >= Math.max(maxSpanMs, input.waitMs))
+      const isLasting = ms - (samples.at(-1)?.ms ?? 0) >= maxSpanMs;
+      if (isOverdue || (isLasting && input.known !== 'unknown' && ms >= input.waitMs))
         return { kind: 'unknown', reason: secrets.redact(sample.reason) };
     } else {
       const last = { ...sample.value, ms };

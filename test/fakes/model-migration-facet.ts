@@ -41,6 +41,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
   };
 
   return {
+    ...model.measurements,
     inspect: (_pair, _ctx, options) => {
       model.onCall('inspect');
       return Promise.resolve({

@@ -607,6 +607,22 @@ describe('R-PLAN: planning a major upgrade', () => {
     const pair = input().pair;
     const same: Partial<MigrationPlanInput>[] = [
       { observedAt: '2027-01-01T00:00:00.000Z' },
+      { work: { kind: 'unknown', reason: 'lock timeout' } },
+      {
+        work: {
+          kind: 'known',
+          value: {
+            walBytesPerSecond: 9,
+            applyBytesPerSecond: 1,
+            walLimitBytes: 0,
+            schemaMs: 1,
+            copyMs: 1,
+            indexMs: 1,
+            validationMs: 1,
+            targetBytes: 1,
+          },
+        },
+      },
       { view: { ...view, tables: [], sequences: 9, observedAt: 'later' } },
       { pair: { ...pair, source: { ...pair.source, nodes: [...pair.source.nodes].reverse() } } },
     ];
