@@ -77,10 +77,13 @@ async function measure(
     // The workload never updates the table that has no primary key.
     const run = await startRun(stage, pair, { copy: { from }, accept: ['full-identity-scans'], probe });
     let retainedBytes = 0;
+    let shown = 0;
     const isReady = (state: RunState): boolean => awaitedApproval(state)?.step === 'cutover';
     // Frequent status queries would take CPU time from the upgrade.
     for (;;) {
       const state = await run.until('the run responds', () => true);
+      for (const { at, text } of state.timeline.slice(shown)) stage.say(`${at} ${text}`);
+      shown = state.timeline.length;
       if (isReady(state) || state.status.kind !== 'running') break;
       retainedBytes = Math.max(retainedBytes, await readBytes(source, 'pg-1', retainedWal, signal));
       await delay(1000, undefined, { signal });
