@@ -43,7 +43,10 @@ export async function watchReplication(
       samples = [...samples, last].filter((s) => ms - s.ms <= maxSpanMs);
       const [first = last] = samples;
       if (ms - first.ms >= minSpanMs) {
-        const limits = { maxLag, untilReplicationMs: untilReplicationMs && untilReplicationMs - ms };
+        const limits = {
+          maxLag,
+          untilReplicationMs: untilReplicationMs && Math.max(0, untilReplicationMs - ms),
+        };
         const forecast = forecastReplication(first, last, limits);
         if (isOverdue || (forecast.kind !== input.known && ms >= input.waitMs)) return forecast;
       }

@@ -7,7 +7,7 @@ import { awaitedApproval, migrationIn, type RunState, valueOf } from '../../../c
 import { samplePgDump } from '../../postgres/binaries.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';
-import { openSampleCluster, type SampleCluster } from '../../postgres/sample-cluster.js';
+import { openSampleCluster, type SampleCluster, startAgain, until } from '../../postgres/sample-cluster.js';
 import { acknowledgedAt, gapsOf, startRun } from './pauses.js';
 import { withPgbench } from './pgbench.js';
 import { benchData, type BenchStage, onBenchStage, populateSource, rowsOf, session } from './stage.js';
@@ -20,7 +20,7 @@ const updatesPerSecond = 200;
 /**
  * Upgrades databases of `ROLLGATE_BENCH_GB` (default: `1,10`) with each method in `ROLLGATE_BENCH_FROM` (default:
  * `rows,standby`), and compares the plan's estimate with the run. If `ROLLGATE_BENCH_KEEP` names a directory,
- * the source clusters keep running there, and the next benchmark reuses them.
+ * the source clusters are kept there, and the next benchmark reuses them.
  */
 export async function benchSize(signal: AbortSignal): Promise<void> {
   const {
@@ -41,7 +41,8 @@ export async function benchSize(signal: AbortSignal): Promise<void> {
           ...(directory && { directory }),
         }));
     try {
-      if (!isKept) await populateSource(source.connection('pg-1'), benchData(rows), signal);
+      if (isKept) await restart(source, signal);
+      else await populateSource(source.connection('pg-1'), benchData(rows), signal);
       for (const from of ROLLGATE_BENCH_FROM.split(',')) {
         // Otherwise, the WAL of the preceding work would count toward the plan's WAL rate.
         await session(source.connection('pg-1'), signal, (client) => client.query('CHECKPOINT'));
@@ -56,9 +57,16 @@ export async function benchSize(signal: AbortSignal): Promise<void> {
         });
       }
     } finally {
-      if (directory === undefined) await source.destroy();
+      await (directory === undefined ? source.destroy() : source.stop());
     }
   }
+}
+
+async function restart(source: SampleCluster, signal: AbortSignal): Promise<void> {
+  await startAgain(source, 'pg-1');
+  await until('the source accepts connections', () =>
+    session(source.connection('pg-1'), signal, () => Promise.resolve(true)),
+  );
 }
 
 async function measure(
@@ -92,17 +100,6 @@ async function measure(
   });
   const { run, ready, retainedBytes } = result;
   const targetBytes = await readBytes(destination, 'new-1', diskUsage, signal);
-  await run.cutOver();
-  await delay(1000, undefined, { signal });
-  const history = await stage.workflows.getHandle(run.handle.workflowId).describe();
-  const status = await readFile(`/proc/${stage.workerPid()}/status`, 'utf8');
-  await run.handle.rollback({ by: 'the bench' });
-  await run.until('the source accepts writes', (state) => migrationIn(state)?.phase === 'cut-back');
-  const state = await run.discard();
-  if (state.writes?.lost !== 0)
-    throw new Error(`writes were lost, or not counted: ${JSON.stringify(state.writes)}`);
-  const times = await acknowledgedAt(stage.artifacts, run.handle.runId, probe.writers);
-
   const estimate = ready.plan?.estimate && valueOf(ready.plan.estimate);
   if (!estimate) throw new Error(`the plan has no estimate: ${String(ready.plan?.notes)}`);
   const print = (label: string, text: string): void => console.log(`  ${label.padEnd(22)}${text}`);
@@ -117,8 +114,20 @@ async function measure(
   compare('time until cutover', estimate.totalMs, totalMs);
   compare('peak retained WAL', estimate.retainedWalBytes, retainedBytes, formatBytes);
   compare('target disk space', estimate.targetBytes, targetBytes, formatBytes);
+  for (const note of ready.plan?.notes ?? []) stage.say(note);
+  await run.cutOver();
+  await delay(1000, undefined, { signal });
+  const history = await stage.workflows.getHandle(run.handle.workflowId).describe();
+  const status = await readFile(`/proc/${stage.workerPid()}/status`, 'utf8');
   print('peak worker memory', formatBytes(1024 * Number(/VmHWM:\s*(\d+)/.exec(status)?.[1])));
   print('history', `${history.historyLength} events, ${formatBytes(history.historySize ?? NaN)}`);
+  await run.handle.rollback({ by: 'the bench' });
+  await run.until('the source accepts writes', (state) => migrationIn(state)?.phase === 'cut-back');
+  const state = await run.discard();
+  if (state.writes?.lost !== 0)
+    throw new Error(`writes were lost, or not counted: ${JSON.stringify(state.writes)}`);
+  const times = await acknowledgedAt(stage.artifacts, run.handle.runId, probe.writers);
+
   print('cutover write gap', `${gapsOf(state, 'forward', times).join()} ms`);
   print('rollback write gap', `${gapsOf(state, 'back', times).join()} ms`);
 }

@@ -21,6 +21,8 @@ const loadToRead = 2;
 const buildToSort = 2;
 /** Applying a byte of WAL takes this many times as long as copying a byte of table data in one session. */
 const applyToRead = 10;
+/** The lowest assumed apply rate. Reading small tables measures mostly the overhead of a statement. */
+const minApplyRate = 4 * 2 ** 20;
 /** A base backup takes this many times as long as reading the files, because it also writes and verifies them. */
 const backupToRead = 2;
 /** The time for the steps that do not depend on the data. `pg_upgrade` starts and stops several servers. */
@@ -76,7 +78,7 @@ export const createMeasure =
         (1000 * (after.position - before.position)) / (after.atMs - before.atMs),
         after.averageRate,
       ),
-      applyBytesPerSecond: 1000 / (readMsPerByte * copy.streams * applyToRead),
+      applyBytesPerSecond: Math.max(minApplyRate, 1000 / (readMsPerByte * copy.streams * applyToRead)),
       walLimitBytes: limit === Infinity ? undefined : limit,
     };
   };

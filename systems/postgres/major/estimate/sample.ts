@@ -48,6 +48,7 @@ export const copyFile: Operation = (client, { table, from, below }) =>
     ),
   );
 
+const defaultPageBytes = 8192;
 const chunkBytes = 4 * 2 ** 20;
 /** No further chunk starts after this time. */
 const samplingMs = 600;
@@ -110,5 +111,3 @@ export async function timePerByte(
   if (samples.length === 0) return 0;
   return samples.reduce((sum, ms) => sum + ms, 0) / samples.length / Math.min(streams, samples.length);
 }
-
-const defaultPageBytes = 8192;
