@@ -23,6 +23,7 @@ export async function watchReplication(
   sampleWal: () => Promise<WalSample>,
   input: Pick<Input, 'known' | 'waitMs' | 'timeoutMs' | 'limits'>,
   ctx: EffectContext,
+  wait: typeof sleep = sleep,
 ): Promise<ReplicationForecast> {
   const { maxLag, untilReplicationMs } = input.limits;
   const startedAt = performance.now();
@@ -51,6 +52,6 @@ export async function watchReplication(
         if (isOverdue || (forecast.kind !== input.known && ms >= input.waitMs)) return forecast;
       }
     }
-    await sleep(Math.min(10_000, Math.max(1000, ms / 10)), ctx.signal);
+    await wait(Math.min(10_000, Math.max(1000, ms / 10)), ctx.signal);
   }
 }

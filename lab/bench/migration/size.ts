@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { formatBytes } from '../../../core/format.js';
-import { awaitedApproval, migrationIn, type RunState, valueOf } from '../../../core/index.js';
+import { awaitedApproval, type RunState, valueOf } from '../../../core/index.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';
@@ -108,9 +108,11 @@ async function measure(
   const stepOf = (id: string) => ready.steps.findLast((step) => step.id === id);
   const durationOf = (id: string): number =>
     Date.parse(stepOf(id)?.endedAt ?? '') - Date.parse(stepOf(id)?.startedAt ?? '');
-  print('plan', seconds(durationOf('plan')));
-  for (const { step, ms = NaN } of estimate.steps) compare(step, ms, durationOf(step));
-  const totalMs = Date.parse(awaitedApproval(ready)?.since ?? '') - Date.parse(stepOf('plan')?.endedAt ?? '');
+  for (const { step, ms } of estimate.steps) {
+    if (ms === undefined) print(step, `${seconds(durationOf(step))}, not estimated`);
+    else compare(step, ms, durationOf(step));
+  }
+  const totalMs = Date.parse(awaitedApproval(ready)?.since ?? '') - Date.parse(stepOf('prepare')?.startedAt ?? '');
   compare('time until cutover', estimate.totalMs, totalMs);
   compare('peak retained WAL', estimate.retainedWalBytes, retainedBytes, formatBytes);
   compare('target disk space', estimate.targetBytes, targetBytes, formatBytes);
@@ -121,8 +123,7 @@ async function measure(
   const status = await readFile(`/proc/${stage.workerPid()}/status`, 'utf8');
   print('peak worker memory', formatBytes(1024 * Number(/VmHWM:\s*(\d+)/.exec(status)?.[1])));
   print('history', `${history.historyLength} events, ${formatBytes(history.historySize ?? NaN)}`);
-  await run.handle.rollback({ by: 'the bench' });
-  await run.until('the source accepts writes', (state) => migrationIn(state)?.phase === 'cut-back');
+  await run.cutBack();
   const state = await run.discard();
   if (state.writes?.lost !== 0)
     throw new Error(`writes were lost, or not counted: ${JSON.stringify(state.writes)}`);

@@ -97,7 +97,10 @@ const upgrade: Method = async (stage, pair) => {
 const subscribe: Method = ({ signal }, { sides: { source, destination } }) =>
   session(source, signal, (publisher) =>
     session(destination, signal, async (subscriber) => {
-      const conninfo = `host=${source.host} port=${source.port} user=${source.user} password=${String(source.password)} dbname=${source.database}`;
+      const { host, port, user, password, database: dbname } = source;
+      const conninfo = Object.entries({ host, port, user, password, dbname })
+        .map(([key, value]) => `${key}=${String(value)}`)
+        .join(' ');
       const startedAt = performance.now();
       await publisher.query('CREATE PUBLICATION bench FOR ALL TABLES');
       await subscriber.query(schema);

@@ -3,10 +3,7 @@ import { watchReplication } from '../../../activities/watch-replication.js';
 import type { WalSample } from '../../../core/kinds/major-upgrade/forecast.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 
-const clock = vi.hoisted(() => ({ ms: 0 }));
-vi.mock('../../../activities/effect.js', () => ({
-  sleep: (ms: number) => Promise.resolve((clock.ms += ms)),
-}));
+const clock = { ms: 0 };
 afterEach(() => void vi.restoreAllMocks());
 
 const hour = 3_600_000;
@@ -28,6 +25,7 @@ async function watch(at: (ms: number) => Partial<WalSample>, known: string | und
     sample,
     { known, waitMs, timeoutMs: 2 * hour, limits: { maxLag: 100 } },
     { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'run' },
+    (ms) => Promise.resolve(void (clock.ms += ms)),
   );
   return { ...forecast, ms: clock.ms };
 }
