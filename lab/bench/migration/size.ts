@@ -112,7 +112,8 @@ async function measure(
     if (ms === undefined) print(step, `${seconds(durationOf(step))}, not estimated`);
     else compare(step, ms, durationOf(step));
   }
-  const totalMs = Date.parse(awaitedApproval(ready)?.since ?? '') - Date.parse(stepOf('prepare')?.startedAt ?? '');
+  const totalMs =
+    Date.parse(awaitedApproval(ready)?.since ?? '') - Date.parse(stepOf('prepare')?.startedAt ?? '');
   compare('time until cutover', estimate.totalMs, totalMs);
   compare('peak retained WAL', estimate.retainedWalBytes, retainedBytes, formatBytes);
   compare('target disk space', estimate.targetBytes, targetBytes, formatBytes);
