@@ -224,9 +224,9 @@ export async function inspectPair(
   );
   const view = await facet?.inspect(pair, ctx, { allDatabases: !spec.accept.includes('other-databases') });
   const measure = system?.migration?.measure?.bind(system.migration);
-  // An inspection that had to stop early has no write pause.
+  // An inspection that had to stop early lists no tables.
   const work =
-    measure && view?.shortestWritePauseMs !== undefined
+    measure && view && view.tables.length > 0
       ? await observed(() => measure(pair, view, spec, ctx), ctx)
       : undefined;
   return {
