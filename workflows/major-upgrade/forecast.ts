@@ -29,8 +29,12 @@ const periods: Partial<Record<MigrationPhase, Period>> = {
 const periodOf = ({ state }: MigrationRun): Period | undefined =>
   state.plan?.estimate && state.direction === 'forward' ? periods[state.migration.phase] : undefined;
 
-export const whileForecasting = <T>(run: MigrationRun, body: () => Promise<T>): Promise<T> =>
-  withMonitor(() => keepForecasting(run).catch(ignoreCancellation), body);
+export async function whileForecasting<T>(run: MigrationRun, body: () => Promise<T>): Promise<T> {
+  const result = await withMonitor(() => keepForecasting(run).catch(ignoreCancellation), body);
+  // Continue-as-new throws, so it keeps the forecast.
+  delete run.state.migration.forecast;
+  return result;
+}
 
 /** Restarts the watch in each period, so that the start of replication is reported promptly. */
 async function keepForecasting(run: MigrationRun): Promise<never> {
