@@ -84,6 +84,7 @@ const runActivities = [
   'watchFence',
   'watchPrimaries',
   'watchProbe',
+  'watchReplication',
   'watchWriters',
 ] as const;
 

@@ -5,8 +5,10 @@ import { benchActions } from './actions/bench.js';
 import { benchEtcd } from './etcd.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
+import { benchSize } from './migration/size.js';
 import { benchStarts } from './migration/starts.js';
 import { benchManyTables } from './migration/tables.js';
+import { benchWrites } from './migration/writes.js';
 import { benchNodes } from './nodes.js';
 import { benchPatroni, switchOverUnderPatroni } from './patroni/bench.js';
 import { benchRepeatedUpgrades } from './patroni/repeated.js';
@@ -24,6 +26,8 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   commits: benchCommits,
   tables: benchManyTables,
   major: benchStarts,
+  size: benchSize,
+  writes: benchWrites,
   actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,

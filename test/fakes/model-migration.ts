@@ -36,6 +36,8 @@ export class MigrationModel {
   definitions: string[] = [];
   /** The tables that an audit of each fenced cluster reports. Absent if the system has no audit. */
   foreignWrites?: Record<Side, string[]>;
+  /** The optional methods for estimates and forecasts. */
+  measurements: Pick<MigrationFacet, 'measure' | 'sampleWal'> = {};
   /** The number of upcoming fences that time out. */
   lateFences = 0;
   /** How long a fence pauses writes. */
