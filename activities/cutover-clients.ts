@@ -71,9 +71,10 @@ export async function fenceSide(
     // `facet.fence` calls `hold` with the current primary, which is where the clients resume after a
     // failure.
     const paused: { primary?: NodeId } = {};
-    const hold = (primary: NodeId): Promise<void> => {
+    const hold = async (primary: NodeId): Promise<void> => {
       paused.primary = primary;
-      return clients.hold(primary);
+      await clients.hold(primary);
+      ctx.heartbeat({ kind: 'clients-paused' });
     };
     try {
       const timeoutMs = Math.max(0, deadline - performance.now());

@@ -19,7 +19,8 @@ import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, reading, requireFacet, toFailure } from './effect.js';
 import { inspectPair } from './plan-facts.js';
 import { checkRouting } from './routing-obstacles.js';
-import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.js';
+import { combinedCluster, redirectClients } from './cutover-clients.js';
+import { fenceAndOpen, openSide, unfenceSide } from './cutover.js';
 
 /*
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
@@ -30,8 +31,7 @@ import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.j
  *   before the cutover  forward    source           target
  *   after the cutover   back       target           source, kept current for a rollback
  *
- * A cutover or rollback calls `fenceSide` for the sender of `direction`, which leaves both clusters fenced.
- * `openSide` then opens the receiver, or `unfenceSide` reopens the sender.
+ * A cutover or rollback fences the sender of `direction` and opens the receiver; see cutover.ts.
  *
  * The target gets its initial data by copying rows or, with `start: 'standby'`, by upgrading a physical
  * standby of the source. Most activities delegate to a facet, the database's implementation.
@@ -175,18 +175,9 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       stopStream: ({ pair, direction }, ctx) => facet(pair).stopStream(pair, direction, ctx),
       makeCut: ({ pair, ...options }, ctx) => cutBeforeDeadline(deps, facet(pair), pair, options, ctx),
       releaseCut: (input, ctx) => facet(input.pair).releaseCut(input.pair, input, ctx),
-      fenceSide: (input, ctx) => fenceSide(deps, facet(input.pair), input, ctx),
-      unfenceSide: async ({ pair, direction }, ctx) => {
-        const node = await facet(pair).unfence(pair, direction, ctx);
-        // The clients are still paused for the cutover that is being reverted.
-        return { node, ...(await redirectClients(deps, pair, node, ctx)) };
-      },
-      // Enables writes on the receiving cluster, given proof that the sender is fenced and the data was
-      // validated.
-      openSide: async ({ pair, direction, fence, validation }, ctx) => {
-        const opening = await facet(pair).cutOver(pair, direction, fence, validation, ctx);
-        return { ...opening, ...(await redirectClients(deps, pair, opening.node, ctx)) };
-      },
+      fenceSide: (input, ctx) => fenceAndOpen(deps, facet(input.pair), input, ctx),
+      unfenceSide: (input, ctx) => unfenceSide(deps, facet(input.pair), input, ctx),
+      openSide: (input, ctx) => openSide(deps, facet(input.pair), input, ctx),
       // Enables writes on the source after the target is permanently lost.
       openSurvivor: async ({ pair }, ctx) => {
         const survival = await facet(pair).openSurvivor(pair, ctx);

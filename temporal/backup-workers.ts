@@ -7,7 +7,8 @@ import { workerIdentity, workerName } from './worker-identity.js';
 /*
  * Selects backup workers (`standBy` in stored names) and reports the status of a switchover to them. Writes
  * are blocked between fencing and promotion, so if the worker that runs `settlePrimary` stops sending
- * heartbeats, a backup worker takes over before Temporal would retry the activity.
+ * heartbeats, a backup worker takes over before Temporal would retry the activity. The same applies to
+ * `fenceSide`, the cutover of a major upgrade, which counts as a switchover here.
  */
 
 type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
@@ -16,6 +17,8 @@ const { TaskQueueType, PendingActivityState } = proto.temporal.api.enums.v1;
 const { PENDING_ACTIVITY_STATE_SCHEDULED: scheduled, PENDING_ACTIVITY_STATE_STARTED: started } =
   PendingActivityState;
 const requestTimeoutMs = 2000;
+const monitoredActivities = ['settlePrimary', 'fenceSide'];
+const backupActivities = ['standBy', 'standByCutover'];
 /**
  * One of the selected workers may perform the switchover itself, and another may have stopped, because
  * Temporal lists a worker for five minutes after its last poll.
@@ -74,13 +77,15 @@ export const attemptStatusReader =
  */
 export function attemptStatusOf(ownId: number, pending: readonly Pending[], worker: string): AttemptStatus {
   const earlier = pending.filter((a) => sequenceOf(a.activityId) < ownId);
-  const switchover = earlier.find((a) => a.activityType?.name === 'settlePrimary');
+  const switchover = earlier.find((a) => monitoredActivities.includes(a.activityType?.name ?? ''));
   if (switchover?.state === scheduled) return 'queued';
   if (switchover?.state !== started || switchover.attempt !== 1) return 'over';
   if (workerName(switchover.lastWorkerIdentity) === workerName(worker)) return 'over';
   // A backup task in the process that runs the switchover cannot take over, so its heartbeats do not count.
   const backups = earlier.filter(
-    (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== switchover.lastWorkerIdentity,
+    (a) =>
+      backupActivities.includes(a.activityType?.name ?? '') &&
+      a.lastWorkerIdentity !== switchover.lastWorkerIdentity,
   );
   return {
     // `silent` is the worker that would be replaced, and `by` is the one that would take over.

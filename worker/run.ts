@@ -5,6 +5,7 @@ import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/wo
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
 import { createBackupWorkerActivities } from '../activities/switchover/backup-worker.js';
+import { createCutoverBackupActivities } from '../activities/cutover-backup.js';
 import { createTrainActivities } from '../activities/train.js';
 import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
@@ -185,10 +186,14 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxCachedWorkflows: options.maxCachedWorkflows,
     });
+    const readStatus = attemptStatusReader(connection, namespace);
     const backupWorker = await Worker.create({
       ...common,
       taskQueue: backupQueue(taskQueue, common.identity),
-      activities: guarded(createBackupWorkerActivities(deps, attemptStatusReader(connection, namespace))),
+      activities: guarded({
+        ...createBackupWorkerActivities(deps, readStatus),
+        ...createCutoverBackupActivities(deps, readStatus),
+      }),
     });
     logger.info({ taskQueue, namespace }, 'worker started');
     const shutdown = new AbortController();

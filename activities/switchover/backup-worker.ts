@@ -53,7 +53,7 @@ const pollMs = 100;
 export const createBackupWorkerActivities = (
   deps: Dependencies,
   readStatus: ReadAttemptStatus,
-): BackupWorkerActivities => ({
+): Pick<BackupWorkerActivities, 'standBy'> => ({
   standBy: (input) =>
     effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();
@@ -79,17 +79,25 @@ export async function standBy(
   attemptMs: number,
 ): Promise<TakeoverResult | undefined> {
   const startedAt = performance.now();
-  await sleep(checkAfterMs, ctx.signal);
-  for (;;) {
-    if (!(await awaitSilence(checkAfterMs, readStatus, ctx))) return undefined;
-    if (await isPastFence(deps, input, ctx)) break;
-    await sleep(pollMs, ctx.signal);
-  }
-  const attempt = await awaitSilence(takeOverAfterMs, readStatus, ctx);
+  const attempt = await awaitTakeover(readStatus, () => isPastFence(deps, input, ctx), ctx);
   if (!attempt) return undefined;
   const takeoverCtx = { ...ctx, spentMs: performance.now() - startedAt, token: attempt.token };
   const result = await takeOver(deps, input, readStatus, takeoverCtx, attemptMs);
   return { ...result, ...attempt.workers };
+}
+
+/** Returns the attempt once it is unresponsive and `isUrgent` is true, or `undefined` if it is over first. */
+export async function awaitTakeover(
+  readStatus: ReadAttemptStatus,
+  isUrgent: () => Promise<boolean>,
+  ctx: EffectContext,
+): Promise<RunningAttempt | undefined> {
+  await sleep(checkAfterMs, ctx.signal);
+  for (;;) {
+    if (!(await awaitSilence(checkAfterMs, readStatus, ctx))) return undefined;
+    if (await isUrgent()) return awaitSilence(takeOverAfterMs, readStatus, ctx);
+    await sleep(pollMs, ctx.signal);
+  }
 }
 
 /** Returns the attempt once it has sent no heartbeat for `ms`, or `undefined` if it is over first. */

@@ -219,6 +219,16 @@ export interface MigrationFacet {
     ctx: EffectContext,
   ): Promise<CutoverResult>;
   /**
+   * If the receiving cluster already accepts writes, finishes the `cutOver` that enabled them, and returns its
+   * fence and result. Otherwise, returns `undefined` and changes nothing. Only the receiving cluster must be
+   * reachable. If the method is omitted, `fence` and `cutOver` run in separate activities.
+   */
+  confirmCutover?(
+    pair: Pair,
+    direction: Direction,
+    ctx: EffectContext,
+  ): Promise<{ readonly fence: SideFence; readonly result: CutoverResult } | undefined>;
+  /**
    * Enables writes on the source after the target is permanently lost, removes rollgate's objects from the
    * source, and verifies the result. The source has every commit acknowledged while reverse replication was
    * synchronous.

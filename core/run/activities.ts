@@ -170,6 +170,10 @@ export interface ReconcileResult {
 /** The result of a switchover that a backup worker took over from an unresponsive worker. */
 export type TakeoverResult = ReconcileResult & Takeover;
 
+/** The result of a backup worker's attempt to end the write pause of a major upgrade's cutover. */
+export type CutoverTakeover = Takeover &
+  (({ readonly node: NodeId } & RedirectResult) | { readonly failure: string });
+
 /** The activities of a backup worker. Each worker serves them on its own task queue. */
 export interface BackupWorkerActivities {
   /**
@@ -177,6 +181,11 @@ export interface BackupWorkerActivities {
    * stops responding. Returns `undefined` if no takeover was needed.
    */
   standBy(input: ReconcileInput): Promise<TakeoverResult | undefined>;
+  /**
+   * Monitors the `fenceSide` activity that was just scheduled, and ends the write pause if its worker stops
+   * responding. Returns `undefined` if no takeover was needed.
+   */
+  standByCutover(input: PairTarget & { direction: Direction }): Promise<CutoverTakeover | undefined>;
 }
 
 export interface LockScope {
@@ -612,9 +621,15 @@ export interface MigrationChangingActivities {
   releaseCut(input: PairTarget & { name: string }): Promise<void>;
   /**
    * Locks clients out of the sending cluster, and returns proof that the other cluster has all its writes.
+   * With `validation`, it normally also does the work of `openSide`, which then only confirms the result.
    */
   fenceSide(
-    input: PairTarget & { direction: Direction; maxWritePauseMs: number; timeoutMs: number },
+    input: PairTarget & {
+      direction: Direction;
+      maxWritePauseMs: number;
+      timeoutMs: number;
+      validation?: PassedValidation;
+    },
   ): Promise<SideFence>;
   unfenceSide(
     input: PairTarget & { direction: Direction },

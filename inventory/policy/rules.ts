@@ -189,8 +189,13 @@ const rules: Rules = {
   finishSchema: major,
   startStream: major,
   stopStream: major,
-  fenceSide: ({ direction }) => ({ ...cutover, open: direction === 'back' ? undefined : 'recently' }),
+  // With `validation`, the activity includes `openSide`.
+  fenceSide: ({ direction, validation }) => ({
+    ...cutover,
+    open: direction === 'back' ? validation && 'since-approval' : 'recently',
+  }),
   unfenceSide: cutover,
+  standByCutover: cutover,
   openSide: { ...cutover, open: 'since-approval' },
   openSurvivor: { ...major, needsSkip: true },
   acceptMigration: ({ without }) =>

@@ -75,6 +75,7 @@ const runActivities = [
   'runCheck',
   'sendNotification',
   'standBy',
+  'standByCutover',
   'synchronousRequest',
   'tryWrites',
   'verifyArtifact',

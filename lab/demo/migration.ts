@@ -10,7 +10,7 @@ import type { DemoStage } from './stage.js';
 const kills: readonly PlannedFault[] = [
   { activity: 'copyRanges', at: 'during', nth: 1 },
   { activity: 'hashRanges', at: 'during', nth: 1 },
-  { activity: 'fenceSide', at: 'after', nth: 1 },
+  { activity: 'fenceSide', at: 'during', step: 'receiver-permitted', nth: 1 },
 ];
 
 /**

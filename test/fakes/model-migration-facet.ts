@@ -7,6 +7,7 @@ import {
   sideFenceFrom,
   unknown,
   type Cut,
+  type CutoverResult,
   type Direction,
   type ErrorCode,
   type HeldSnapshot,
@@ -20,6 +21,14 @@ import type { MigrationModel } from './model-migration.js';
 const at = (): string => new Date().toISOString();
 
 const primaryOf = (side: Side): string => (side === 'source' ? 'a1' : 'b1');
+
+const cutoverResult = (direction: Direction): CutoverResult => ({
+  direction,
+  node: primaryOf(receiverOf(direction)),
+  sequences: 1,
+  at: at(),
+  writeGapMs: 40,
+});
 
 const heldOf = ({ id }: ModelSnapshot): HeldSnapshot => ({ id });
 
@@ -280,9 +289,19 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         await model.effect(`open ${to}`, () => {
           Object.assign(copies[to], { open: true, fenced: false });
           copies[to].sequence = copies[from].sequence + 32;
+          model.openedBy[to] = fence;
         });
       }
-      return { direction, node: primaryOf(to), sequences: 1, at: at(), writeGapMs: 40 };
+      return cutoverResult(direction);
+    },
+
+    confirmCutover: (_pair, direction) => {
+      model.onCall(`confirmCutover ${direction}`);
+      const to = receiverOf(direction);
+      if (to === 'source' ? model.sourceLost : model.lost)
+        refuse('SYSTEM_REFUSED', `the ${to} does not answer`);
+      const fence = copies[to].open ? model.openedBy[to] : undefined;
+      return Promise.resolve(fence && { fence, result: cutoverResult(direction) });
     },
 
     open: () => {

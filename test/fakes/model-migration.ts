@@ -1,5 +1,12 @@
 import type { ActivityDependencies } from '../../activities/index.js';
-import { RollgateError, type Direction, type ErrorCode, type Obstacle, type Side } from '../../core/index.js';
+import {
+  RollgateError,
+  type Direction,
+  type ErrorCode,
+  type Obstacle,
+  type Side,
+  type SideFence,
+} from '../../core/index.js';
 import { ModelCopies } from './model-copies.js';
 import { migrationFacet } from './model-migration-facet.js';
 import { modelSystem } from './model-system.js';
@@ -29,6 +36,8 @@ export class MigrationModel {
   definitions: string[] = [];
   /** The tables that an audit of each fenced cluster reports. Absent if the system has no audit. */
   foreignWrites?: Record<Side, string[]>;
+  /** The fence that permitted each cluster's latest activation. */
+  readonly openedBy: Partial<Record<Side, SideFence>> = {};
   /** The number of upcoming fences that time out. */
   lateFences = 0;
   /** How long a fence pauses writes. */

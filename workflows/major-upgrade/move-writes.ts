@@ -30,6 +30,7 @@ import {
   dropUndo,
 } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
+import { withCutoverBackupWorkers } from '../nodes/backup-workers.js';
 import { awaitStream, releaseSnapshots } from './compare.js';
 import {
   bookkeepingEntry,
@@ -159,7 +160,10 @@ async function startReverseReplication(
   await awaitStream(run, direction);
 }
 
-/** Fences the sender and enables writes on the receiver. Client writes are blocked in between. */
+/**
+ * Fences the sender and enables writes on the receiver. Client writes are blocked in between, so `fenceSide`
+ * normally does both. `openSide` then returns the recorded result, or retries whatever has failed.
+ */
 async function fenceAndEnable(
   run: MigrationRun,
   direction: Direction,
@@ -168,7 +172,7 @@ async function fenceAndEnable(
   limit: NotAfter,
 ): Promise<void> {
   const { state, pair, pairInput } = migrationParts(run);
-  const fence = await fenceSender(run, direction, limit);
+  const fence = await fenceSender(run, direction, validation, limit);
   record.position = fence.position;
   const receiver = pair[receiverOf(direction)].name;
   const summary = `Enable writes on ${receiver}`;
@@ -211,20 +215,28 @@ async function fenceAndEnable(
   else trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
 }
 
-async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
+async function fenceSender(
+  run: MigrationRun,
+  direction: Direction,
+  validation: PassedValidation,
+  limit: NotAfter,
+): Promise<SideFence> {
   const { spec, state, pair, pairInput } = migrationParts(run);
   const sender = pair[senderOf(direction)].name;
   trackChange(run, fenceEntry(direction, sender), { kind: 'unfence-side', direction });
   addEvent(run, 'migration', `Preparing to fence ${sender}`);
   try {
     // Many retries are acceptable here, because clients are not blocked while a cluster is unreachable.
-    state.fence = await actPersistently('fenceSide', `Fence ${sender}`, {
-      ...pairInput,
-      ...limit,
-      direction,
-      maxWritePauseMs: state.maxWritePauseMs ?? spec.cutover.maxWritePause,
-      timeoutMs: spec.timeouts.switchover,
-    });
+    state.fence = await withCutoverBackupWorkers(run, { ...pairInput, direction }, () =>
+      actPersistently('fenceSide', `Fence ${sender} and switch writes`, {
+        ...pairInput,
+        ...limit,
+        direction,
+        validation,
+        maxWritePauseMs: state.maxWritePauseMs ?? spec.cutover.maxWritePause,
+        timeoutMs: spec.timeouts.switchover,
+      }),
+    );
     const { from, at, position } = state.fence;
     addEvent(run, 'migration', `Paused writes on ${sender}`, undefined, from);
     addEvent(run, 'migration', `Fenced ${sender} at LSN ${position.text}`, undefined, at);

@@ -4,6 +4,7 @@ import type {
   ReconcileResult,
   ReconcileInput,
   BackupWorkerActivities,
+  CutoverTakeover,
   TakeoverResult,
 } from '../../core/run/activities.js';
 import { withMonitor } from '../engine/monitor.js';
@@ -13,7 +14,7 @@ import type { Run } from '../engine/run.js';
 import { withAuthorization } from '../engine/authorization.js';
 
 /*
- * Schedules backup workers for a switchover. Writes are blocked between fencing and promotion, so a backup
+ * Schedules backup workers for a switchover or a major upgrade's cutover. Writes are blocked between fencing and promotion, so a backup
  * worker takes over from a crashed worker sooner than Temporal's heartbeat timeout would allow. `standBy` is
  * the stored activity name and does not refer to a database standby.
  *
@@ -27,7 +28,7 @@ const noRetry = {
   retry: { maximumAttempts: 1 },
 } as const;
 const { findStandBys } = proxyActivities<Activities>({ ...noRetry, startToCloseTimeout: '3s' });
-const { standBy } = proxyActivities<BackupWorkerActivities>({
+const { standBy, standByCutover } = proxyActivities<BackupWorkerActivities>({
   ...noRetry,
   startToCloseTimeout: '5m',
   heartbeatTimeout: '5m',
@@ -44,21 +45,10 @@ export async function withBackupWorkers(
 ): Promise<ReconcileResult> {
   // Histories from earlier releases do not contain backup workers.
   if (!patched('workers-stand-by')) return switchover();
-  const reportUnavailable = (error: unknown): [] => {
-    if (!isCancellation(error))
-      addEvent(
-        run,
-        'step',
-        `A backup worker is unavailable for this switchover: ${toRunFailure(error).message}`,
-      );
-    return [];
-  };
-  const queues = await findStandBys
-    .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId: input.runId }])
-    .catch(reportUnavailable);
+  const queues = await findBackupQueues(run, input.runId);
   const scheduledAt = now();
   const takeovers: TakeoverResult[] = [];
-  const runBackup = async (taskQueue: string): Promise<void> => {
+  const last = await monitorFrom(run, queues, switchover, async (taskQueue) => {
     const summary = 'Take over the switchover if the active worker fails';
     const result = await standBy.executeWithOptions({ summary, taskQueue }, [withAuthorization(input)]);
     // This worker did not take over.
@@ -71,13 +61,7 @@ export async function withBackupWorkers(
       undefined,
       notBefore(scheduledAt, result.did[0]?.at ?? result.promotedAt),
     );
-  };
-  // Schedule the switchover first, because backup workers identify it by its lower activity ID.
-  const pending = switchover();
-  const last = await withMonitor(
-    () => Promise.all(queues.map((queue) => runBackup(queue).catch(reportUnavailable))),
-    () => pending,
-  );
+  });
   // After a takeover, Temporal still retries the original activity. Its result (`last`) has the final state,
   // but a backup worker may have performed the fencing or promotion.
   const results = [...takeovers, last];
@@ -90,3 +74,64 @@ export async function withBackupWorkers(
 
 const describeTakeover = ({ silent, by, waiting }: TakeoverResult): string =>
   `Backup worker ${by} took over the switchover from unresponsive worker ${silent}${waiting === undefined ? '' : ` but could not finish it: ${waiting}`}`;
+
+/**
+ * Runs `fence`, the call to `fenceSide`, while backup workers monitor it. They only end the write pause, so
+ * the result always comes from `fence`.
+ */
+export async function withCutoverBackupWorkers<T>(
+  run: Run,
+  input: Parameters<BackupWorkerActivities['standByCutover']>[0],
+  fence: () => Promise<T>,
+): Promise<T> {
+  if (!patched('workers-stand-by-cutover')) return fence();
+  return monitorFrom(run, await findBackupQueues(run, input.runId), fence, async (taskQueue) => {
+    const summary = 'End the write pause if the active worker fails';
+    const result = await standByCutover.executeWithOptions({ summary, taskQueue }, [
+      withAuthorization(input),
+    ]);
+    if (result) addEvent(run, 'migration', describeCutoverTakeover(result));
+  });
+}
+
+function describeCutoverTakeover(result: CutoverTakeover): string {
+  const takeover = `Backup worker ${result.by} took over from unresponsive worker ${result.silent}`;
+  if ('failure' in result) return `${takeover} but could not resume writes: ${result.failure}`;
+  const routingError = result.clients?.error;
+  return routingError === undefined
+    ? `${takeover} and resumed writes on ${result.node}`
+    : `${takeover} but could not route client connections to ${result.node}: ${routingError}`;
+}
+
+const findBackupQueues = (run: Run, runId: string): Promise<readonly string[]> =>
+  findStandBys
+    .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId }])
+    .catch((error: unknown) => reportUnavailable(run, error));
+
+/** Calls `runBackup` for each task queue, and cancels those calls when `monitored` returns. */
+function monitorFrom<T>(
+  run: Run,
+  queues: readonly string[],
+  monitored: () => Promise<T>,
+  runBackup: (taskQueue: string) => Promise<void>,
+): Promise<T> {
+  // Schedule the monitored activity first, because backup workers identify it by its lower activity ID.
+  const pending = monitored();
+  return withMonitor(
+    () =>
+      Promise.all(
+        queues.map((queue) => runBackup(queue).catch((error: unknown) => reportUnavailable(run, error))),
+      ),
+    () => pending,
+  );
+}
+
+function reportUnavailable(run: Run, error: unknown): [] {
+  if (!isCancellation(error))
+    addEvent(
+      run,
+      'step',
+      `A backup worker is unavailable for this switchover: ${toRunFailure(error).message}`,
+    );
+  return [];
+}

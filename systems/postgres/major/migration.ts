@@ -22,7 +22,7 @@ import { isLegacyUpgrade, createBookkeeping } from './bookkeeping.js';
 import { createAccept } from './finalize.js';
 import { createCopyRange, createLanes } from './copy.js';
 import { createCopySmallTables, createHashSmallTables } from './small-tables.js';
-import { cutOver, observeOpenSides } from './cutover/cut-over.js';
+import { confirmCutover, cutOver, observeOpenSides } from './cutover/cut-over.js';
 import { auditFence } from './cutover/fence-audit.js';
 import { fence } from './cutover/fence.js';
 import { openSurvivor } from './cutover/open-survivor.js';
@@ -180,9 +180,12 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     hashSmallTables: createHashSmallTables(sessions),
     locate: createLocate({ sessions }),
     compareDefinitions: (pair, ctx) => lastingDifferences(sessions, pair, ctx, () => compare(pair, ctx)),
-    fence: (...args) => fence(sessions, ...args),
+    fence: (pair, direction, options, ctx) =>
+      fence(sessions, pair, direction, { ...options, onStep: reportSteps(ctx) }, ctx),
     unfence: (...args) => unfence(sessions, ...args),
-    cutOver: (...args) => cutOver(sessions, ...args),
+    cutOver: (pair, direction, expected, validation, ctx) =>
+      cutOver(sessions, pair, direction, expected, validation, ctx, { onStep: reportSteps(ctx) }),
+    confirmCutover: (pair, direction) => confirmCutover(sessions, pair, direction),
     open: (pair) => observeOpenSides(sessions, pair),
     async auditFence(pair, side, ctx) {
       // A server restart ends the watchdog session that limits the WAL retained by a slot. Restart it here,
@@ -220,6 +223,14 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     discard: createDiscard(sessions),
   });
 }
+
+/** Reports each completed step of a cutover in a heartbeat, which the Temporal UI displays. */
+const reportSteps =
+  (ctx: EffectContext) =>
+  (kind: string): Promise<void> => {
+    ctx.heartbeat({ kind });
+    return Promise.resolve();
+  };
 
 /**
  * Creates the bookkeeping schema on both clusters, records the target's superusers, and then blocks DDL and

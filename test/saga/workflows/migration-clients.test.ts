@@ -38,10 +38,11 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
     expect(state.timeline.map((e) => e.text)).toContain('Routed client connections to b1');
   });
 
-  it('records the fence events while the cutover is still in progress', async () => {
+  it('records the fence events while enabling writes is retried', async () => {
     const model = routed();
     let open = (): void => undefined;
     const mayOpen = new Promise<void>((resolve) => (open = resolve));
+    model.fail('cutOver', 'SYSTEM_UNREACHABLE');
     model.afterEffect = (effect) => (effect === 'open destination' ? mayOpen : Promise.resolve());
     const run = await harness.migrate(model, { cutover: { approval: false } });
     const fenced = await run.until('fenced', (s) => migrationIn(s)?.fence !== undefined).finally(open);

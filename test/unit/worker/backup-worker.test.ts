@@ -35,6 +35,14 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
     expect(attemptStatusOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
   });
 
+  it('monitors the cutover of a major upgrade in the same way', () => {
+    const cutover = [
+      pending(9, 'fenceSide', 10_600),
+      pending(10, 'standByCutover', 11_100, { lastWorkerIdentity: 'third' }),
+    ];
+    expect(attemptStatusOf(11, cutover, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
+  });
+
   it('accepts the activity IDs of embedded workers', () => {
     const embedded = pending(9, 'settlePrimary', 10_600, { activityId: '9/run' });
     expect(attemptStatusOf(10, [embedded], 'me')).toMatchObject({ token: 10_051 });

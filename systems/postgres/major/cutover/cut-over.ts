@@ -197,11 +197,27 @@ export async function cutOver(
     }),
   );
   if (additional.length > 0) await onStep('provisional');
-  await receiver.withClient((client) => enableWrites(client, node, direction, opened, main));
+  await receiver.withClient((client) =>
+    enableWrites(client, node, direction, { ...opened, evidence: expected }, main),
+  );
   const at = new Date();
   await onStep('opened');
   await Promise.all([requireOpen(receiver, direction), receiver.withClient(endReadOnlySessions)]);
   return toResult({ ...opened, at: at.toISOString() }, node);
+}
+
+/** Implements `MigrationFacet.confirmCutover`, with the last step of {@link cutOver}. */
+export async function confirmCutover(
+  sessions: Sessions,
+  pair: Pair,
+  direction: Direction,
+): Promise<{ fence: SideFence; result: CutoverResult } | undefined> {
+  const side = receiverOf(direction);
+  const { node, withClient } = await locatePrimary(sessions, pair[side]);
+  const { open, opened } = await withClient((client) => readSideState(client, side));
+  if (!open || !opened?.evidence) return undefined;
+  await withClient(endReadOnlySessions);
+  return { fence: opened.evidence, result: toResult(opened, node) };
 }
 
 /** Verifies that the sender's record matches the workflow's fence, and that both layers are intact. */

@@ -1,5 +1,11 @@
 import type { ClientBase } from 'pg';
-import { type Direction, type Position, RollgateError, type Side } from '../../../../core/index.js';
+import {
+  type Direction,
+  type Position,
+  RollgateError,
+  type Side,
+  type SideFence,
+} from '../../../../core/index.js';
 import type { MovedSlot } from '../../../../core/slots.js';
 import { bookkeeping } from '../../server/objects.js';
 import { queryRow, queryAll } from '../../server/query.js';
@@ -83,6 +89,8 @@ export interface OpenedFact {
   readonly at: string;
   /** The other cluster's fence, which permitted the activation. */
   readonly fence: FenceIdentity;
+  /** The complete description of that fence, for a retry whose predecessor could not report it. Earlier releases omit it. */
+  readonly evidence?: SideFence;
   /** The ID of the validation that passed before the activation. */
   readonly validation: string;
   readonly slots?: readonly MovedSlot[];

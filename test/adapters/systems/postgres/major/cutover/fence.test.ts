@@ -543,11 +543,16 @@ describe('R-MIG-4: a cutover migrates sequences and unfences the target once', (
     await crashAtStep(two, 'verified', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
+    expect(await two.change.confirmCutover?.(two.pair, 'forward', two.ctx)).toBeUndefined();
     await crashAtStep(two, 'opened', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
     const opening = await two.change.cutOver(two.pair, 'forward', proof, validated('forward'), two.ctx);
     expect(opening).toMatchObject({ direction: 'forward', sequences: 5 });
+    expect(await two.change.confirmCutover?.(two.pair, 'forward', two.ctx)).toEqual({
+      fence: proof,
+      result: opening,
+    });
     expect(opening.writeGapMs).toBe(Date.parse(opening.at) - Date.parse(proof.from));
     expect(await two.change.cutOver(two.pair, 'forward', proof, validated('forward'), two.ctx)).toEqual(
       opening,
