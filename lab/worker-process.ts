@@ -8,6 +8,8 @@ import { inCheckout } from './checkout.js';
 export interface WorkerProcess {
   /** The PIDs of all workers started so far. The last one is the current worker. */
   readonly pids: readonly number[];
+  /** Returns false between the exit of a worker and its restart. */
+  readonly isRunning: () => boolean;
   /** Simulates a crash with SIGKILL. The supervisor restarts the worker. */
   kill(): void;
   /** Stops the worker without restarting it. Sends SIGKILL if it has not exited after 25 seconds. */
@@ -19,12 +21,14 @@ export interface WorkerProcess {
  * @param options.log the file for the worker's output
  * @param options.build the build directory, by default this checkout
  * @param options.firstBuild overrides `build` for the first worker only
+ * @param options.restartAfterMs the delay before a worker is restarted after SIGKILL, by default none
  */
 export function superviseWorker(options: {
   readonly env: Readonly<Record<string, string>>;
   readonly log: string;
   readonly build?: string;
   readonly firstBuild?: string;
+  readonly restartAfterMs?: number;
   readonly onDeath?: (signal: string) => void;
   readonly onStart?: (pid: number) => void;
 }): WorkerProcess {
@@ -53,7 +57,7 @@ export function superviseWorker(options: {
         () => {
           if (!stopping) child = start();
         },
-        signal === 'SIGKILL' ? 0 : 1000,
+        signal === 'SIGKILL' ? (options.restartAfterMs ?? 0) : 1000,
       );
     });
     return started;
@@ -61,6 +65,7 @@ export function superviseWorker(options: {
 
   return {
     pids,
+    isRunning: () => child.exitCode === null && child.signalCode === null,
     kill: () => void child.kill('SIGKILL'),
     stop: async () => {
       stopping = true;

@@ -4,6 +4,7 @@ import { runWithMachines } from '../machines/machine.js';
 import { benchActions } from './actions/bench.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
+import { benchKilledCutover } from './migration/killed.js';
 import { benchStarts } from './migration/starts.js';
 import { benchManyTables } from './migration/tables.js';
 import { benchNodes } from './nodes.js';
@@ -19,6 +20,8 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   release: benchRelease,
   migration: benchMigration,
   commits: benchCommits,
+  'killed-cutover': benchKilledCutover(2),
+  'killed-cutover alone': benchKilledCutover(1),
   tables: benchManyTables,
   major: benchStarts,
   actions: benchActions,

@@ -9,6 +9,8 @@ import { messageOf } from '../../core/index.js';
 export interface Shoppers {
   /** Returns the number of acknowledged transactions. */
   confirmed(): number;
+  /** Returns the longest interval without an acknowledgment since the previous call, in milliseconds. */
+  takeLongestGap(): number;
   /** Returns the errors on established sessions. Failed connection attempts are not included. */
   errors(): readonly string[];
   /** Stops the clients without verifying their writes. */
@@ -34,6 +36,9 @@ export function startShoppers(
   const invoices: string[] = [];
   const errors: string[] = [];
   let stopped = false;
+  let acknowledgedAt = performance.now();
+  let longestGapMs = 0;
+  const updateGap = (): number => (longestGapMs = Math.max(longestGapMs, performance.now() - acknowledgedAt));
   const isRunning = (): boolean => !stopped;
   const runClient = async (number: number): Promise<void> => {
     const isTenant = number % tenantEvery === tenantEvery - 1;
@@ -48,6 +53,8 @@ export function startShoppers(
         while (isRunning()) {
           if (isTenant) invoices.push(await writeInvoice(client));
           else orders.push(await placeOrder(client));
+          updateGap();
+          acknowledgedAt = performance.now();
           if (pauseMs > 0) await delay(pauseMs);
         }
       } catch (error) {
@@ -65,6 +72,11 @@ export function startShoppers(
   };
   return {
     confirmed: () => orders.length + invoices.length,
+    takeLongestGap() {
+      const gapMs = updateGap();
+      longestGapMs = 0;
+      return gapMs;
+    },
     errors: () => errors,
     leave,
     async finish() {

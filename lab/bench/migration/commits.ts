@@ -1,7 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { migrationIn } from '../../../core/index.js';
 import { startShoppers } from '../../postgres/shoppers.js';
 import { median } from '../figures.js';
 import { describeLoad, type CpuSample, measureCpu } from '../cpu-usage.js';
+import { type CpuProfile, describeProfiles, startCpuProfile } from './cpu-profile.js';
 import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
@@ -10,78 +12,98 @@ const clientCounts = [1, 32] as const;
 const warmUpMs = 1000;
 const measuredMs = 2500;
 
-const baseline = 'source only';
 /** Reverse replication modes. The asynchronous mode shows the cost of logical replication alone. */
-const modes = {
-  'target, synchronous': {},
-  'target, flushEachCommit': { settings: { flushEachCommit: true } },
-  'target, asynchronous': {
+const modes: Readonly<Record<string, { settings?: object; migration?: object }>> = {
+  synchronous: {},
+  flushEachCommit: { settings: { flushEachCommit: true } },
+  asynchronous: {
     migration: { observe: { for: '24h', synchronousReverse: false }, accept: ['reverse-asynchronous'] },
   },
 };
 
 interface Commits extends CpuSample {
+  readonly commits: number;
+  readonly profile: CpuProfile;
+}
+
+/** The measurements just before an upgrade starts and after its cutover. */
+interface Comparison {
   readonly mode: string;
   readonly count: number;
-  readonly perSecond: number;
+  readonly before: Commits;
+  readonly after: Commits;
 }
+
+const perSecond = ({ commits, ms }: Commits): number => (1000 * commits) / ms;
 
 /**
  * Compares the commit rate of the source cluster alone with that of the target cluster while it replicates
- * back to the source. Each measurement also verifies that no acknowledged write was lost.
+ * back to the source. The two alternate, with a complete upgrade and rollback for each comparison. Each
+ * measurement also verifies that no acknowledged write was lost. `ROLLGATE_BENCH_MODE` selects a single mode.
  */
 export async function compareCommits(stage: BenchStage, pair: BenchPair, rounds: number): Promise<void> {
-  const samples: Commits[] = [];
-  const measure = async (mode: string): Promise<void> => {
-    for (const count of clientCounts)
-      samples.push({ mode, count, ...(await measureCommits(stage, pair, count)) });
-  };
+  const only = process.env['ROLLGATE_BENCH_MODE'];
+  const selected = Object.entries(modes).filter(([mode]) => only === undefined || mode === only);
+  if (selected.length === 0)
+    throw new Error(`there is no mode "${only}"; there are: ${Object.keys(modes).join(', ')}`);
+  const comparisons: Comparison[] = [];
+  // A worker that is still starting would slow down the first measurement.
+  await stage.awaitWorkers();
   for (let round = 1; round <= rounds; round++) {
-    const before = samples.length;
-    await measure(baseline);
-    for (const [mode, { settings, migration }] of Object.entries<{ settings?: object; migration?: object }>(
-      modes,
-    )) {
+    for (const [mode, { settings, migration }] of selected) {
+      const baselines: Pick<Comparison, 'count' | 'before'>[] = [];
+      for (const count of clientCounts)
+        baselines.push({ count, before: await measureCommits(stage, pair, count) });
       const cluster = { ...pair.cluster, settings: { ...pair.cluster.settings, ...settings } };
       const probe = { writers: 1, interval: '100ms' };
       const run = await startRun(stage, { ...pair, cluster }, { probe, ...migration });
       await run.cutOver();
-      await measure(mode);
+      // The validation that follows the cutover is a temporary load.
+      await run.until('the validation has passed', (s) => migrationIn(s)?.observedSince !== undefined);
+      for (const { count, before } of baselines) {
+        const after = await measureCommits(stage, pair, count);
+        comparisons.push({ mode, count, before, after });
+        const rates = [before, after].map((sample) => Math.round(perSecond(sample)));
+        stage.say(`round ${round}, ${mode}, ${count} clients: ${rates.join(' and ')} commits/s`);
+      }
       await run.cutBack();
       await run.discard();
     }
-    stage.say(
-      `round ${round}: ${samples
-        .slice(before)
-        .map((c) => Math.round(c.perSecond))
-        .join(' ')} commits/s`,
-    );
   }
   for (const count of clientCounts) {
-    const samplesFor = (mode: string): Commits[] =>
-      samples.filter((c) => c.mode === mode && c.count === count);
-    console.log(`${count} clients, median of ${rounds}`);
-    for (const mode of [baseline, ...Object.keys(modes)]) {
-      const rates = samplesFor(mode).map((c) => c.perSecond);
-      const ratio = median(rates.map((rate, i) => rate / (samplesFor(baseline)[i]?.perSecond ?? Number.NaN)));
-      console.log(
-        `  ${mode.padEnd(30)} ${Math.round(median(rates))} commits/s   ratio ${ratio.toFixed(2)}   ${describeLoad(samplesFor(mode), 'the clients')}`,
-      );
+    for (const [mode] of selected) {
+      const matching = comparisons.filter((c) => c.mode === mode && c.count === count);
+      const ratio = median(matching.map(({ before, after }) => perSecond(after) / perSecond(before)));
+      console.log(`${count} clients, ${mode}, median of ${rounds}: ratio ${ratio.toFixed(2)}`);
+      for (const when of ['before', 'after'] as const)
+        printSamples(
+          when,
+          matching.map((c) => c[when]),
+        );
     }
   }
 }
 
-async function measureCommits(
-  { signal }: BenchStage,
-  { sides }: BenchPair,
-  count: number,
-): Promise<CpuSample & { perSecond: number }> {
+function printSamples(label: string, samples: readonly Commits[]): void {
+  const commits = samples.reduce((sum, sample) => sum + sample.commits, 0);
+  const rate = Math.round(median(samples.map(perSecond)));
+  console.log(`  ${label.padEnd(8)} ${rate} commits/s   ${describeLoad(samples, 'the clients')}`);
+  console.log(
+    `    µs of CPU time per commit: ${describeProfiles(
+      samples.map((s) => s.profile),
+      commits,
+    )}`,
+  );
+}
+
+async function measureCommits({ signal }: BenchStage, { sides }: BenchPair, count: number): Promise<Commits> {
   const shoppers = startShoppers([sides.source, sides.destination], { count, pauseMs: 0 });
   try {
     await delay(warmUpMs, undefined, { signal });
+    const endProfile = startCpuProfile();
     const before = shoppers.confirmed();
     const spent = await measureCpu(() => delay(measuredMs, undefined, { signal }));
-    return { ...spent, perSecond: (1000 * (shoppers.confirmed() - before)) / spent.ms };
+    return { ...spent, commits: shoppers.confirmed() - before, profile: endProfile() };
   } finally {
     const lost = await shoppers.finish();
     if (lost.length > 0)

@@ -2,16 +2,18 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WorkflowClient } from '@temporalio/client';
+import proto from '@temporalio/proto';
 import { Client, type ClientConfig } from 'pg';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
 import type { ClusterSpec } from '../../../core/index.js';
 import { connectTemporal } from '../../../temporal/connection.js';
+import { waitUntil } from '../../../util/poll.js';
 import { wireDependencies } from '../../../worker/wiring.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
 import { createSamplePair, type SamplePairOptions } from '../../postgres/sample-pair.js';
 import { startTemporal } from '../../temporal.js';
-import { superviseWorker } from '../../worker-process.js';
+import { superviseWorker, type WorkerProcess } from '../../worker-process.js';
 
 /* The shared environment of the major upgrade benchmarks: Temporal, a worker, clusters and sample data. */
 
@@ -45,12 +47,18 @@ export interface BenchStage {
   ): Promise<T>;
   /** Registers a run so that its probe (the test writers) is stopped even if the run does not finish. */
   trackRun(runId: string): void;
+  /** Waits until every worker, including a restarted one, polls for activities. */
+  awaitWorkers(): Promise<void>;
 }
 
-/** Runs `body` with a Temporal server and a worker, and stops both afterward. */
+/**
+ * Runs `body` with a Temporal server and workers, and stops them afterward.
+ * @param options.injectsFaults makes the workers read a fault plan from {@link BenchStage.work}; see `faults.ts`
+ */
 export async function onBenchStage<T>(
   signal: AbortSignal,
   body: (stage: BenchStage) => Promise<T>,
+  { workerCount = 1, injectsFaults = false, restartAfterMs = 0 } = {},
 ): Promise<T> {
   const work = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
   chmodSync(work, 0o755);
@@ -65,12 +73,29 @@ export async function onBenchStage<T>(
     const { connection, namespace } = await connectTemporal();
     cleanUp.push(() => connection.close());
     const taskQueue = 'rollgate-bench';
-    const worker = superviseWorker({
-      log: join(work, 'worker.log'),
-      env: { ROLLGATE_TASK_QUEUE: taskQueue, ROLLGATE_ARTIFACTS: artifacts },
-      onDeath: (how) => signal.aborted || say(`the worker died: ${how}`),
-    });
-    cleanUp.push(() => worker.stop());
+    const workers = Array.from({ length: workerCount }, () =>
+      superviseWorker({
+        log: join(work, 'worker.log'),
+        restartAfterMs,
+        env: {
+          ROLLGATE_TASK_QUEUE: taskQueue,
+          ROLLGATE_ARTIFACTS: artifacts,
+          ...(injectsFaults && { ROLLGATE_FAULTS: work }),
+        },
+        onDeath: (how) => signal.aborted || say(`the worker died: ${how}`),
+      }),
+    );
+    for (const worker of workers) cleanUp.push(() => worker.stop());
+    const isPolling = async ({ pids, isRunning }: WorkerProcess): Promise<boolean> => {
+      const { pollers } = await connection.workflowService.describeTaskQueue({
+        namespace,
+        taskQueue: { name: taskQueue },
+        taskQueueType: proto.temporal.api.enums.v1.TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
+      });
+      // Temporal still lists a killed worker whose restart is pending.
+      const pid = pids.at(-1);
+      return isRunning() && pollers.some(({ identity }) => identity?.startsWith(`${pid}@`));
+    };
     const { probe } = wireDependencies({ artifacts, temporal: namespace });
     return await body({
       work,
@@ -82,6 +107,9 @@ export async function onBenchStage<T>(
       withPair: (name, fill, use, settings) =>
         withPair({ name, fill, directory: join(work, name), signal, settings }, use),
       trackRun: (runId) => void cleanUp.push(() => probe.stop(runId, sampleContext)),
+      async awaitWorkers() {
+        for (const worker of workers) await waitUntil(() => isPolling(worker), { pollMs: 100 }, { signal });
+      },
     });
   } finally {
     for (const step of cleanUp.reverse()) await step();
