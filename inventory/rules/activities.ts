@@ -76,6 +76,7 @@ const runActivities = [
   'runCheck',
   'sendNotification',
   'standBy',
+  'standByCutover',
   'synchronousRequest',
   'tryWrites',
   'verifyArtifact',

@@ -5,6 +5,7 @@ import { benchActions } from './actions/bench.js';
 import { benchEtcd } from './etcd.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
+import { benchKilledCutover } from './migration/killed.js';
 import { benchSize } from './migration/size.js';
 import { benchStarts } from './migration/starts.js';
 import { benchManyTables } from './migration/tables.js';
@@ -24,6 +25,8 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   release: benchRelease,
   migration: benchMigration,
   commits: benchCommits,
+  'killed-cutover': benchKilledCutover(2),
+  'killed-cutover alone': benchKilledCutover(1),
   tables: benchManyTables,
   major: benchStarts,
   size: benchSize,

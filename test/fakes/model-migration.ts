@@ -6,6 +6,7 @@ import {
   type MigrationFacet,
   type Obstacle,
   type Side,
+  type SideFence,
 } from '../../core/index.js';
 import { ModelCopies } from './model-copies.js';
 import { migrationFacet } from './model-migration-facet.js';
@@ -38,6 +39,8 @@ export class MigrationModel {
   foreignWrites?: Record<Side, string[]>;
   /** The optional methods for estimates and forecasts. */
   measurements: Pick<MigrationFacet, 'measure' | 'sampleWal'> = {};
+  /** The fence that permitted each cluster's latest activation. */
+  readonly openedBy: Partial<Record<Side, SideFence>> = {};
   /** The number of upcoming fences that time out. */
   lateFences = 0;
   /** How long a fence pauses writes. */

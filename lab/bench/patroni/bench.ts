@@ -110,7 +110,7 @@ function killedAt(point: Pick<PlannedFault, 'step' | 'afterScript'>): Procedure 
   return async (sample) => {
     const node = await findByRole(sample, 'leader');
     const fault = { activity: 'settlePrimary', at: 'during', nth: 1, node, ...point } as const;
-    await switchOverByRollgate(sample, { faults: [fault], workers: 2, restartDelayMs: 5000 });
+    await switchOverByRollgate(sample, { faults: [fault], workers: 2, restartAfterMs: 5000 });
   };
 }
 
