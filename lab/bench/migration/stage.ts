@@ -68,7 +68,7 @@ export async function onBenchStage<T>(
   const say = (line: string): void => console.error(line);
   try {
     // Detach the server so that Ctrl-C does not stop it before cleanup has finished.
-    const temporal = await startTemporal({ onProgress: say, outlive: true });
+    const temporal = await startTemporal({ untuned: true, onProgress: say, outlive: true });
     cleanUp.push(() => temporal.stop());
     process.env.TEMPORAL_ADDRESS = temporal.address;
     const { connection, namespace } = await connectTemporal();
@@ -103,7 +103,7 @@ export async function onBenchStage<T>(
       artifacts,
       signal,
       say,
-      workerPid: () => worker.pids.at(-1),
+      workerPid: () => workers[0]?.pids.at(-1),
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
       withPair: (name, fill, use, settings) =>
