@@ -17,5 +17,5 @@ export {
 export { adapterSchema, jsonSchema } from './json-schema.js';
 export type { Specs } from './document-kinds.js';
 export { loadSpecs, parseSpecs } from './parse-specs.js';
-export { describeProblem, SpecError, type SpecProblem } from './spec-error.js';
+export { SpecError, type SpecProblem } from './spec-error.js';
 export { workflowSchema } from './workflow-schema.js';

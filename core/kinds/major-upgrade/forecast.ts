@@ -69,13 +69,12 @@ export function forecastReplication(
     limitBytes === undefined || growth <= 0
       ? undefined
       : Math.round((1000 * Math.max(0, limitBytes - retainedBytes)) / growth);
+  // The second condition covers a copy that takes longer than expected.
+  const isNear =
+    (untilLimitMs ?? Infinity) < (untilReplicationMs ?? 0) || retainedBytes > (limitBytes ?? Infinity) / 2;
   // A target that is built from a standby is unreachable until its copy is complete.
-  if (!(last.isReplicating ?? untilReplicationMs === undefined)) {
-    // The second condition covers a copy that takes longer than expected.
-    const isNear =
-      (untilLimitMs ?? Infinity) < (untilReplicationMs ?? 0) || retainedBytes > (limitBytes ?? Infinity) / 2;
+  if (!(last.isReplicating ?? untilReplicationMs === undefined))
     return { ...measured, kind: isNear ? 'nearing-limit' : 'retaining', untilLimitMs };
-  }
   if (measured.lagBytes <= maxLag) return { ...measured, kind: 'keeping-up' };
   if (growth >= 0) return { ...measured, kind: 'falling-behind', untilLimitMs };
   return { ...measured, kind: 'catching-up', catchUpMs: Math.round((1000 * measured.lagBytes) / -growth) };

@@ -251,7 +251,9 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     it('resumes a group after its last complete table', async () => {
       const model = manyTables();
       const hashed: string[] = [];
-      model.onCall = (call) => void (call.startsWith('hashRange source t') && hashed.push(call));
+      model.onCall = (call) => {
+        if (call.startsWith('hashRange source t')) hashed.push(call);
+      };
       model.fail('hashRange destination t1500', 'SYSTEM_UNREACHABLE');
       const state = await (await harness.migrate(model)).result();
       expectAccepted(model, state);

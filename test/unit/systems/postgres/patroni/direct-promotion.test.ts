@@ -57,7 +57,7 @@ async function promote(
     return Promise.resolve({ rows: [{ replica: false }], rowCount: Number(requestDelayMs < deadline) });
   };
   const write = (_: string, guard: string) =>
-    Promise.resolve(void (guard.includes('"promoting":true') && events.push('guard')));
+    Promise.resolve(guard.includes('"promoting":true') && events.push('guard'));
   const deps = {
     client: { get },
     host: () => ({ files: { write } }),
@@ -73,7 +73,7 @@ async function promote(
   ];
   const limits = { timeoutMs: 60_000, pollMs: 1 };
   await promoteDirectly(deps as never, cluster, candidate as never, fence as never, limits, ctx).catch(
-    ({ code }: { code: string }) => events.push(code),
+    (error: unknown) => events.push((error as { code: string }).code),
   );
   return events;
 }
