@@ -16,6 +16,7 @@ import type {
   Side,
   SideFence,
   SourceRecovery,
+  TableHash,
   TableRange,
 } from '../kinds/major-upgrade/migration.js';
 import type { Comparison } from '../kinds/major-upgrade/comparison.js';
@@ -537,19 +538,6 @@ export interface PairTarget {
   readonly identities?: Identities | undefined;
   /** Set if the target cluster is built from a standby. Otherwise, rows are copied. */
   readonly start?: 'standby';
-}
-
-/** The hash of part of a table. The sums for the same table and cluster are added together. */
-export interface TableHash {
-  readonly table: string;
-  readonly side: Side;
-  readonly rows: number;
-  /** A decimal integer. */
-  readonly sum: string;
-  /** Whether the result is invalid because the table can no longer be read in the snapshot. */
-  readonly void: boolean;
-  /** Whether the table is a partition that was dropped after the snapshot, so that nothing is left to compare. */
-  readonly dropped?: boolean;
 }
 
 /** The read-only activities of a major upgrade. See `MigrationFacet`. */

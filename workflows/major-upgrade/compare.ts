@@ -16,6 +16,7 @@ import {
   receiverOf,
   type TableDifference,
   type Validation,
+  type TableHash,
 } from '../../core/kinds/major-upgrade/migration.js';
 import {
   groupIntoBatches,
@@ -26,7 +27,6 @@ import {
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { totalOf } from '../../core/kinds/major-upgrade/table-groups.js';
 import { sideName } from '../../core/kinds/major-upgrade/labels.js';
-import type { TableHash } from '../../core/run/activities.js';
 import { counted, replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';

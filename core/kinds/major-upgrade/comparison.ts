@@ -1,6 +1,5 @@
 import { listed } from '../../format.js';
-import type { TableHash } from '../../run/activities.js';
-import type { Mismatch, Side, TableSize, Validation } from './migration.js';
+import type { Mismatch, Side, TableHash, TableSize, Validation } from './migration.js';
 import { compareSums, type TableSums } from './ranges.js';
 
 /* Summarizes the findings of a validation, so that their size does not depend on how much data differs. */

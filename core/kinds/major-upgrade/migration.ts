@@ -327,3 +327,16 @@ export interface Fence extends FenceEvidence {
 
 /** Creates a {@link Fence}. Only `FencedSwitchover.fence` may call this, after verifying all the evidence. */
 export const fenceFrom = (evidence: FenceEvidence): Fence => evidence as Fence;
+
+/** The hash of part of a table. The sums for the same table and cluster are added together. */
+export interface TableHash {
+  readonly table: string;
+  readonly side: Side;
+  readonly rows: number;
+  /** A decimal integer. */
+  readonly sum: string;
+  /** Whether the result is invalid because the table can no longer be read in the snapshot. */
+  readonly void: boolean;
+  /** Whether the table is a partition that was dropped after the snapshot, so that nothing is left to compare. */
+  readonly dropped?: boolean;
+}

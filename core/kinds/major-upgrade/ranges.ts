@@ -1,5 +1,4 @@
-import type { TableHash } from '../../run/activities.js';
-import type { Side, TableRange, TableSize } from './migration.js';
+import type { Side, TableHash, TableRange, TableSize } from './migration.js';
 
 /*
  * Divides tables into page ranges (chunks) that a major upgrade copies and hashes in parallel streams, groups

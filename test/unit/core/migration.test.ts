@@ -7,6 +7,7 @@ import {
   type Side,
   type TableSize,
   type Validation,
+  type TableHash,
 } from '../../../core/kinds/major-upgrade/migration.js';
 import {
   preCutoverValidationName,
@@ -30,7 +31,6 @@ import {
   type SideSwitch,
 } from '../../../core/kinds/major-upgrade/state.js';
 import { scheduleCutover, untilOpen } from '../../../core/kinds/major-upgrade/undo.js';
-import type { TableHash } from '../../../core/run/activities.js';
 import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
 
 const at = '2026-03-01T12:00:00.000Z';
