@@ -25,7 +25,7 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again betwe
     movedSlots: ['permanent', 'theirs'],
     migration: { cutover: { approval: false, maxWritePause: '10s' } },
     // The worker dies while clients are paused and both clusters are fenced.
-    faults: [{ activity: 'fenceSide', nth: 1, at: 'after' }],
+    faults: [{ activity: 'fenceSide', nth: 1, at: 'during', step: 'receiver-permitted' }],
     async before(source) {
       const admin = await source.connect('n1');
       await admin.query('CREATE DATABASE wiki OWNER app');
