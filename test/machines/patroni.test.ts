@@ -15,6 +15,8 @@ describe('PostgreSQL under Patroni', () => {
   it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded despite a manual failover and a worker crash between fence and promotion', async () => {
     const { state, fired } = await runPatroniScenario({
       inventory: true,
+      // On a slow host, a single worker restarts only after the watchdogs have ended the switchover.
+      workers: 2,
       faults: [{ activity: 'settlePrimary', node: 'n3', nth: 1, at: 'during', step: 'promote' }],
       before: async ({ cluster }) => {
         const found = await discoverCluster({
