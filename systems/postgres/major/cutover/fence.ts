@@ -518,6 +518,8 @@ const fenceChangedError = (): RollgateError =>
 
 /** @throws SYSTEM_UNREACHABLE if `action` does not finish in time */
 async function withinPause<T>(failure: string, timeoutMs: number, action: () => Promise<T>): Promise<T> {
+  // An action that throws at once must not leave a timer whose rejection has no handler.
+  const result = action();
   const timer = new AbortController();
   // The margin lets a step with the same time limit report its own, more specific error first.
   const timeout = delay(timeoutMs + graceMs / 4, undefined, { signal: timer.signal }).then(() => {
@@ -528,7 +530,7 @@ async function withinPause<T>(failure: string, timeoutMs: number, action: () => 
     );
   });
   try {
-    return await Promise.race([action(), timeout]);
+    return await Promise.race([result, timeout]);
   } finally {
     timer.abort();
   }
