@@ -1,5 +1,6 @@
 import { allPass, evaluateGates, sameVerdicts } from '../core/gates/evaluate.js';
 import type { Observation } from '../core/gates/checks.js';
+import { nodesToPoll } from '../core/gates/poll-scope.js';
 import { type Soak, updateSoak } from '../core/gates/soak.js';
 import {
   type ClusterSpec,
@@ -16,6 +17,7 @@ import {
   unknown,
 } from '../core/index.js';
 import { nextPollDelay } from '../core/poll-delay.js';
+import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
 
@@ -37,6 +39,9 @@ type Input = Parameters<ReadingActivities['awaitGates']>[0];
  */
 const reportAfterMs = 1000;
 
+/** The longest time for which only a subset of the nodes is polled. */
+const fullCheckEveryMs = 5000;
+
 /** An attempt returns after this share of its timeout, because one that times out has no result. */
 const usableShareOfAttempt = 0.8;
 
@@ -49,6 +54,9 @@ interface GateProgress {
 /**
  * Polls the cluster until all gates pass, the verdicts differ from those last reported, or the timeout
  * expires. A failed observation makes every gate `unknown`, which never passes.
+ *
+ * While the unmet gates concern only a few nodes, only those nodes are polled. The result always comes from an
+ * observation of the whole cluster.
  * @param attemptMs Temporal's timeout for one attempt. A wait can span many attempts.
  */
 export async function awaitGates(
@@ -66,11 +74,11 @@ export async function awaitGates(
   const maxGapMs = input.maxAgeMs + input.pollMs;
   // Worker clocks differ, so timestamps that pass between workers use Temporal's clock.
   let soak = shiftSoak((ctx.resumed as GateProgress | undefined)?.held ?? input.held, clockAheadMs);
-  for (;;) {
-    const { view, failure } = await tryObserve(deps, input, ctx);
-    const routing = await readRoutingStates(deps, input, ctx);
+  const check = async (scope: Pick<Input, 'cluster' | 'gates'>): Promise<Omit<GateWait, 'result'>> => {
+    const { view, failure } = await tryObserve(deps, { ...input, ...scope }, ctx);
+    const routing = await readRoutingStates(deps, { ...input, ...scope }, ctx);
     soak = updateSoak(soak, view, maxGapMs);
-    const verdicts = evaluateGates(gates, view, {
+    const verdicts = evaluateGates(scope.gates, view, {
       now: new Date().toISOString(),
       maxAgeMs: input.maxAgeMs,
       drained: input.drained,
@@ -78,20 +86,38 @@ export async function awaitGates(
       heldSince: soak?.since,
       failure,
     });
-    const storedSoak = shiftSoak(soak, -clockAheadMs);
-    const outcome = { verdicts, view, held: storedSoak };
+    const held = shiftSoak(soak, -clockAheadMs);
+    const details: GateProgress = { held, waitingFor: verdicts.filter((v) => v.verdict !== 'pass') };
+    if (!allPass(verdicts)) ctx.heartbeat(details);
+    return { verdicts, view, held };
+  };
+  const waitedMs = (): number => performance.now() - startedAt;
+  const pause = (): Promise<void> => sleep(nextPollDelay(waitedMs(), input.pollMs), ctx.signal);
+  const timeoutMs = input.timeoutMs - (ctx.spentMs ?? 0);
+  const usableMs = attemptMs * usableShareOfAttempt;
+  const { cluster } = input;
+  for (;;) {
+    const outcome = await check({ cluster, gates });
+    const { verdicts, view } = outcome;
     if (allPass(verdicts)) return { ...outcome, result: 'passed' };
-    const details: GateProgress = {
-      held: storedSoak,
-      waitingFor: verdicts.filter((v) => v.verdict !== 'pass'),
-    };
-    ctx.heartbeat(details);
-    const waitedMs = performance.now() - startedAt;
-    if (waitedMs >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...outcome, result: 'timed-out' };
+    if (waitedMs() >= timeoutMs) return { ...outcome, result: 'timed-out' };
     // The result `ask-again` lets the workflow record the verdicts and then resume the wait.
-    const changed = waitedMs >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
-    if (changed || waitedMs >= attemptMs * usableShareOfAttempt) return { ...outcome, result: 'ask-again' };
-    await sleep(nextPollDelay(waitedMs, input.pollMs), ctx.signal);
+    const changed = waitedMs() >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
+    if (changed || waitedMs() >= usableMs) return { ...outcome, result: 'ask-again' };
+    await pause();
+
+    // A completed soak stays in the subset, because it would restart if its node were not observed.
+    const isPending = (_: unknown, i: number): boolean =>
+      verdicts[i]?.verdict !== 'pass' || verdicts[i].name === 'soak-held';
+    const pending = gates.filter(isPending);
+    const nodes = view && deps.system(cluster).observesSubsets && nodesToPoll(pending, view);
+    if (!nodes) continue;
+    const nextFullMs = waitedMs() < reportAfterMs ? reportAfterMs : waitedMs() + fullCheckEveryMs;
+    while (waitedMs() < Math.min(nextFullMs, timeoutMs, usableMs)) {
+      const partial = await check({ cluster: withOnly(cluster, nodes), gates: pending });
+      if (!sameVerdicts(partial.verdicts, verdicts.filter(isPending))) break;
+      await pause();
+    }
   }
 }
 

@@ -58,6 +58,11 @@ export interface DataSystem {
    */
   observe(cluster: ClusterSpec, ctx: EffectContext): Promise<ClusterView>;
   /**
+   * Set this if `observe` reports a node's health, lag and requests correctly when `cluster` contains only that
+   * node, its upstream and its primary. rollgate then polls only those nodes while it waits for one node.
+   */
+  readonly observesSubsets?: boolean;
+  /**
    * Returns the identity of the server at the node's address, or `undefined` if no server responds. See
    * `EffectContext.identities`.
    */

@@ -59,6 +59,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     requiredPorts: () => ['files', 'data', 'exec'],
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
+    observesSubsets: true,
     async identify(cluster: ClusterSpec, id: string, ctx: EffectContext) {
       const node = nodeSpec(cluster, id);
       try {

@@ -123,6 +123,52 @@ describe('R-ROLL-3, R-ROLL-6: one minute of clock skew between a worker and Temp
   });
 });
 
+describe('R-ROLL-3, R-ROLL-6: a system that can observe a subset of its nodes', () => {
+  /** Returns the nodes of each observation. `beforePoll` changes the cluster. */
+  async function wait(gates: Input['gates'], beforePoll: (model: Model, nth: number) => unknown) {
+    const model = new Model('1.0', ['a', 'b', 'c', 'd']);
+    const deps = modelDependencies(model);
+    const input = { ...soak(model), gates };
+    const system = deps.system(input.cluster);
+    const polls: string[] = [];
+    const observe: typeof system.observe = async (cluster, ctx) => {
+      const ids = cluster.nodes.map((n) => n.id);
+      beforePoll(model, polls.push(ids.join('')));
+      const view = await system.observe(cluster, ctx);
+      const groups = view.groups.map((g) => ({ ...g, nodes: g.nodes.filter((n) => ids.includes(n.id)) }));
+      return { ...view, groups };
+    };
+    const ctx = { runId: 'r', signal: new AbortController().signal, heartbeat: () => undefined };
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const subsets = { ...deps, system: () => ({ ...system, observe, observesSubsets: true }) };
+    return { polls, ...(await awaitGates(subsets, input, ctx).finally(() => vi.useRealTimers())) };
+  }
+  const caughtUp = { gate: 'caught-up', node: 'b' } as const;
+  const allHealthy = { gate: 'cluster-healthy', group: 'default', except: [] } as const;
+
+  it('polls a node and its primary, and decides on an observation of all nodes', async () => {
+    const { polls, result } = await wait([caughtUp], (model, nth) => (model.node('b').inSync = nth > 3));
+    expect([result, polls]).toEqual(['passed', ['abcd', 'ab', 'ab', 'ab', 'abcd']]);
+  });
+
+  it('does not pass if a node outside the subset has failed in the meantime', async () => {
+    const { polls } = await wait([caughtUp, allHealthy], (model, nth) => {
+      model.node('b').inSync = nth > 1;
+      model.node('d').running = nth === 1 || nth > 4;
+    });
+    expect(polls).toEqual(['abcd', 'ab', 'abcd', 'abcd', 'abcd']);
+  });
+
+  it('restarts a completed soak that is interrupted while it polls for another node', async () => {
+    const gates = [caughtUp, { gate: 'soak-held', node: 'c', forMs: 0 }] as const;
+    const { polls } = await wait(gates, (model, nth) => {
+      model.node('b').inSync = nth > 3;
+      model.node('c').inSync = nth !== 2;
+    });
+    expect(polls).toEqual(['abcd', 'abc', 'abcd', 'abc', 'abcd']);
+  });
+});
+
 describe('R-ROLL-3: gates that cannot be evaluated', () => {
   it.each(['no-migration', 'no-pair'] as const)('reports the stream as unknown: %s', async (why) => {
     const model = new Model();
