@@ -1,13 +1,12 @@
-import { spawn } from 'node:child_process';
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { type EffectContext, messageOf, RollgateError } from '../../core/index.js';
-import { environment } from '../../shell/environment.js';
 import { loadScript } from '../../shell/load-script.js';
 import { throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
 import { contentDiffers } from '../records/run-lock.js';
 import { type Layout, unknownState } from './layout.js';
 import { inspectProcess, type ProcessFacts } from './process-facts.js';
+import { runWithToken, spawnShell } from './token-shell.js';
 
 /*
  * Performs the final step of each change to a local node, such as a rename or a signal, in a child shell that
@@ -47,10 +46,10 @@ export function guardedOps(layout: Layout, ctx: EffectContext): GuardedOps {
   // Returns the reason if the command fails, or undefined if it succeeds.
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
-    const args = ['-c', script, 'rollgate', tokenArgument(ctx), ...argv];
+    const args = [tokenArgument(ctx), ...argv];
     const { code, stderr } = await (ctx.token === undefined
-      ? runShell(args, [])
-      : withToken(layout, (files) => runShell(args, files)));
+      ? spawnShell(script, args, [])
+      : withToken(layout, (files) => runWithToken(layout, script, args, files)));
     if (code === 0) return undefined;
     throwIfSuperseded(layout.node, ctx, code);
     if (code === lockFailedCode)
@@ -91,8 +90,8 @@ export async function replaceIfUnchanged(
   replacement: string | undefined,
 ): Promise<boolean> {
   const command = replacement === undefined ? ['rm', '-f', path] : [...move, replacement, path];
-  const args = ['-c', ifUnchanged, 'rollgate', path, expected, ...command];
-  const { code, stderr } = await withToken(layout, (files) => runShell(args, files));
+  const args = [path, expected, ...command];
+  const { code, stderr } = await withToken(layout, (files) => runWithToken(layout, ifUnchanged, args, files));
   if (code === 0 || code === contentDiffers) return code === 0;
   throw unknownState(layout, `could not update ${path} (exit code ${code}): ${stderr}`);
 }
@@ -119,16 +118,3 @@ async function withToken<T>(layout: Layout, body: (files: readonly number[]) => 
     await Promise.all(files.map((file) => file.close()));
   }
 }
-
-const runShell = (
-  args: readonly string[],
-  files: readonly number[],
-): Promise<{ code: number | string; stderr: string }> =>
-  new Promise((done) => {
-    const stdio = ['ignore', 'ignore', 'pipe', ...files] as const;
-    const child = spawn('/bin/sh', args, { env: environment({}), stdio: [...stdio] });
-    let stderr = '';
-    child.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
-    child.once('error', (error) => done({ code: messageOf(error), stderr }));
-    child.once('close', (code, signal) => done({ code: code ?? signal ?? '', stderr: stderr.trim() }));
-  });

@@ -17,7 +17,7 @@ export interface ProcessOwner {
 export async function resolveOwner(layout: Layout): Promise<ProcessOwner | undefined> {
   const { runAs, node } = layout;
   if (runAs === undefined) return undefined;
-  const owner = await lookUpUser(runAs, node);
+  const owner = await findUser(runAs, node);
   const workerUid = process.getuid?.();
   if (owner.uid === workerUid) return undefined;
   if (workerUid !== 0) {
@@ -27,6 +27,18 @@ export async function resolveOwner(layout: Layout): Promise<ProcessOwner | undef
       `Run the worker as ${runAs} or as root, or remove runAs from the node's host settings.`,
     );
   }
+  return owner;
+}
+
+/** A lookup starts two processes, and most operations on a node need one. */
+const cachedForMs = 60_000;
+const knownUsers = new Map<string, { readonly owner: ProcessOwner; readonly at: number }>();
+
+async function findUser(user: string, node: string): Promise<ProcessOwner> {
+  const cached = knownUsers.get(user);
+  if (cached && performance.now() - cached.at < cachedForMs) return cached.owner;
+  const owner = await lookUpUser(user, node);
+  knownUsers.set(user, { owner, at: performance.now() });
   return owner;
 }
 

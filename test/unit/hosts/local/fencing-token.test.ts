@@ -1,8 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { writeFileSync } from 'node:fs';
-import { readFile, rm, symlink } from 'node:fs/promises';
+import { open, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EffectContext } from '../../../../core/index.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
+import { runWithToken } from '../../../../hosts/local/token-shell.js';
 import { pathWithout } from '../../../support/machines/stub-host.js';
 import { serverFixture, type ServerFixture } from './server-fixture.js';
 
@@ -80,15 +82,31 @@ test('R-SAFE-4: aborts a start that is superseded between spawn and exec', async
   expect(await running()).toBe(false);
 });
 
-test('R-SAFE-4: compares tokens without flock, and fails if the comparison cannot run', async () => {
+test('R-SAFE-4: compares tokens without flock and /proc, as on macOS, and fails if the comparison cannot run', async () => {
   const path = pathWithout(['flock'], join(f.directory, 'path'));
   vi.stubEnv('PATH', path);
+  const { pid } = process;
+  Object.defineProperty(process, 'pid', { value: 0 });
   try {
     await f.host(f.node).lock.claim(withToken(newer));
     await expect(f.host(f.node).lock.claim(withToken(older))).rejects.toMatchObject(superseded);
     writeFileSync(join(path, 'flock'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
     await expect(f.host(f.node).lock.claim(withToken(newer))).rejects.toThrow('could not check whether');
   } finally {
+    Object.defineProperty(process, 'pid', { value: pid });
     vi.unstubAllEnvs();
   }
+});
+
+test('R-SAFE-2: a script writes to the opened token file, even if a link has since replaced it', async () => {
+  const layout = layoutOf(f.node);
+  const [opened, elsewhere] = [join(f.directory, 'opened'), join(f.directory, 'elsewhere')];
+  writeFileSync(elsewhere, 'unchanged');
+  await rm(layout.token, { force: true });
+  await symlink(elsewhere, layout.token);
+  const file = await open(opened, 'w+');
+  const exit = await runWithToken(layout, 'echo "$1" >&4', ['7'], [file.fd, file.fd]);
+  await file.close();
+  expect(exit).toEqual({ code: 0, stderr: '' });
+  expect([await readFile(opened, 'utf8'), await readFile(elsewhere, 'utf8')]).toEqual(['7\n', 'unchanged']);
 });
