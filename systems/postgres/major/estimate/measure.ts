@@ -19,10 +19,8 @@ import { copyFile, copyRows, hashRows, type SampledSource, timePerByte } from '.
 const loadToRead = 2;
 /** Building an index takes this many times as long as sorting its entries. */
 const buildToSort = 2;
-/** Applying a byte of WAL takes this many times as long as copying a byte of table data in one session. */
-const applyToRead = 10;
-/** The lowest assumed apply rate. Reading small tables measures mostly the overhead of a statement. */
-const minApplyRate = 4 * 2 ** 20;
+/** The time in which the target applies a changed row and a commit, and the source decodes a byte of WAL. */
+const applyMs = { row: 0.04, commit: 0.1, walByte: 1000 / (64 * 2 ** 20) };
 /** A base backup takes this many times as long as reading the files, because it also writes and verifies them. */
 const backupToRead = 2;
 /** The time for the steps that do not depend on the data. `pg_upgrade` starts and stops several servers. */
@@ -63,7 +61,8 @@ export const createMeasure =
               await locatePrimary(sessions, destination),
             )),
           };
-    await sleep(Math.max(0, minWalSampleMs - (performance.now() - before.atMs)), ctx.signal);
+    const minSampleMs = before.averageRate > busyWalRate ? minWalSampleMs.busy : minWalSampleMs.quiet;
+    await sleep(Math.max(0, minSampleMs - (performance.now() - before.atMs)), ctx.signal);
     const after = await source.withClient(readWal);
     const limits = [
       await walLimit?.(source, ctx),
@@ -78,23 +77,40 @@ export const createMeasure =
         (1000 * (after.position - before.position)) / (after.atMs - before.atMs),
         after.averageRate,
       ),
-      applyBytesPerSecond: Math.max(minApplyRate, 1000 / (readMsPerByte * copy.streams * applyToRead)),
+      applyBytesPerSecond: applyRate(before, after),
       walLimitBytes: limit === Infinity ? undefined : limit,
     };
   };
 
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));
 
-const minWalSampleMs = 250;
+/** A busy source is sampled for longer, because sessions report their row counts only once a second. */
+const minWalSampleMs = { quiet: 250, busy: 2000 };
+const busyWalRate = 2 ** 20;
+
+type WalSample = Record<'position' | 'averageRate' | 'rows' | 'transactions' | 'atMs', number>;
+
+/**
+ * Estimates the bytes of WAL that the target could apply in a second. The work depends mostly on the changed rows,
+ * because logical replication skips full-page images and index changes.
+ */
+function applyRate(before: WalSample, after: WalSample): number {
+  const growthOf = (counter: keyof WalSample): number => Math.max(0, after[counter] - before[counter]);
+  const [bytes, commits] = [growthOf('position'), growthOf('transactions')];
+  const changesMs = Math.max(growthOf('rows'), commits) * applyMs.row + commits * applyMs.commit;
+  return 1000 / (applyMs.walByte + (bytes > 0 ? changesMs / bytes : 0));
+}
 
 /**
  * Reads the WAL position, and the average rate since the last checkpoint started. The average covers minutes,
  * so it includes bursts that a short sample misses.
  */
-async function readWal(client: ClientBase): Promise<Record<'position' | 'averageRate' | 'atMs', number>> {
-  const row = await queryRow<Record<'position' | 'averageRate', number>>(
+async function readWal(client: ClientBase): Promise<WalSample> {
+  const row = await queryRow<Omit<WalSample, 'atMs'>>(
     client,
     `SELECT (pg_current_wal_lsn() - '0/0')::float8 AS position,
+            (SELECT sum(tup_inserted + tup_updated + tup_deleted) FROM pg_stat_database)::float8 AS rows,
+            txid_snapshot_xmax(txid_current_snapshot())::float8 AS transactions,
             (pg_current_wal_lsn() - redo_lsn)::float8
               / greatest(1, extract(epoch FROM clock_timestamp() - checkpoint_time))::float8 AS "averageRate"
        FROM pg_control_checkpoint()`,
