@@ -41,7 +41,7 @@ export interface Clients {
  */
 const renewEveryMs = 1000;
 /** A prepared release is discarded after this long, because the router's state may have changed. */
-const preparedForMs = 2000;
+const preparedForMs = 5000;
 
 export function createClientControl(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
   let routedTo: NodeId | undefined;

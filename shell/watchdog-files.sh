@@ -7,11 +7,13 @@
 # A watchdog is a detached timer process that undoes a temporary change unless a worker cancels it in time.
 
 set_watchdog_dir() {
-  home=$(getent passwd "$(id -u)" | cut -d : -f 6); [ -w "$home" ] || home=/var/tmp
-  watchdog_dir=$home/.rollgate-$(id -u)
+  uid=$(id -u); account=$(getent passwd "$uid")
+  # The home directory is the field before the last.
+  home=${account%:*}; home=${home##*:}; [ -w "$home" ] || home=/var/tmp
+  watchdog_dir=$home/.rollgate-$uid
 }
 # /proc/uptime has two decimals, so 12.34 becomes 12340. Changes to the system clock do not affect it.
 uptime_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
 # `is_armed NAME` guards a change that only the watchdog would undo. A script from a suspended worker can
 # arrive after the watchdog has fired.
-is_armed() { set_watchdog_dir; [ -e "$watchdog_dir/$1" ]; }
+is_armed() { [ -n "${watchdog_dir-}" ] || set_watchdog_dir; [ -e "$watchdog_dir/$1" ]; }

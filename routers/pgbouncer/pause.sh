@@ -42,6 +42,8 @@ refresh_state; require_all_processes_reached
 blockers=$(find_redirect_blockers | describe_blockers)
 if [ -n "$blockers" ]; then echo "$blockers" >&2; exit "$EXIT_CANNOT_REDIRECT"; fi
 
+# `is_armed` would otherwise look up its directory while clients wait.
+set_watchdog_dir
 expect_paused_entries; pause_status=0
 if has_active_pool session; then
   # A client of a session pool keeps its server connection, and PAUSE does not return while any paused entry

@@ -11,7 +11,8 @@ primary=$9 attempts_left=${10} watchdog_name=${11}
 shift 11
 if is_armed "$watchdog_name"; then expect_paused_entries; else set --; fi
 if [ $# -gt 0 ]; then adopt_state "$@"; else refresh_state; fi
-if [ -z "$(paused_entries)$(misdirected_entries "$primary")" ]; then require_all_processes_reached; exit 0; fi
+old_addresses=$(misdirected_addresses "$primary")
+if [ -z "$old_addresses" ] && ! has_paused_entries; then require_all_processes_reached; exit 0; fi
 
 # Wait until the primary, or the load balancer in front of it, accepts writes.
 while unwritable=$(unwritable_targets "$primary" "$entry_states"); [ -n "$unwritable" ]; do
@@ -22,12 +23,12 @@ done
 
 # A superseded worker may name a cluster that a major upgrade has permanently left, and that no longer
 # reports itself as fenced. Clients are therefore never moved away from a server that accepts writes.
-for address in $(misdirected_addresses "$primary"); do
+for address in $old_addresses; do
   if accepts_writes "$address" "$entry_states"; then die "clients of $WRITE_ENTRIES were not redirected because their current server $address still accepts writes"; fi
 done
-redirect_to_primary "$primary"
+if [ -n "$old_addresses" ]; then redirect_to_primary "$primary"; fi
 
-if [ -z "$(paused_entries)" ]; then require_all_processes_reached; exit 0; fi
+if ! has_paused_entries; then require_all_processes_reached; exit 0; fi
 resume_clients_on_primary "$primary" || die "these PgBouncer entries are still paused: $(paused_entries)"
 # Report an unreachable process last, so that the other processes still resume their clients.
 restore_login_retry; require_all_processes_reached; echo "$WRITE_ENTRIES"

@@ -13,7 +13,7 @@ resume_clients() {
   if [ "$client_handling" = disconnect ]; then for entry in $(paused_entries | sort -u); do set -- "$@" -c "KILL \"$entry\""; done; fi
   for entry in $managed_entries; do set -- "$@" -c "RESUME \"$entry\""; done
   expect_resumed_entries; refresh_state "$@"
-  [ -z "$(paused_entries)" ]
+  ! has_paused_entries
 }
 
 # If this PgBouncer serves only a node other than the primary at `$1`, its clients must reconnect elsewhere.

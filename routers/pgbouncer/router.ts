@@ -17,7 +17,7 @@ const cannotRedirectCode = 76;
 /** The number of attempts, 0.1 seconds apart, that `release.sh` makes to reach the primary. */
 const releaseAttempts = 100;
 /** After a longer pause, `release.sh` queries PgBouncer again instead of using the state from `pause.sh`. */
-const stateValidMs = 2000;
+const stateValidMs = 5000;
 
 /**
  * Creates a router that pauses PgBouncer's write clients (`hold`) and resumes them on the new primary

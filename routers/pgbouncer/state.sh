@@ -20,6 +20,13 @@ expect_resumed_entries() { expects_pause=no; }
 manage_only() { WRITE_ENTRIES=$1 managed_entries=$1; }
 mark_unresponsive() { unresponsive_sockets="$unresponsive_sockets $1"; }
 paused_entries() { echo "$entry_states" | awk '$3 != 0 { print $1 }'; }
+# This starts no process, because it is called while clients wait.
+has_paused_entries() {
+  # shellcheck disable=SC2086 # Each state has four words.
+  set -- $entry_states
+  while [ $# -ge 4 ]; do [ "$3" = 0 ] || return 0; shift 4; done
+  return 1
+}
 is_declared() { list_contains "$declared_entries" "$1"; }
 main_config_was_read() { is_declared /main-config; }
 

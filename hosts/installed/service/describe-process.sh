@@ -6,7 +6,8 @@ describe_process() {
   [ -e "/proc/$pid/stat" ] || return 0
   exe=$(readlink "/proc/$pid/exe"); cwd=$(readlink "/proc/$pid/cwd")
   # Read the state last, because both links are empty if the process has just exited.
-  stat=$(cat "/proc/$pid/stat" 2>/dev/null) || return 0
+  read -r stat 2>/dev/null <"/proc/$pid/stat" || return 0
   printf '%s\n' "pid $pid" "stat $stat" "exe $exe" "cwd $cwd"
-  echo "boot $(sed -n 's/^btime //p' /proc/stat) $(cat /proc/sys/kernel/random/boot_id)"
+  read -r boot_id </proc/sys/kernel/random/boot_id
+  echo "boot $(sed -n 's/^btime //p' /proc/stat) $boot_id"
 }
