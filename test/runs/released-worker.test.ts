@@ -4,5 +4,5 @@ import { testTakeoverFrom } from './released-worker.js';
 
 describe.each(fullReleases.slice(-1))(
   'R-KEEP-2: the current worker finishes a run that %s started',
-  testTakeoverFrom,
+  (release) => testTakeoverFrom(release, 'ci'),
 );

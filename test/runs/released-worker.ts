@@ -5,7 +5,7 @@ import { outcomeOf, awaitedApproval } from '../../core/index.js';
 import { prepareRelease } from '../../lab/released.js';
 import { inspectNodes } from '../../lab/scenario/leftovers.js';
 import { runScenario, type Scenario } from '../../lab/scenario/run.js';
-import { ofRelease, type Release } from '../releases/release.js';
+import { fullReleases, ofRelease, type Release } from '../releases/release.js';
 import { createUserProject } from '../releases/user-project.js';
 
 /**
@@ -41,9 +41,14 @@ const moments: Readonly<Record<string, Scenario & { readonly program: Release }>
   },
 };
 
+/** CI tests only this takeover from the latest release. `test:full` has the others. */
+const isMainPath = (release: Release, moment: string): boolean =>
+  release === fullReleases.at(-1) && moment === 'between fence and promotion';
+
 /** Registers tests in which the current worker finishes a run that a worker of `release` started. */
-export function testTakeoverFrom(release: Release): void {
-  it.each(Object.entries(moments))('%s', async (_, moment) => {
+export function testTakeoverFrom(release: Release, tier: 'ci' | 'full'): void {
+  const isInTier = ([name]: [string, unknown]): boolean => isMainPath(release, name) === (tier === 'ci');
+  it.each(Object.entries(moments).filter(isInTier))('%s', async (_, moment) => {
     const { state, fired } = await runScenario({
       ...moment,
       firstBuild: await prepareRelease(release, console.error),

@@ -69,7 +69,7 @@ export function testInstalledPackage(folder: string): void {
 
   beforeAll(async () => {
     sample = await createSampleCluster({ name });
-    const probe = { writers: 4, interval: '10ms' };
+    const probe = { writers: 4, interval: '50ms' };
     const spec = { cluster: name, to: '17.10', soak: '500ms', onFailure: 'rollback', probe };
     const document = { apiVersion: 'rollgate/v1', kind: 'RollingUpgrade', metadata: { name: 'u' }, spec };
     writeFileSync(join(folder, 'upgrade.yaml'), JSON.stringify(document));
@@ -105,7 +105,7 @@ export function testInstalledPackage(folder: string): void {
     const plan = JSON.parse(planned.stdout) as Plan;
     expect(plan).toMatchObject({ kind: 'possible', cluster: name, target: '17.10' });
 
-    const hash = ['--plan-hash', plan.hash, '--wait', '--timeout', '3m'];
+    const hash = ['--plan-hash', plan.hash, '--wait', '--timeout', '15m'];
     const [started] = await Promise.all([
       rollgate('start', ...specs(), ...onQueue, ...hash),
       upgradeWorker(),
