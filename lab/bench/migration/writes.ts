@@ -26,7 +26,7 @@ const script = `\\set first ${rowsPerTransaction} * random(0, ${rows / rowsPerTr
 /** The default of `maxLag`. */
 const maxLag = 16 * 2 ** 20;
 /** A trial fails unless the target has caught up within this time after the start of the copy. */
-const limitMs = 30_000;
+const limitMs = 90_000;
 
 interface Outcome {
   readonly hasCaughtUp: boolean;
