@@ -7,6 +7,7 @@ import {
   type BackupWorkerActivities,
   type TakeoverResult,
 } from '../../core/index.js';
+import { logFailure } from '../../util/log-failure.js';
 import { poll } from '../../util/poll.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
 import { settlePrimary } from '../settle-primary.js';
@@ -53,7 +54,8 @@ const pollMs = 100;
 export const createBackupWorkerActivities = (
   deps: Dependencies,
   readStatus: ReadAttemptStatus,
-): Pick<BackupWorkerActivities, 'standBy'> => ({
+): Pick<BackupWorkerActivities, 'connectBackupWorker' | 'standBy'> => ({
+  connectBackupWorker: (input) => effect(input, deps.secrets, (ctx) => openConnections(deps, input, ctx)),
   standBy: (input) =>
     effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();
@@ -70,8 +72,6 @@ export const createBackupWorkerActivities = (
  * A takeover is safe even if the other worker is alive, because the newer fencing token supersedes it like
  * any retry. Temporal's next attempt in turn supersedes the backup, observes the nodes, and provides the
  * result that the run uses.
- *
- * The workflow first calls this without `input.move`, which only opens the connections for a takeover.
  */
 export async function standBy(
   deps: Dependencies,
@@ -80,7 +80,6 @@ export async function standBy(
   ctx: EffectContext,
   attemptMs: number,
 ): Promise<TakeoverResult | undefined> {
-  if (!input.move) return openConnections(deps, input, ctx);
   const startedAt = performance.now();
   const attempt = await awaitTakeover(readStatus, () => isPastFence(deps, input, ctx), ctx);
   if (!attempt) return undefined;
@@ -119,20 +118,19 @@ async function awaitSilence(
 }
 
 /** Observes the nodes and proxies, which leaves their SSH sessions open. Logins would otherwise delay a takeover. */
-async function openConnections(
+export async function openConnections(
   deps: Dependencies,
   input: ReconcileInput,
   ctx: EffectContext,
-): Promise<undefined> {
+): Promise<void> {
   const { cluster } = input;
   const router = deps.router(cluster);
-  // A takeover reports any failure that persists.
-  await Promise.allSettled([
-    isPastFence(deps, input, ctx),
-    router.waiting?.(cluster, ctx),
-    ...cluster.nodes.slice(0, 1).map((node) => router.state(cluster, node, ctx)),
+  const onFailure = logFailure(ctx, 'open a connection for a takeover of the switchover');
+  await Promise.all([
+    isPastFence(deps, input, ctx).catch(onFailure),
+    router.waiting?.(cluster, ctx).catch(onFailure),
+    ...cluster.nodes.slice(0, 1).map((node) => router.state(cluster, node, ctx).catch(onFailure)),
   ]);
-  return undefined;
 }
 
 /**

@@ -179,6 +179,8 @@ export type CutoverTakeover = Takeover &
 
 /** The activities of a backup worker. Each worker serves them on its own task queue. */
 export interface BackupWorkerActivities {
+  /** Logs in to the hosts and proxies before a switchover, so that a takeover does not have to. */
+  connectBackupWorker(input: Omit<ReconcileInput, 'move'>): Promise<void>;
   /**
    * Monitors the `settlePrimary` activity that was just scheduled, and finishes its switchover if its worker
    * stops responding. Returns `undefined` if no takeover was needed.

@@ -53,6 +53,7 @@ const runActivities = [
   'verifySettingsApplied',
   'findObstacles',
   'findStalledConsumers',
+  'connectBackupWorker',
   'findStandBys',
   'hashRanges',
   'identifyNodes',

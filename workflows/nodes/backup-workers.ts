@@ -1,4 +1,10 @@
-import { ActivityCancellationType, isCancellation, patched, proxyActivities } from '@temporalio/workflow';
+import {
+  ActivityCancellationType,
+  isCancellation,
+  log,
+  patched,
+  proxyActivities,
+} from '@temporalio/workflow';
 import type {
   Activities,
   ReconcileResult,
@@ -28,7 +34,7 @@ const noRetry = {
   retry: { maximumAttempts: 1 },
 } as const;
 const { findStandBys } = proxyActivities<Activities>({ ...noRetry, startToCloseTimeout: '3s' });
-const { standBy, standByCutover } = proxyActivities<BackupWorkerActivities>({
+const { connectBackupWorker, standBy, standByCutover } = proxyActivities<BackupWorkerActivities>({
   ...noRetry,
   startToCloseTimeout: '5m',
   heartbeatTimeout: '5m',
@@ -76,14 +82,14 @@ export async function withBackupWorkers(
 /** Lets the backup workers log in to the hosts before writes are blocked. */
 async function connectBackupWorkers(queues: readonly string[], input: ReconcileInput): Promise<void> {
   const options = { summary: 'Connect a backup worker to the hosts', scheduleToCloseTimeout: '3s' } as const;
-  // A worker that is unavailable is reported when it is asked to monitor the switchover.
-  await Promise.allSettled(
-    queues.map((taskQueue) =>
-      standBy.executeWithOptions({ ...options, taskQueue }, [
-        withAuthorization({ ...input, move: undefined }),
-      ]),
-    ),
-  );
+  const connect = (taskQueue: string): Promise<void> =>
+    connectBackupWorker
+      .executeWithOptions({ ...options, taskQueue }, [withAuthorization(input)])
+      // The timeline reports a worker that is still unavailable when it is asked to monitor the switchover.
+      .catch((error: unknown) => {
+        log.warn('could not connect a backup worker', { taskQueue, reason: toRunFailure(error).message });
+      });
+  await Promise.all(queues.map(connect));
 }
 
 const describeTakeover = ({ silent, by, waiting }: TakeoverResult): string =>

@@ -12,7 +12,7 @@ import { isPrimaryServer } from '../server/primary.js';
 import type { Candidate, SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { ensureStopped } from '../upgrade/switchover/resume.js';
 import type { PatroniClient } from './client.js';
-import { logFailure } from './log-failure.js';
+import { logFailure } from '../../../util/log-failure.js';
 import type { Maintenance } from './maintenance.js';
 import { requestPromotion } from './promotion.js';
 import { ClusterStatus, isLeader } from './status.js';

@@ -8,7 +8,7 @@ import {
 import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
 import { respondsAs } from '../upgrade/switchover/resume.js';
 import { type Dependencies, maintenanceEnded } from './leader-lock.js';
-import { logFailure } from './log-failure.js';
+import { logFailure } from '../../../util/log-failure.js';
 import { isLeader } from './status.js';
 
 /*

@@ -21,7 +21,7 @@ import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
 import { respondsAs, awaitRole } from '../upgrade/switchover/resume.js';
 import { type Dependencies, stopLingering, wakeEveryMs } from './leader-lock.js';
-import { logFailure } from './log-failure.js';
+import { logFailure } from '../../../util/log-failure.js';
 import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {
   endMaintenance,

@@ -23,7 +23,7 @@ import {
   wakeEveryMs,
   wakeAfterExit,
 } from './leader-lock.js';
-import { logFailure } from './log-failure.js';
+import { logFailure } from '../../../util/log-failure.js';
 import { enableDcsQuickack } from './quickack.js';
 import { checkPatroniSwitchover } from './preflight.js';
 import type { Member } from './status.js';

@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { type AttemptStatus, standBy } from '../../../activities/switchover/backup-worker.js';
+import {
+  type AttemptStatus,
+  openConnections,
+  standBy,
+} from '../../../activities/switchover/backup-worker.js';
 import type {
   DataSystem,
   EffectContext,
@@ -47,7 +51,7 @@ function setup(
   return {
     model,
     released,
-    connect: () => standBy(deps, { ...input, move: undefined }, () => Promise.resolve(silent), ctx, 60_000),
+    connect: () => openConnections(deps, input, ctx),
     fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
     /** Runs the backup worker. `answer` supplies Temporal's response to the nth poll. */
     stand: (answer: (nth: number) => AttemptStatus, move?: Partial<ReconcileInput['move']>) => {

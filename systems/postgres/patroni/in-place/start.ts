@@ -3,7 +3,7 @@ import { waitUntil } from '../../../../util/poll.js';
 import type { Topology } from '../../in-place/supervisor.js';
 import { ifReachable, isPrimaryServer } from '../../server/primary.js';
 import { yieldsRows } from '../../server/query.js';
-import { logFailure } from '../log-failure.js';
+import { logFailure } from '../../../../util/log-failure.js';
 import { DynamicConfig, hasTag, isSynchronous } from '../status.js';
 import { controlMember, type Dependencies, type MemberControl } from './member.js';
 

@@ -1,4 +1,5 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
+import { logFailure } from '../../../../util/log-failure.js';
 import { sleepUnlessAborted } from '../../../../util/poll.js';
 import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
@@ -38,7 +39,7 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   // `fence` tells the caller when to pause the clients.
   callsBeforeStop: true,
   fence: (cluster, primary, options, ctx) =>
-    withOpenSessions(deps, cluster, othersOf(cluster, primary), () =>
+    withOpenSessions(deps, cluster, othersOf(cluster, primary), ctx, () =>
       fence(deps)(cluster, primary, options, ctx),
     ),
   promote: promote(deps),
@@ -68,6 +69,7 @@ async function withOpenSessions<T>(
   { sessions }: SwitchoverDependencies,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
+  ctx: EffectContext,
   body: () => Promise<T>,
 ): Promise<T> {
   const done = new AbortController();
@@ -75,8 +77,7 @@ async function withOpenSessions<T>(
     do await sessions.withClient(cluster, node, (client) => client.query('SELECT'));
     while (await sleepUnlessAborted(keepAliveMs, done.signal));
   };
-  // The next observation reports a node that cannot be reached.
-  void Promise.allSettled(nodes.map(keepOpen));
+  for (const node of nodes) void keepOpen(node).catch(logFailure(ctx, `keep a session open on ${node}`));
   try {
     return await body();
   } finally {

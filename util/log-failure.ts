@@ -1,4 +1,4 @@
-import { type EffectContext, messageOf } from '../../../core/index.js';
+import { type EffectContext, messageOf } from '../core/index.js';
 
 /**
  * Returns a rejection handler that logs "could not <action>" as a warning, for a call whose failure is
