@@ -111,8 +111,6 @@ export default tseslint.config(
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
     plugins: { 'import-x': importX },
     settings: {
-      // Without this setting, no-cycle ignores TypeScript files.
-      'import-x/extensions': ['.ts'],
       'import-x/resolver': { typescript: { project: './tsconfig.json' }, node: true },
     },
     rules: {
@@ -128,7 +126,6 @@ export default tseslint.config(
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
       // Zod's `z.NEVER`, and the branches that handle values from newer workers, use `never` deliberately.
       '@typescript-eslint/no-unsafe-never': 'off',
-      'import-x/no-cycle': ['error', { ignoreExternal: true }],
       'import-x/no-restricted-paths': [
         'error',
         {

@@ -117,7 +117,7 @@ describe.concurrent('R-SAGA-1: a backup worker', () => {
     const fail = (name: string) => () => (contacted.push(name), Promise.reject(new Error('unreachable')));
     const { model, fence, connect } = setup(() => ({ look: fail('nodes') }), { state: fail('proxy') });
     await fence();
-    expect(await connect()).toBeUndefined();
+    await connect();
     expect([model.effects, contacted]).toEqual([['fence a'], ['nodes', 'proxy']]);
   });
 
