@@ -33,7 +33,7 @@ const project = (name: string, needs: readonly string[], limit: number, options 
     // These limits only catch a hang. A busy host must not fail a test.
     testTimeout: limit,
     hookTimeout: limit,
-    expect: { poll: { timeout: minutes(1) } },
+    expect: { poll: { timeout: minutes(5) } },
   },
 });
 

@@ -4,11 +4,13 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { afterAll, beforeAll, expect, inject, it } from 'vitest';
+import { afterAll, beforeAll, expect, inject, it, onTestFinished } from 'vitest';
+import { createRollgateClient } from '../../../client/index.js';
 import { type Plan, type RunState } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 
 /* Helpers that install the npm package into a temporary project and test it as a user would run it. */
 
@@ -88,13 +90,12 @@ export function testInstalledPackage(folder: string): void {
 
   /** Restarts the worker while a command is watching the run. */
   const upgradeWorker = async (): Promise<void> => {
-    for (;;) {
-      const { stdout } = await rollgate('status', name, ...onQueue);
-      // Until the run starts, the command reports an error instead of a state.
-      const { nodes } = JSON.parse(stdout || '{}') as Partial<RunState>;
-      if (nodes?.some((n) => n.status === 'complete') === true) break;
-      await delay(1000);
-    }
+    // `rollgate status` would take seconds of CPU time for each poll.
+    const { connection, namespace } = await connectTemporal();
+    onTestFinished(() => connection.close());
+    const client = createRollgateClient({ connection, namespace, taskQueue: name });
+    const statuses = async () => (await (await client.get(name)).status()).nodes.map((n) => n.status);
+    await expect.poll(statuses, { interval: 500, timeout: 900_000 }).toContain('complete');
     expect(await stopWorker()).toMatchObject({ code: 0 });
     await startWorker();
   };
@@ -117,6 +118,7 @@ export function testInstalledPackage(folder: string): void {
     expect(writes?.acknowledged).toBeGreaterThan(100);
 
     if (!sample) throw new Error('there is no cluster');
+    expect((await rollgate('status', name, ...onQueue)).stdout).toContain(run.id);
     const nodes = await inspectNodes(sample);
     expect(nodes.map((n) => n.version)).toEqual(['17.10', '17.10', '17.10']);
     const artifacts = readdirSync(join(folder, 'artifacts', run.id));

@@ -172,11 +172,14 @@ describe('the installed CLI', () => {
   });
 });
 
-/** Compiles a module of the project in place and returns the compiler's diagnostics. */
-async function compile(file: string): Promise<string[]> {
+/**
+ * Compiles a module of the project in place and returns the compiler's diagnostics.
+ * @param skipsDeclarations Saves most of the time, if another test checks the same entry points.
+ */
+async function compile(file: string, { skipsDeclarations = false } = {}): Promise<string[]> {
   const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
   const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node'];
-  const argv = [tsc, ...options, '--skipLibCheck', 'false', '--pretty', 'false', file];
+  const argv = [tsc, ...options, '--skipLibCheck', String(skipsDeclarations), '--pretty', 'false', file];
   const { stdout, stderr } = await run(process.execPath, argv).ended;
   expect(stderr).toBe('');
   // The Temporal SDK's declarations need types that a consumer lacks, so their errors are ignored.
@@ -296,7 +299,7 @@ describe('the example plugin from the docs', () => {
     const page = textOf('docs/plugins.md');
     const [, shown = ''] = /## An example[^]*?```ts\n([^]*?)```/.exec(page) ?? [];
     writeFileSync(inProject('balancer.mts'), shown);
-    expect(await compile('balancer.mts')).toEqual([]);
+    expect(await compile('balancer.mts', { skipsDeclarations: true })).toEqual([]);
     file = inProject('balancer.mjs');
     await once(balancer.listen(0, '127.0.0.1'), 'listening');
     const { port } = balancer.address() as AddressInfo;

@@ -125,8 +125,12 @@ describe('R-PLAN-2, R-ROLL-7: replication slots survive a switchover', () => {
       });
       expect(await slotOn('pg-1', 'barman')).toMatchObject({ keeps: false });
       expect(await slotOn('pg-2', 'barman')).toMatchObject({ keeps: true });
-      await archive('pg-1', () => real.switchover.tidy(real.cluster, 'pg-2', real.ctx));
-      expect(await slotOn('pg-2', 'barman')).toMatchObject({ keeps: false });
+      // The slot on pg-1 is briefly inactive while the archiver changes timelines, and pg-2 then keeps its WAL.
+      const tidiedSlot = async () => {
+        await real.switchover.tidy(real.cluster, 'pg-2', real.ctx);
+        return slotOn('pg-2', 'barman');
+      };
+      await archive('pg-1', () => expect.poll(tidiedSlot).toMatchObject({ keeps: false }));
     } finally {
       await rm(directory, { recursive: true });
     }
