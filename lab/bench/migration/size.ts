@@ -130,8 +130,8 @@ async function measure(
     throw new Error(`writes were lost, or not counted: ${JSON.stringify(state.writes)}`);
   const times = await acknowledgedAt(stage.artifacts, run.handle.runId, probe.writers);
 
-  print('cutover write gap', `${gapsOf(state, 'forward', times).join()} ms`);
-  print('rollback write gap', `${gapsOf(state, 'back', times).join()} ms`);
+  print('cutover write gap', `${gapsOf(state, 'forward', times).map(Math.round).join()} ms`);
+  print('rollback write gap', `${gapsOf(state, 'back', times).map(Math.round).join()} ms`);
 }
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
