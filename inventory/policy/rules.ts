@@ -128,6 +128,7 @@ const rules: Rules = {
   }),
   prepareSwitchover: { kinds: draining },
   settlePrimary: switchover,
+  connectBackupWorker: 'exempt',
   standBy: switchover,
   stopLeader: ({ cluster, node }, grant) =>
     switchover({ move: { from: node }, group: nodeSpec(cluster, node).group }, grant),
