@@ -66,7 +66,7 @@ const switchovers: Readonly<Record<string, Procedure>> = {
 /** Each upgrade needs a new cluster and takes three times as long, so it runs a third as often. */
 const upgrades: Readonly<Record<string, Procedure>> = {
   'upgrade by apt and patronictl': upgradeManually,
-  'upgrade by rollgate': (sample) => upgradeByRollgate(sample),
+  'upgrade by rollgate': upgradeByRollgate,
 };
 
 async function compare(): Promise<void> {

@@ -12,29 +12,26 @@ import { underClients, upgradeByRollgate, withCluster } from './stage.js';
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 50);
 
 /**
- * Upgrades and downgrades one Patroni cluster repeatedly, to find rare client errors. After a run with an error,
- * it saves the run's timeline and the logs of all hosts.
+ * Upgrades a new Patroni cluster in each round, to find rare client errors. After a run with an error, it saves
+ * the run's timeline and the logs of all hosts.
  */
 export const benchRepeatedUpgrades = (): Promise<void> =>
-  withTemporal(() =>
-    withCluster(async (sample) => {
-      const waits: number[] = [];
-      let failedRuns = 0;
-      for (let round = 1; round <= rounds; round++) {
-        const to = round % 2 === 1 ? '17.10' : '17.5';
-        const { result, report } = await underClients(() => upgradeByRollgate(sample, to), sample);
-        console.error(`${round}, to ${to}: ${describeClientReport(report)}`);
+  withTemporal(async () => {
+    const waits: number[] = [];
+    let failedRuns = 0;
+    for (let round = 1; round <= rounds; round++) {
+      await withCluster(async (sample) => {
+        const { result, report } = await underClients(upgradeByRollgate, sample);
+        console.error(`${round}: ${describeClientReport(report)}`);
         waits.push(Math.max(report.longestWriteMs, report.longestReadMs));
-        if (countErrors(report) + report.lost === 0) continue;
+        if (countErrors(report) + report.lost === 0) return;
         failedRuns++;
         console.error(`  logs: ${await saveLogs(result)}`);
-      }
-      console.log(
-        `${failedRuns} of ${rounds} runs had client errors   longest wait ${formatDurations(waits)}`,
-      );
-      if (failedRuns > 0) process.exitCode = 1;
-    }),
-  );
+      });
+    }
+    console.log(`${failedRuns} of ${rounds} runs had client errors   longest wait ${formatDurations(waits)}`);
+    if (failedRuns > 0) process.exitCode = 1;
+  });
 
 async function saveLogs({ timeline }: RunState): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-client-errors-'));

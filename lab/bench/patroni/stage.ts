@@ -85,11 +85,11 @@ export const findByRole = async (sample: PatroniCluster, role: string): Promise<
   return member.name;
 };
 
-export const upgradeByRollgate = (sample: PatroniCluster, to = '17.10'): Promise<RunState> =>
+export const upgradeByRollgate = (sample: PatroniCluster): Promise<RunState> =>
   runRollgate(sample, (client, cluster) =>
     client.start({
       cluster,
-      upgrade: RollingUpgradeSpec.parse({ name: 'bench', cluster: cluster.name, to, soak: '0ms' }),
+      upgrade: RollingUpgradeSpec.parse({ name: 'bench', cluster: cluster.name, to: '17.10', soak: '0ms' }),
     }),
   );
 
