@@ -159,7 +159,7 @@ describe('R-ROLL-3, R-ROLL-6: a system that can observe a subset of its nodes', 
     expect(polls).toEqual(['abcd', 'ab', 'abcd', 'abcd', 'abcd']);
   });
 
-  it('restarts a completed soak that is interrupted while it polls for another node', async () => {
+  it('keeps polling the node of a completed soak, and notices when the soak is interrupted', async () => {
     const gates = [caughtUp, { gate: 'soak-held', node: 'c', forMs: 0 }] as const;
     const { polls } = await wait(gates, (model, nth) => {
       model.node('b').inSync = nth > 3;

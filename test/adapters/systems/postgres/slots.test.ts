@@ -125,7 +125,7 @@ describe('R-PLAN-2, R-ROLL-7: replication slots survive a switchover', () => {
       });
       expect(await slotOn('pg-1', 'barman')).toMatchObject({ keeps: false });
       expect(await slotOn('pg-2', 'barman')).toMatchObject({ keeps: true });
-      // The slot on pg-1 is briefly inactive while the archiver changes timelines, and pg-2 then keeps its WAL.
+      // `tidy` releases the WAL only while the archiver's slot on pg-1 is active, which it may not be yet.
       const tidiedSlot = async () => {
         await real.switchover.tidy(real.cluster, 'pg-2', real.ctx);
         return slotOn('pg-2', 'barman');
