@@ -10,3 +10,5 @@ file=$1 expected_content=$2; shift 2
 lock_token || exit 74
 require_content "$file" "$expected_content"
 "$@" 3<&- 4>&-
+# Without this line, a shell may replace itself with its last command, which would release the lock early.
+exit

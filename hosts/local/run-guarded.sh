@@ -10,3 +10,5 @@ token=$1; shift
 . ../records/fencing-token.sh
 if [ -n "$token" ]; then lock_token || exit 74; advance_token "$token" >&4; fi
 "$@" 3<&- 4>&-
+# Without this line, a shell may replace itself with its last command, which would release the lock early.
+exit

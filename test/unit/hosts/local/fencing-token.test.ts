@@ -4,7 +4,8 @@ import { open, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EffectContext } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { runWithToken } from '../../../../hosts/local/token-shell.js';
+import { runWithToken, spawnShell } from '../../../../hosts/local/token-shell.js';
+import { loadScript } from '../../../../shell/load-script.js';
 import { pathWithout } from '../../../support/machines/stub-host.js';
 import { serverFixture, type ServerFixture } from './server-fixture.js';
 
@@ -109,4 +110,19 @@ test('R-SAFE-2: a script writes to the opened token file, even if a link has sin
   await file.close();
   expect(exit).toEqual({ code: 0, stderr: '' });
   expect([await readFile(opened, 'utf8'), await readFile(elsewhere, 'utf8')]).toEqual(['7\n', 'unchanged']);
+});
+
+test.each([
+  ['run-guarded.sh', [String(newer)]],
+  ['if-unchanged.sh', ['/nonexistent', '']],
+])('R-SAFE-4: %s holds the lock until its command exits', async (name, args) => {
+  const layout = layoutOf(f.node);
+  const script = loadScript(import.meta.url, `../../../../hosts/local/${name}`);
+  const argv = [...args, 'flock', '--nonblock', '--conflict-exit-code', '9', layout.token, 'true'];
+  for (const run of [runWithToken.bind(undefined, layout), spawnShell]) {
+    const file = await open(layout.token, 'w+');
+    const exit = await run(script, argv, [file.fd, file.fd]);
+    await file.close();
+    expect(exit).toMatchObject({ code: 9, stderr: '' });
+  }
 });
