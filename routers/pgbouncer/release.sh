@@ -1,5 +1,6 @@
 # Ends the client pause of a switchover: points PgBouncer's [databases] entries to the primary and resumes the
-# clients. Prints the entries if clients were resumed. Arguments 1 to 8 are the settings in common.sh.
+# clients. Prints the entries if it ended a pause, even one whose clients an interrupted attempt had already
+# resumed. Arguments 1 to 8 are the settings in common.sh.
 primary=$9 attempts_left=${10} watchdog_name=${11}
 . ./resume.sh
 . ./redirect.sh
@@ -9,10 +10,11 @@ primary=$9 attempts_left=${10} watchdog_name=${11}
 # The watchdog, a timer that limits the pause, is armed whenever rollgate has paused clients.
 # Any further arguments are the state that pause.sh has just printed, which saves querying it while clients wait.
 shift 11
-if is_armed "$watchdog_name"; then expect_paused_entries; else set --; fi
+if is_armed "$watchdog_name"; then expect_paused_entries; ended_pause=$WRITE_ENTRIES; else ended_pause=''; set --; fi
+finish() { require_all_processes_reached; echo "$ended_pause"; exit 0; }
 if [ $# -gt 0 ]; then adopt_state "$@"; else refresh_state; fi
 old_addresses=$(misdirected_addresses "$primary")
-if [ -z "$old_addresses" ] && ! has_paused_entries; then require_all_processes_reached; exit 0; fi
+if [ -z "$old_addresses" ] && ! has_paused_entries; then finish; fi
 
 # Wait until the primary, or the load balancer in front of it, accepts writes.
 while unwritable=$(unwritable_targets "$primary" "$entry_states"); [ -n "$unwritable" ]; do
@@ -28,7 +30,7 @@ for address in $old_addresses; do
 done
 if [ -n "$old_addresses" ]; then redirect_to_primary "$primary"; fi
 
-if ! has_paused_entries; then require_all_processes_reached; exit 0; fi
+if ! has_paused_entries; then finish; fi
 resume_clients_on_primary "$primary" || die "these PgBouncer entries are still paused: $(paused_entries)"
 # Report an unreachable process last, so that the other processes still resume their clients.
-restore_login_retry; require_all_processes_reached; echo "$WRITE_ENTRIES"
+restore_login_retry; ended_pause=$WRITE_ENTRIES; finish

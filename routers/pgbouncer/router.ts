@@ -161,13 +161,16 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       const state = lastPause && performance.now() - lastPause.at < stateValidMs ? lastPause.state : [];
       lastPause = undefined;
       const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster), ...state];
-      // The output is empty if no clients were paused.
+      // The output is empty if there was no pause to end.
       const resumed = await query(scripts.release, cluster, args, ctx);
       // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.
       if (resumed === '' && colocatedNodeId === undefined) return;
-      await cancelWatchdog(cluster, ctx);
-      // The load balancer is about to terminate the read sessions that the new primary served as a replica.
-      if (!options?.keepsRoles) await reconnect(cluster, ctx);
+      // The load balancer is about to terminate the read sessions that the new primary served as a replica. A
+      // retry recognizes an unfinished release by its watchdog, so the reconnect must not wait for the cancel.
+      await Promise.all([
+        options?.keepsRoles ? undefined : reconnect(cluster, ctx),
+        cancelWatchdog(cluster, ctx),
+      ]);
     },
   };
 }

@@ -415,3 +415,14 @@ test.each([true, false])(
     expect(stub.calls('psql').join().includes('SET server_lifetime')).toBe(!keepsRoles);
   },
 );
+
+test('R-ROUTE-2: a retry finishes a release that was interrupted after it had resumed the clients', async () => {
+  const settings = { writes: ['app'], reads: ['other'] };
+  await router(settings).hold?.(cluster, old, ctx);
+  for (const name of ['p1', 'p2']) rmSync(join(stub.directory, name, 'paused.app'));
+  const reconnects = (): number => callsWith("SET server_lifetime = '0.3'").length;
+  await router(settings).release?.(cluster, old, ctx);
+  expect(reconnects()).toBe(2);
+  await router(settings).release?.(cluster, old, ctx);
+  expect(reconnects()).toBe(2);
+});
