@@ -50,8 +50,10 @@ export const copyFile: Operation = (client, { table, from, below }) =>
 
 const defaultPageBytes = 8192;
 const chunkBytes = 4 * 2 ** 20;
-/** No further chunk starts after this time. */
-const samplingMs = 600;
+/** No further chunk starts after this time. A shorter sample would miss the stalls of a busy disk or host. */
+const samplingMs = 4000;
+/** The sample covers at most this share of the data, so that the plan for a small database stays quick. */
+const maxShare = 1 / 4;
 const statementTimeoutMs = 5000;
 
 const settingsSql = Object.entries({ ...readSettings, transaction_read_only: 'on', lock_timeout: '1s' })
@@ -76,8 +78,7 @@ export async function timePerByte(
 ): Promise<number> {
   const filled = tables.filter(({ pages }) => pages > 0);
   const total = filled.reduce((sum, { bytes }) => sum + bytes, 0);
-  // A small database is not sampled for longer than it takes to read.
-  let remaining = Math.ceil(total / chunkBytes);
+  let remaining = Math.ceil((total * maxShare) / chunkBytes);
   const deadline = performance.now() + samplingMs;
   const samples: number[] = [];
   const sampleOnce = async (): Promise<void> => {
