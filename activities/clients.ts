@@ -1,5 +1,6 @@
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../core/index.js';
 import { nodeSpec } from '../core/index.js';
+import { preparedReleaseMsOf } from '../core/switchover/prepared-release.js';
 
 /**
  * Controls client traffic during one attempt of a switchover or cutover. If the router (a connection pooler
@@ -40,8 +41,6 @@ export interface Clients {
  * renewed.
  */
 const renewEveryMs = 1000;
-/** A prepared release is discarded after this long, because the router's state may have changed. */
-const preparedForMs = 5000;
 
 export function createClientControl(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
   let routedTo: NodeId | undefined;
@@ -70,7 +69,7 @@ export function createClientControl(router: Router, cluster: ClusterSpec, ctx: E
       return pausedAt !== undefined;
     },
     async prepareRelease(candidate) {
-      const until = performance.now() + preparedForMs;
+      const until = performance.now() + preparedReleaseMsOf(router);
       // After a failure, `sendTo` performs the full release and reports any error.
       const complete = await router
         .prepareRelease?.(cluster, nodeSpec(cluster, candidate), ctx)

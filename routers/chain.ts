@@ -1,4 +1,5 @@
 import type { Router } from '../core/index.js';
+import { preparedReleaseMsOf } from '../core/switchover/prepared-release.js';
 import { combineStates } from './combine-states.js';
 
 /**
@@ -13,6 +14,7 @@ export function chainRouters(routers: readonly Router[]): Router {
   // resumes them. `prepareRelease` does the preliminary work and returns a function that completes the
   // release.
   const pausable = routers.filter((r) => r.hold);
+  const preparing = routers.filter((r) => r.prepareRelease);
   const releaseInOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
     for (const router of innermostFirst) if (!router.hold) await releaseOf(router);
     await awaitAll(pausable.map(async (r) => releaseOf(r)));
@@ -46,7 +48,10 @@ export function chainRouters(routers: readonly Router[]): Router {
         (await Promise.all(routers.map(async (r) => (await r.waiting?.(cluster, ctx)) ?? []))).flat(),
     }),
     ...(routers.some((r) => r.release) && { release }),
-    ...(routers.some((r) => r.prepareRelease) && { prepareRelease }),
+    ...(preparing.length > 0 && {
+      prepareRelease,
+      preparedReleaseMs: Math.min(...preparing.map(preparedReleaseMsOf)),
+    }),
     ...(routers.some((r) => r.prepareReads) && {
       async prepareReads(...input) {
         const prepared = await Promise.all(routers.map(async (r) => r.prepareReads?.(...input)));

@@ -88,11 +88,13 @@ export interface Router {
    *
    * @param candidate The replica that is expected to become the primary.
    * @returns A function that redirects and resumes clients once the new primary accepts writes. rollgate
-   * either calls this function within two seconds of `prepareRelease` or discards it.
+   * either calls this function within `preparedReleaseMs` of `prepareRelease` or discards it.
    */
   prepareRelease?(
     cluster: ClusterSpec,
     candidate: NodeSpec,
     ctx: EffectContext,
   ): Promise<() => Promise<void>>;
+  /** The time in milliseconds for which the result of `prepareRelease` remains valid. The default is 2,000. */
+  readonly preparedReleaseMs?: number;
 }

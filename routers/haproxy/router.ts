@@ -178,6 +178,8 @@ export function createHaproxy(settings: HaproxySettings, scriptsForHost: Scripts
     },
 
     prepareRelease,
+    // The prepared commands require the watchdog, so they must be sent well before it fires.
+    preparedReleaseMs: healthOverrideMs / 2,
     release: async (cluster, primary, ctx) => (await prepareRelease(cluster, primary, ctx))(),
   };
 }

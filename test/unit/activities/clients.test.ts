@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createClientControl } from '../../../activities/clients.js';
 import { settlePrimary } from '../../../activities/settle-primary.js';
 import {
   type DataSystem,
@@ -10,6 +11,7 @@ import {
   type Router,
   type ReconcileResult,
 } from '../../../core/index.js';
+import { chainRouters } from '../../../routers/chain.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 
@@ -137,6 +139,31 @@ describe('R-ROUTE-2: pausing and resuming clients during a switchover', () => {
     ]);
     expect(await effectsWith(false)).toEqual(['hold at a', 'fence a', 'promote b', 'release to b']);
   });
+
+  it.each([
+    { limits: [undefined], isUsed: false },
+    { limits: [5000], isUsed: true },
+    { limits: [5000, undefined], isUsed: false },
+  ])(
+    'uses a release that was prepared 3 s ago only if every router allows it: $limits',
+    async ({ limits, isUsed }) => {
+      const model = new Model();
+      const complete = vi.fn(() => Promise.resolve());
+      const prepareRelease = () => Promise.resolve(complete);
+      const routers = limits.map((preparedReleaseMs) => ({
+        ...routed(model).router,
+        prepareRelease,
+        preparedReleaseMs,
+      }));
+      const clients = createClientControl(chainRouters(routers), model.cluster('c'), ctx);
+      const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+      onTestFinished(() => now.mockRestore());
+      await clients.prepareRelease('a');
+      now.mockReturnValue(3000);
+      await clients.sendTo('a');
+      expect(complete.mock.calls.length > 0).toBe(isUsed);
+    },
+  );
 
   it("R-ROLL-7: neither pauses nor fences while a node's role is unknown", async () => {
     const model = new Model();
