@@ -67,9 +67,14 @@ export async function onBenchStage<T>(
   const cleanUp: (() => Promise<void>)[] = [];
   const say = (line: string): void => console.error(line);
   try {
+    const previousAddress = process.env.TEMPORAL_ADDRESS ?? '';
     // Detach the server so that Ctrl-C does not stop it before cleanup has finished.
     const temporal = await startTemporal({ untuned: true, onProgress: say, outlive: true });
-    cleanUp.push(() => temporal.stop());
+    cleanUp.push(() => {
+      // Otherwise, the next stage would take the stopped server for an external one.
+      process.env.TEMPORAL_ADDRESS = previousAddress;
+      return temporal.stop();
+    });
     process.env.TEMPORAL_ADDRESS = temporal.address;
     const { connection, namespace } = await connectTemporal();
     cleanUp.push(() => connection.close());
