@@ -26,13 +26,14 @@ export const standbySignal = 'standby.signal';
 /**
  * Points a running replica at `upstream` and reloads it, without waiting for it to connect. This is
  * idempotent. https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-PRIMARY-CONNINFO
+ * @param upstream Its `identity`, the system identifier, is queried if it is absent.
  * @param ready Delays the change until it resolves. The checks and the slot creation happen before that.
  */
 export async function repoint(
   sessions: Sessions,
   cluster: ClusterSpec,
   node: string,
-  upstream: { readonly id: string; readonly client: ClientBase },
+  upstream: { readonly id: string; readonly client: ClientBase; readonly identity?: string | undefined },
   ready?: Promise<unknown>,
 ): Promise<void> {
   await sessions.withClient(cluster, node, async (client) => {
@@ -46,7 +47,7 @@ export async function repoint(
     const identity = 'SELECT system_identifier::text FROM pg_control_system()';
     const [actual, expected] = await Promise.all([
       scalar<string>(client, identity),
-      scalar<string>(upstream.client, identity),
+      upstream.identity ?? scalar<string>(upstream.client, identity),
     ]);
     if (actual !== expected) {
       throw new RollgateError(

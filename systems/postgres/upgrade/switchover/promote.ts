@@ -52,14 +52,14 @@ export const promote =
      * those replicas.
      */
     const repointOthers = (
-      client: ClientBase,
+      upstream: Parameters<typeof repoint>[3],
       ready?: Promise<void>,
     ): Promise<PromiseSettledResult<void>[]> =>
-      Promise.allSettled(
-        followers.map((id) => repoint(sessions, cluster, id, { id: candidate, client }, ready)),
-      );
+      Promise.allSettled(followers.map((id) => repoint(sessions, cluster, id, upstream, ready)));
     return sessions.withClient(cluster, candidate, async (client) => {
       const before = await readRecovery(client);
+      // Without the identity, each replica would query it on this session, which would delay the promotion.
+      const upstream = { id: candidate, client, identity: before?.identity };
       let repointing: Promise<PromiseSettledResult<void>[]>;
       if (before?.replica === true) {
         const remedy =
@@ -77,11 +77,11 @@ export const promote =
           promoteServer(client, candidate, options, ctx);
         // Repoint only after the promotion. A replica that has seen an abandoned timeline cannot stream from
         // any other node.
-        repointing = repointOthers(client, promoted);
+        repointing = repointOthers(upstream, promoted);
         await promoted;
       } else {
         requirePromotedAtFence(candidate, before?.replayed ?? null, fence);
-        repointing = repointOthers(client);
+        repointing = repointOthers(upstream);
       }
       const { timeline, hasSignalFile } = await queryRow<{ timeline: number; hasSignalFile: boolean }>(
         client,

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
 import { logFailure } from '../../../../util/log-failure.js';
 import { sleepUnlessAborted } from '../../../../util/poll.js';
@@ -73,6 +74,7 @@ async function withOpenSessions<T>(
   body: () => Promise<T>,
 ): Promise<T> {
   const done = new AbortController();
+  setMaxListeners(nodes.length, done.signal);
   const keepOpen = async (node: NodeId): Promise<void> => {
     do await sessions.withClient(cluster, node, (client) => client.query('SELECT'));
     while (await sleepUnlessAborted(keepAliveMs, done.signal));
