@@ -57,8 +57,8 @@ export interface MigrationFacet {
   inspect(pair: Pair, ctx: EffectContext, options?: { allDatabases: boolean }): Promise<MigrationView>;
 
   /**
-   * Measures the servers for the plan's estimate, with either copy method. Read-only, and takes a few seconds
-   * at most. If it throws, the estimate is unknown.
+   * Measures the servers for the plan's estimate, with either copy method. Read-only, and takes seconds rather
+   * than minutes. If it throws, the estimate is unknown.
    */
   measure?(
     pair: Pair,

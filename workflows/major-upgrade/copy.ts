@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { copyValidationName, exportSnapshotName } from '../../core/kinds/major-upgrade/phases.js';
 import {
   groupIntoBatches,
@@ -150,13 +151,16 @@ export async function compareExport(run: MigrationRun): Promise<void> {
 export async function replicateChanges(run: MigrationRun): Promise<void> {
   const { pairInput } = migrationParts(run);
   await startForwardReplication(run);
-  await awaitStream(run, toTarget);
-  // An open snapshot prevents vacuum from removing dead rows.
+  // An open snapshot prevents vacuum from removing dead rows, and a busy target can take hours to catch up.
+  // Earlier releases kept the snapshot until then.
+  const releasesEarly = patched('export-is-released-early');
+  if (!releasesEarly) await awaitStream(run, toTarget);
   await actLong('releaseCut', 'Release the snapshot used for the initial copy', {
     ...pairInput,
     name: exportSnapshotName,
   });
   forgetChange(run, snapshotId);
+  if (releasesEarly) await awaitStream(run, toTarget);
   enterPhase(run, 'validating-cutover');
 }
 

@@ -51,6 +51,18 @@ describe.concurrent('the estimate and the forecast of a major upgrade', () => {
     expect(migrationIn(end)?.forecast).toBeUndefined();
   });
 
+  it('releases the snapshot of the initial copy before the target has caught up', async () => {
+    const model = new MigrationModel();
+    model.copies.streams.forward.stalled = true;
+    const run = await harness.migrate(model);
+    await run.until('the run waits for the target', (s) =>
+      s.gates.some(({ name, verdict }) => name === 'stream-caught-up' && verdict === 'hold'),
+    );
+    expect([...model.copies.source.held.keys()]).toEqual([]);
+    model.copies.streams.forward.stalled = false;
+    expectAccepted(model, await run.result());
+  });
+
   it('completes an upgrade whose measurements fail', async () => {
     const model = new MigrationModel();
     const fail = () => Promise.reject(new Error('lock timeout'));
