@@ -13,6 +13,10 @@ type Input = Parameters<MigrationReadingActivities['watchReplication']>[0];
 /** Rates cover at least the first period, and at most the second. */
 const minSpanMs = 4000;
 const maxSpanMs = 60_000;
+/** Rates over a few seconds fluctuate, so reversing a predicted trend takes a longer period. */
+const reversalSpanMs = 15_000;
+
+const isTrend = (kind: Input['known']): boolean => kind === 'catching-up' || kind === 'falling-behind';
 
 /**
  * Samples the WAL of a major upgrade's source, and returns a forecast as soon as its kind differs from `known`,
@@ -49,7 +53,10 @@ export async function watchReplication(
           untilReplicationMs: untilReplicationMs && Math.max(0, untilReplicationMs - ms),
         };
         const forecast = forecastReplication(first, last, limits);
-        if (isOverdue || (forecast.kind !== input.known && ms >= input.waitMs)) return forecast;
+        const hasChanged = forecast.kind !== input.known;
+        const isPremature =
+          hasChanged && isTrend(forecast.kind) && isTrend(input.known) && ms - first.ms < reversalSpanMs;
+        if (!isPremature && (isOverdue || (hasChanged && ms >= input.waitMs))) return forecast;
       }
     }
     await wait(Math.min(10_000, Math.max(1000, ms / 10)), ctx.signal);

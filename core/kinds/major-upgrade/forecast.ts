@@ -49,6 +49,9 @@ export interface ForecastLimits {
   readonly untilReplicationMs?: number | undefined;
 }
 
+/** The apply rate must exceed the WAL rate by this share, because a smaller difference is within their variation. */
+const minHeadroom = 0.1;
+
 export function forecastReplication(
   first: TimedSample,
   last: TimedSample,
@@ -76,7 +79,8 @@ export function forecastReplication(
   if (!(last.isReplicating ?? untilReplicationMs === undefined))
     return { ...measured, kind: isNear ? 'nearing-limit' : 'retaining', untilLimitMs };
   if (measured.lagBytes <= maxLag) return { ...measured, kind: 'keeping-up' };
-  if (growth >= 0) return { ...measured, kind: 'falling-behind', untilLimitMs };
+  if (-growth <= minHeadroom * measured.walBytesPerSecond)
+    return { ...measured, kind: 'falling-behind', untilLimitMs };
   return { ...measured, kind: 'catching-up', catchUpMs: Math.round((1000 * measured.lagBytes) / -growth) };
 }
 

@@ -35,7 +35,10 @@ interface Outcome {
 
 type Method = (stage: BenchStage, pair: BenchPair) => Promise<Outcome>;
 
-/** `ROLLGATE_BENCH_STEPS` is the number of bisection steps for each method (default: 4). */
+/**
+ * `ROLLGATE_BENCH_STEPS` is the number of bisection steps for each method (default: 4). `ROLLGATE_BENCH_TPS` is a
+ * known highest rate, which skips the search.
+ */
 export const benchWrites = (signal: AbortSignal): Promise<void> =>
   onBenchStage(signal, async (stage) => {
     let trials = 0;
@@ -43,23 +46,26 @@ export const benchWrites = (signal: AbortSignal): Promise<void> =>
       stage.withPair(`trial-${++trials}`, fill, (pair) =>
         withPgbench(pair.sides.source, { script, rate }, () => body(pair)),
       );
-    const { tps: unlimited } = await underLoad(undefined, () => delay(5000, undefined, { signal }));
-    console.log(`without replication: ${unlimited.toFixed(0)} tps of ${rowsPerTransaction} rows each`);
     const trial = async (name: keyof typeof methods, rate: number): Promise<boolean> => {
       const { result, tps } = await underLoad(rate, (pair) => methods[name](stage, pair));
       console.log(`${name} at ${rate} tps (achieved ${tps.toFixed(0)}): ${result.text}`);
       return result.hasCaughtUp && tps >= 0.9 * rate;
     };
-    const bounds = { subscription: { low: 0, high: unlimited }, rollgate: { low: 0, high: unlimited } };
-    for (let step = 0; step < Number(process.env['ROLLGATE_BENCH_STEPS'] ?? 4); step++) {
-      for (const name of ['subscription', 'rollgate'] as const) {
-        const rate = Math.round((bounds[name].low + bounds[name].high) / 2);
-        bounds[name][(await trial(name, rate)) ? 'low' : 'high'] = rate;
+    const findHighestRate = async (): Promise<number> => {
+      const { tps: unlimited } = await underLoad(undefined, () => delay(5000, undefined, { signal }));
+      console.log(`without replication: ${unlimited.toFixed(0)} tps of ${rowsPerTransaction} rows each`);
+      const bounds = { subscription: { low: 0, high: unlimited }, rollgate: { low: 0, high: unlimited } };
+      for (let step = 0; step < Number(process.env['ROLLGATE_BENCH_STEPS'] ?? 4); step++) {
+        for (const name of ['subscription', 'rollgate'] as const) {
+          const rate = Math.round((bounds[name].low + bounds[name].high) / 2);
+          bounds[name][(await trial(name, rate)) ? 'low' : 'high'] = rate;
+        }
       }
-    }
-    for (const [name, { low, high }] of Object.entries(bounds))
-      console.log(`highest rate, ${name}: ${low} tps (fails at ${high.toFixed(0)})`);
-    const { low: highest } = bounds.rollgate;
+      for (const [name, { low, high }] of Object.entries(bounds))
+        console.log(`highest rate, ${name}: ${low} tps (fails at ${high.toFixed(0)})`);
+      return bounds.rollgate.low;
+    };
+    const highest = Number(process.env['ROLLGATE_BENCH_TPS'] ?? (await findHighestRate()));
     if (highest === 0) throw new Error('no run reached its cutover, so raise ROLLGATE_BENCH_STEPS');
     await trial('rollgate', Math.round(highest / 2));
     await trial('rollgate', highest * 2);
@@ -69,23 +75,26 @@ const upgrade: Method = async (stage, pair) => {
   const run = await startRun(stage, pair, { probe: { enabled: false } });
   await run.until('the copy starts', (state) => migrationIn(state)?.phase !== 'preflight');
   const startedAt = performance.now();
-  const forecasts = new Map<string, string>();
+  const forecasts: { kind: string; text: string }[] = [];
   try {
     for (;;) {
       const state = await run.until('the run responds', () => true);
       const elapsedMs = performance.now() - startedAt;
       const forecast = migrationIn(state)?.forecast;
-      if (forecast && forecast.kind !== 'unknown' && !forecasts.has(forecast.kind)) {
+      if (forecast && forecast.kind !== 'unknown' && forecast.kind !== forecasts.at(-1)?.kind) {
         const rates = `WAL ${formatBytes(forecast.walBytesPerSecond)}/s, apply ${formatBytes(forecast.applyBytesPerSecond)}/s`;
-        forecasts.set(forecast.kind, `; ${forecast.kind} at ${seconds(elapsedMs)} (${rates})`);
+        forecasts.push({
+          kind: forecast.kind,
+          text: `; ${forecast.kind} at ${seconds(elapsedMs)} (${rates})`,
+        });
       }
       const hasCaughtUp = awaitedApproval(state)?.step === 'cutover';
       if (state.status.kind === 'blocked' || state.status.kind === 'ended') await run.untilWaiting();
-      const hasForecast = [...forecasts.keys()].some((kind) => kind.endsWith('-up'));
+      const hasForecast = forecasts.some(({ kind }) => kind.endsWith('-up'));
       if ((hasCaughtUp && hasForecast) || elapsedMs > limitMs) {
         const waitedMs = Date.now() - Date.parse(awaitedApproval(state)?.since ?? '');
         const result = hasCaughtUp ? `ready for cutover after ${seconds(elapsedMs - waitedMs)}` : 'not ready';
-        return { hasCaughtUp, text: result + [...forecasts.values()].join('') };
+        return { hasCaughtUp, text: result + forecasts.map(({ text }) => text).join('') };
       }
       await delay(500, undefined, { signal: stage.signal });
     }

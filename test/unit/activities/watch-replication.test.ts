@@ -45,6 +45,13 @@ describe('the replication monitor of a major upgrade', () => {
     expect([kind, ms < hour + 20_000]).toEqual(['falling-behind', true]);
   });
 
+  it('reverses a trend only if the new one lasts', async () => {
+    const burst = (ms: number) => ({ applied: 2 * Math.min(ms, 5000) });
+    expect((await watch(burst, 'retaining')).kind).toBe('catching-up');
+    expect((await watch(burst, 'falling-behind')).kind).toBe('falling-behind');
+    expect((await watch((ms) => ({ applied: 2 * ms }), 'falling-behind')).kind).toBe('catching-up');
+  });
+
   it('delays a change until waitMs, and repeats an unchanged forecast only at the timeout', async () => {
     expect((await watch(() => ({}), 'falling-behind', hour)).ms).toBeGreaterThanOrEqual(hour);
     expect((await watch(() => ({}), 'keeping-up')).ms).toBeGreaterThanOrEqual(2 * hour);

@@ -21,6 +21,7 @@ describe('the forecast of forward replication', () => {
     [6000, { kind: 'keeping-up', lagBytes: 0 }],
     [5900, { kind: 'keeping-up', lagBytes: 100 }],
     [3000, { kind: 'catching-up', applyBytesPerSecond: 200, catchUpMs: 30_000 }],
+    [2050, { kind: 'falling-behind', applyBytesPerSecond: 105, untilLimitMs: undefined }],
     [2000, { kind: 'falling-behind', untilLimitMs: undefined }],
     [1500, { kind: 'falling-behind', walBytesPerSecond: 100, untilLimitMs: 300_000 }],
     // The apply worker has restarted, so only the slot's older position is known.
