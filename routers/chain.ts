@@ -1,5 +1,6 @@
 import type { Router } from '../core/index.js';
 import { preparedReleaseMsOf } from '../core/switchover/prepared-release.js';
+import { awaitAll } from './await-all.js';
 import { combineStates } from './combine-states.js';
 
 /**
@@ -72,11 +73,4 @@ export function chainRouters(routers: readonly Router[]): Router {
       },
     }),
   };
-}
-
-/** Waits for every call to finish, and then throws the first error, if any. */
-async function awaitAll(calls: readonly Promise<void>[]): Promise<void> {
-  const results = await Promise.allSettled(calls);
-  const failed = results.find((e) => e.status === 'rejected');
-  if (failed) throw failed.reason;
 }

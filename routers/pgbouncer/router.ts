@@ -5,6 +5,7 @@ import {
   RollgateError,
   type Router,
 } from '../../core/index.js';
+import { awaitAll } from '../await-all.js';
 import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
 import type { ScriptsForHost } from '../../shell/scripts.js';
 import { pgbouncerObstacles } from './obstacles.js';
@@ -162,15 +163,13 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       lastPause = undefined;
       const args = [addressOf(primary), String(releaseAttempts), watchdogName(cluster), ...state];
       // The output is empty if there was no pause to end.
-      const resumed = await query(scripts.release, cluster, args, ctx);
+      const endedPause = await query(scripts.release, cluster, args, ctx);
       // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.
-      if (resumed === '' && colocatedNodeId === undefined) return;
+      if (endedPause === '' && colocatedNodeId === undefined) return;
       // The load balancer is about to terminate the read sessions that the new primary served as a replica. A
-      // retry recognizes an unfinished release by its watchdog, so the reconnect must not wait for the cancel.
-      await Promise.all([
-        options?.keepsRoles ? undefined : reconnect(cluster, ctx),
-        cancelWatchdog(cluster, ctx),
-      ]);
+      // retry skips the reconnect once the watchdog is canceled, so both requests are sent together.
+      const reconnects = options?.keepsRoles ? [] : [reconnect(cluster, ctx)];
+      await awaitAll([...reconnects, cancelWatchdog(cluster, ctx)]);
     },
   };
 }

@@ -152,7 +152,7 @@ export async function replicateChanges(run: MigrationRun): Promise<void> {
   const { pairInput } = migrationParts(run);
   await startForwardReplication(run);
   // An open snapshot prevents vacuum from removing dead rows, and a busy target can take hours to catch up.
-  // Earlier releases kept the snapshot until then.
+  // Histories from earlier releases wait for the target first.
   const releasesEarly = patched('export-is-released-early');
   if (!releasesEarly) await awaitStream(run, toTarget);
   await actLong('releaseCut', 'Release the snapshot used for the initial copy', {

@@ -1,0 +1,6 @@
+/** Waits for every call to finish, and then throws the first error, if any. */
+export async function awaitAll(calls: readonly Promise<void>[]): Promise<void> {
+  const results = await Promise.allSettled(calls);
+  const failed = results.find((e) => e.status === 'rejected');
+  if (failed) throw failed.reason;
+}
