@@ -1,5 +1,5 @@
 /** Waits for every call to finish, and then throws the first error, if any. */
-export async function awaitAll(calls: readonly Promise<void>[]): Promise<void> {
+export async function awaitAll(calls: readonly Promise<unknown>[]): Promise<void> {
   const results = await Promise.allSettled(calls);
   const failed = results.find((e) => e.status === 'rejected');
   if (failed) throw failed.reason;
