@@ -5,6 +5,7 @@ import type { PlannedFault } from './faults.js';
 import { runWithMachines } from './machines/machine.js';
 import { crashScenarios, machineCrashScenarios } from './scenario/crash/index.js';
 import { type CrashScenario, everyBoundary } from './scenario/crash/scenario.js';
+import { sweepAfterwards } from './sweep.js';
 import { startTemporal } from './temporal.js';
 
 /**
@@ -23,6 +24,7 @@ if (!hasMachines && Object.hasOwn(machineCrashScenarios, values.scenario ?? ''))
 }
 
 async function runMatrix(scenarios: Readonly<Record<string, CrashScenario>>): Promise<void> {
+  const cleanUp = sweepAfterwards();
   const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
   process.env.TEMPORAL_ADDRESS = temporal.address;
   let failed = 0;
@@ -58,6 +60,7 @@ async function runMatrix(scenarios: Readonly<Record<string, CrashScenario>>): Pr
     }
   } finally {
     await temporal.stop();
+    await cleanUp();
   }
   console.log(`${passed} passed, ${failed} failed`);
   process.exitCode = failed > 0 ? 1 : 0;
