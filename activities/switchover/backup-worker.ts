@@ -66,8 +66,8 @@ export const createBackupWorkerActivities = (
 });
 
 /**
- * Takes over if the other worker becomes unresponsive after it has paused clients or fenced the primary. Returns `undefined` if that
- * was not necessary.
+ * Takes over if the other worker becomes unresponsive after it has paused clients or fenced the primary.
+ * Returns `undefined` if that was not necessary.
  *
  * A takeover is safe even if the other worker is alive, because the newer fencing token supersedes it like
  * any retry. Temporal's next attempt in turn supersedes the backup, observes the nodes, and provides the
