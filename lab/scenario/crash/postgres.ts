@@ -12,13 +12,17 @@ import { type CrashExpectation, crashScenario, type CrashScenario, type Expect }
 
 type Activity = keyof ChangingActivities;
 
+/** The worker is restarted several times during one switchover, which can take minutes on a busy host. */
+const timeouts = { switchover: '3m' };
+
 /** Returns the crash scenarios (see `scenario.ts`) for rolling upgrades of a local PostgreSQL cluster. */
 export const postgresCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(
     Object.entries(crashes).map(([name, crash]) => [
       name,
       crashScenario<SampleCluster>(crash, {
-        run: (steps) => runScenario({ ...crash.scenario, ...steps }),
+        run: (steps) =>
+          runScenario({ ...crash.scenario, upgrade: { timeouts, ...crash.scenario.upgrade }, ...steps }),
         judge: (expect, context, result) => judge(crash, expect, context, result),
       }),
     ]),
@@ -94,8 +98,8 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
     activities: ['settlePrimary'],
     switchover: { from: 'pg-1', steps: ['fence', 'resume'] },
     scenario: {
-      // The timeout includes the replacement of a killed or frozen worker.
-      upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '30s' }, onFailure: 'wait' },
+      // The scenario waits for this timeout, which includes the replacement of two killed or frozen workers.
+      upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '90s' }, onFailure: 'wait' },
       during: async ({ until, handle, sample }) => {
         const waiting = await until('the switchover waits', (s) => awaitedApproval(s) !== undefined);
         const resume = await pauseReplayAtFence(sample, ['pg-2', 'pg-3']);
