@@ -12,8 +12,8 @@ describe('R-SAGA-1, R-MIG-6: the worker is killed in each step of a storage chan
       // WAL replay is paused during the `read` step.
       { activity: 'exportStorage', nth: 2, at: 'during', step: 'read' },
       { activity: 'compareStorage', nth: 2, at: 'during', step: 'read' },
-      { activity: 'compareStorage', nth: 4, at: 'during', step: 'feed' },
-      { activity: 'dropStorage', nth: 2, at: 'during', step: 'forget' },
+      { activity: 'compareStorage', nth: 4, at: 'during', step: 'start-shadow' },
+      { activity: 'dropStorage', nth: 2, at: 'during', step: 'remove-state' },
     ];
     return survives(forward, [...everyBoundary(forward), ...inside]);
   });
