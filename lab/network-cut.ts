@@ -81,10 +81,10 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
   const forward = (pair: SocketPair, from: Socket, to: Socket, chunk: Buffer): void => {
     // A closed socket never drains, so its peer would stay paused and never close.
     if (!to.writable) return;
-    if (!to.write(chunk)) {
-      from.pause();
-      to.once('drain', () => !isCut(pair) && from.resume());
-    }
+    if (to.write(chunk)) return;
+    from.pause();
+    // Delayed chunks keep arriving after the pause, and need only one listener.
+    if (to.listenerCount('drain') === 0) to.once('drain', () => !isCut(pair) && from.resume());
   };
 
   // Timers of equal duration fire in order, so the stream stays intact.
