@@ -7,7 +7,8 @@ import type { ClientConfig } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import { messageOf } from '../../../core/index.js';
 import { readColumns, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
-import { benchTables, createTables, keysOf, rowsOf, session, type PairConnections } from './stage.js';
+import { benchTables, createTables, keysOf, rowsOf } from './data.js';
+import { session, type PairConnections } from './stage.js';
 
 /*
  * Baselines for the major upgrade benchmark: a copy and a hash scan without checks, bookkeeping or

@@ -1,10 +1,12 @@
 import { shop } from '../../postgres/shop.js';
 import { median, formatDurations, rate } from '../figures.js';
-import { compareCommits } from './commits.js';
-import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
 import { installDataDiff } from './baselines.js';
+import { compareCommits } from './commits.js';
+import { benchData } from './data.js';
+import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
 import { measureRates, type Rates } from './rates.js';
-import { benchData, type BenchPair, benchSettings, type BenchStage, onBenchStage } from './stage.js';
+import { benchSettings } from './settings.js';
+import { type BenchPair, type BenchStage, onBenchStage } from './stage.js';
 
 /**
  * Benchmarks a major upgrade from PostgreSQL 17.10 to 18.4: copy and validation rates against baseline code,

@@ -6,7 +6,8 @@ import { shop } from '../../postgres/shop.js';
 import { startShoppers } from '../../postgres/shoppers.js';
 import { formatDurations } from '../figures.js';
 import { startRun } from './pauses.js';
-import { type BenchPair, benchSettings, type BenchStage, onBenchStage } from './stage.js';
+import { benchSettings } from './settings.js';
+import { type BenchPair, type BenchStage, onBenchStage } from './stage.js';
 
 /** The steps that a cutover of one database reports while writes are blocked, in order. */
 const cutoverSteps = [

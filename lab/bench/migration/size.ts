@@ -8,9 +8,10 @@ import { samplePgDump } from '../../postgres/binaries.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';
 import { openSampleCluster, type SampleCluster, startAgain, until } from '../../postgres/sample-cluster.js';
+import { benchData, rowsOf } from './data.js';
 import { acknowledgedAt, gapsOf, startRun } from './pauses.js';
 import { withPgbench } from './pgbench.js';
-import { benchData, type BenchStage, onBenchStage, populateSource, rowsOf, session } from './stage.js';
+import { type BenchStage, onBenchStage, populateSource, session } from './stage.js';
 
 const single = { nodes: 1, synchronous: null, logical: true, artifacts: [] } as const;
 const rowsPerGb = 6_000_000;

@@ -14,8 +14,9 @@ import { sampleContext } from '../../postgres/sample-cluster.js';
 import { createSamplePair, type SamplePairOptions } from '../../postgres/sample-pair.js';
 import { startTemporal } from '../../temporal.js';
 import { superviseWorker, type WorkerProcess } from '../../worker-process.js';
+import type { Fill } from './data.js';
 
-/* The shared environment of the major upgrade benchmarks: Temporal, a worker, clusters and sample data. */
+/* The shared environment of the major upgrade benchmarks: Temporal, workers and clusters. */
 
 /** A populated source cluster and an empty target cluster. */
 export interface BenchPair {
@@ -26,8 +27,11 @@ export interface BenchPair {
   readonly bytes: number;
 }
 
-/** SQL statements that run in order. Statements in a nested list run concurrently. */
-export type Fill = readonly (string | readonly string[])[];
+/** Connection settings for the source and target clusters. */
+export interface PairConnections {
+  readonly source: ClientConfig;
+  readonly destination: ClientConfig;
+}
 
 export interface BenchStage {
   readonly client: RollgateClient;
@@ -193,113 +197,4 @@ export async function session<T>(
     signal.removeEventListener('abort', end);
     await client.end();
   }
-}
-
-/** The size of the benchmark. Reduce the values for a quick trial. */
-interface BenchSettings {
-  /** Rows in the small data set (about 0.2 GB by default). The large data set has ten times as many. */
-  readonly rows: number;
-  /** The number of full copies, each compared with a baseline copy. */
-  readonly rounds: number;
-  /** The number of validations under write load. */
-  readonly cuts: number;
-  /** The number of cutovers, each followed by a rollback. */
-  readonly switches: number;
-  /** The number of tables in the benchmark `tables`. */
-  readonly tables: number;
-}
-
-const defaults: BenchSettings = { rows: 1_250_000, rounds: 5, cuts: 20, switches: 10, tables: 10_000 };
-
-/**
- * Reads `ROLLGATE_BENCH_ROWS`, `_ROUNDS`, `_CUTS`, `_SWITCHES` and `_TABLES`.
- * @throws Error if a value is not a positive integer
- */
-export function benchSettings(env: Readonly<Record<string, string | undefined>>): BenchSettings {
-  const read = (name: keyof BenchSettings): number => {
-    const variable = `ROLLGATE_BENCH_${name.toUpperCase()}`;
-    const given = env[variable];
-    if (given === undefined || given === '') return defaults[name];
-    const value = Number(given);
-    if (Number.isSafeInteger(value) && value > 0) return value;
-    throw new Error(`${variable} is "${given}", but must be a positive integer`);
-  };
-  return {
-    rows: read('rows'),
-    rounds: read('rounds'),
-    cuts: read('cuts'),
-    switches: read('switches'),
-    tables: read('tables'),
-  };
-}
-
-/**
- * Three tables with primary keys and one without. They mix row sizes, text, numerics, timestamps and nulls.
- */
-export const benchTables = ['customer', 'orders', 'line', 'log'] as const;
-type BenchTable = (typeof benchTables)[number];
-
-/** The key columns of each table, which data-diff requires. */
-export const keysOf: Readonly<Record<BenchTable, readonly string[]>> = {
-  customer: ['id'],
-  orders: ['id'],
-  line: ['orders', 'no'],
-  log: [],
-};
-
-/** Each table's fraction of the total row count. */
-const shareOf: Readonly<Record<BenchTable, number>> = { customer: 0.1, orders: 0.4, line: 0.4, log: 0.1 };
-
-export const rowsOf = (table: BenchTable, rows: number): number => Math.round(rows * shareOf[table]);
-
-/** Returns the statements that create and populate the benchmark tables with `rows` rows in total. */
-export const benchData = (rows: number): Fill => [
-  createTables('bench'),
-  benchTables.map((table) => fillTable('bench', table, rows)),
-  finishTables('bench'),
-];
-
-/** Returns SQL for the tables without keys or indexes, which is their state during a copy. */
-export const createTables = (schema: string): string => `
-  CREATE SCHEMA ${schema};
-  CREATE TABLE ${schema}.customer (
-    id bigint NOT NULL, name text NOT NULL, email text NOT NULL, joined timestamptz NOT NULL,
-    balance numeric(12, 2) NOT NULL, address text);
-  CREATE TABLE ${schema}.orders (
-    id bigint NOT NULL, customer bigint NOT NULL, state text NOT NULL, amount numeric(12, 4) NOT NULL,
-    weight double precision, at timestamptz NOT NULL, note text);
-  CREATE TABLE ${schema}.line (
-    orders bigint NOT NULL, no int NOT NULL, product text NOT NULL, price numeric(10, 2) NOT NULL,
-    quantity int NOT NULL, remark text);
-  CREATE TABLE ${schema}.log (at timestamptz NOT NULL, level smallint NOT NULL, message text NOT NULL);
-`;
-
-/** Returns an INSERT that generates deterministic rows. */
-function fillTable(schema: string, table: BenchTable, rows: number): string {
-  const all = rowsOf(table, rows);
-  const at = "'2024-01-01Z'::timestamptz + i * interval '1.234567 s'";
-  const columns: Record<BenchTable, string> = {
-    customer: `i, 'customer ' || i, 'c' || i || '@example.org', ${at}, (i % 100000) / 7.0, repeat(md5(i::text), 3)`,
-    orders: `i, 1 + i % ${Math.max(1, rowsOf('customer', rows))}, (ARRAY['new', 'paid', 'sent'])[1 + i % 3], i / 7.0,
-             CASE WHEN i % 10 = 0 THEN NULL ELSE i / 3.0 END, ${at},
-             CASE WHEN i % 5 = 0 THEN NULL ELSE repeat(md5(i::text), 3) END`,
-    line: `1 + i / 4, i % 4, 'product ' || i % 9973, (i % 5000) / 11.0, i % 17, repeat(md5(i::text), 3)`,
-    log: `${at}, i % 5, 'request ' || i || ' ' || repeat(md5(i::text), 3)`,
-  };
-  return `INSERT INTO ${schema}.${table} SELECT ${columns[table]} FROM generate_series(1, ${all}) AS i`;
-}
-
-const finishTables = (schema: string): string => `
-  ALTER TABLE ${schema}.customer ADD PRIMARY KEY (id);
-  ALTER TABLE ${schema}.orders ADD PRIMARY KEY (id);
-  ALTER TABLE ${schema}.line ADD PRIMARY KEY (orders, no);
-  CREATE INDEX ON ${schema}.orders (customer);
-  ALTER TABLE ${schema}.log REPLICA IDENTITY FULL;
-`;
-
-/** Connection settings for the source and target clusters. */
-
-export interface PairConnections {
-  readonly source: ClientConfig;
-  readonly destination: ClientConfig;
 }

@@ -8,8 +8,10 @@ import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { formatDurations } from '../figures.js';
+import { benchData } from './data.js';
 import { acknowledgedAt, gapsOf, intervalMs, startRun, writers } from './pauses.js';
-import { benchData, type BenchStage, benchSettings, populateSource, onBenchStage, session } from './stage.js';
+import { benchSettings } from './settings.js';
+import { type BenchStage, populateSource, onBenchStage, session } from './stage.js';
 
 const single = { nodes: 1, synchronous: null, logical: true, artifacts: [] } as const;
 

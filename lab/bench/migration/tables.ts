@@ -1,7 +1,9 @@
 import { loadavg } from 'node:os';
 import { formatDurations, median } from '../figures.js';
+import type { Fill } from './data.js';
 import { measurePauses, type Pauses } from './pauses.js';
-import { benchSettings, type Fill, onBenchStage } from './stage.js';
+import { benchSettings } from './settings.js';
+import { onBenchStage } from './stage.js';
 
 const fewTables = 10;
 
