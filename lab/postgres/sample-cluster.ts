@@ -96,7 +96,7 @@ export async function openSampleCluster(directory: string): Promise<SampleCluste
     },
     stop,
     async destroy() {
-      for (const node of cluster.nodes) await forceStop(node);
+      for (const node of cluster.nodes) await Promise.all([forceStop(node), stopTemporaryStandby(node)]);
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },
   };
@@ -117,6 +117,18 @@ async function forceStop(node: NodeSpec): Promise<void> {
     },
     20_000,
   );
+}
+
+/** A storage change that fails or is aborted leaves its temporary standby running, for a later rollback. */
+async function stopTemporaryStandby(node: NodeSpec): Promise<void> {
+  const directory = `${layoutOf(node).dataDir}.rollgate-other`;
+  const pid = Number.parseInt((await ifExists(readFile(join(directory, 'postmaster.pid'), 'utf8'))) ?? '');
+  if (!(pid > 0)) return;
+  // The PID file may be stale, or a copy of the node's.
+  const isRunning = async (): Promise<boolean> =>
+    (await inspectProcess(pid))?.commandLine.join(' ').includes('.rollgate-other') === true;
+  if (await isRunning()) signal(pid, 'SIGQUIT');
+  await until(`the temporary standby of ${node.id} has exited`, async () => !(await isRunning()), 20_000);
 }
 
 async function isAbsent(node: NodeSpec): Promise<boolean> {
