@@ -44,6 +44,7 @@ export const parts: readonly Part[] = [
 
 /** These tests execute the shell scripts for database hosts, which need `/proc` and GNU tools. */
 export const hostScriptTests: readonly string[] = [
+  'lab/stub-host',
   'shell/watchdog',
   'shell/flush',
   'shell/scripts',

@@ -30,6 +30,7 @@ export interface StubHost {
   calls(name?: string): string[];
   write(path: string, text: string): string;
   read(path: string): string;
+  /** Kills the host's remaining processes and removes its directory. */
   remove(): void;
 }
 
@@ -54,6 +55,33 @@ const sudoStub = `while :; do
     *) break ;;
   esac
 done; exec "$@"`;
+
+/** Returns the PIDs of the processes that were started on the stub host in `directory`. */
+function processesOf(directory: string): number[] {
+  // Without /proc, scripts cannot start watchdogs.
+  const pids = existsSync('/proc') ? readdirSync('/proc').map(Number).filter(Number.isInteger) : [];
+  return pids.filter((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(`desk=${directory}`);
+    } catch {
+      // The process has exited or belongs to another user.
+      return false;
+    }
+  });
+}
+
+/** A detached process, such as a canceled watchdog, would create files while the directory is being removed. */
+function killProcesses(directory: string): void {
+  for (let pids = processesOf(directory); pids.length > 0; pids = processesOf(directory)) {
+    for (const pid of pids) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+      }
+    }
+  }
+}
 
 export function createStubHost(): StubHost {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-desk-'));
@@ -91,6 +119,9 @@ export function createStubHost(): StubHost {
       ),
     write: (path, text) => write(path, text),
     read: (path) => readFileSync(at(path), 'utf8'),
-    remove: () => rmSync(directory, { recursive: true, force: true }),
+    remove() {
+      killProcesses(directory);
+      rmSync(directory, { recursive: true, force: true });
+    },
   };
 }

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
@@ -26,13 +26,7 @@ beforeEach(() => {
      shift 2; echo "$*" | sed 's/ quickack 0//' >"$desk/route"`,
   );
 });
-afterEach(async () => {
-  // The watchdog writes to the home directory until it exits.
-  await until('the watchdog has exited', () =>
-    Promise.resolve(readdirSync(`${stub.directory}/home`).length === 0),
-  );
-  stub.remove();
-});
+afterEach(() => stub.remove());
 
 const enableQuickack = (program = running) =>
   createInstalledHost()(installedNode(stub, 'data', 'etcd')).network.enableQuickack(
