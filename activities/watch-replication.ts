@@ -13,8 +13,8 @@ type Input = Parameters<MigrationReadingActivities['watchReplication']>[0];
 /** Rates cover at least the first period, and at most the second. */
 const minSpanMs = 4000;
 const maxSpanMs = 60_000;
-/** Rates over a few seconds fluctuate, so reversing a predicted trend takes a longer period. */
-const reversalSpanMs = 15_000;
+/** Rates over a few seconds fluctuate, so a stall or the reversal of a trend must last longer. */
+const confirmationSpanMs = 15_000;
 
 const isTrend = (kind: Input['known']): boolean => kind === 'catching-up' || kind === 'falling-behind';
 
@@ -54,8 +54,9 @@ export async function watchReplication(
         };
         const forecast = forecastReplication(first, last, limits);
         const hasChanged = forecast.kind !== input.known;
-        const isPremature =
-          hasChanged && isTrend(forecast.kind) && isTrend(input.known) && ms - first.ms < reversalSpanMs;
+        const needsConfirmation =
+          forecast.kind === 'stalled' || (isTrend(forecast.kind) && isTrend(input.known));
+        const isPremature = hasChanged && needsConfirmation && ms - first.ms < confirmationSpanMs;
         if (!isPremature && (isOverdue || (hasChanged && ms >= input.waitMs))) return forecast;
       }
     }

@@ -71,19 +71,21 @@ const standbyLabels: Readonly<Record<string, string>> = {
 export function estimateNotes(observed: Observed<UpgradeEstimate>, spec: StorageMigrationSpec): string[] {
   if (observed.kind === 'unknown')
     return [`could not estimate the duration and disk space: ${observed.reason}`];
-  const { steps, totalMs, walBytesPerSecond, retainedWalBytes, walLimitBytes, targetBytes } = observed.value;
+  const { steps, walBytesPerSecond, retainedWalBytes, walLimitBytes, targetBytes } = observed.value;
   const labels = spec.copy.from === 'standby' ? standbyLabels : rowCopyLabels;
   const parts = steps.map(
     ({ step, ms }) => `${labels[step] ?? step} ${ms === undefined ? 'unknown' : formatEstimate(ms)}`,
   );
+  // Each part is rounded up, and the total must match their sum.
+  const totalMs = steps.reduce((sum, { ms = 0 }) => sum + 1000 * Math.ceil(ms / 1000), 0);
   const catchUpMs = steps.find(({ step }) => step === 'dual-write')?.ms;
   const notes = [
-    `estimated time until the cutover: ${catchUpMs === undefined ? 'at least' : 'about'} ${formatEstimate(totalMs)} (${parts.join(', ')}), assuming the current load and a target as fast as the source`,
-    `estimated disk space: ${formatBytes(targetBytes)} on each target node, and ${formatBytes(retainedWalBytes)} of retained WAL on the source, which writes ${formatBytes(walBytesPerSecond)}/s`,
+    `estimated time until the cutover: ${catchUpMs === undefined ? 'at least' : 'about'} ${formatEstimate(totalMs)} (${parts.join(', ')}), assuming the recent load and a target as fast as the source`,
+    `estimated disk space: ${formatBytes(targetBytes)} on each target node including max_wal_size, and ${formatBytes(retainedWalBytes)} of retained WAL on the source, at a recent WAL rate of ${formatBytes(walBytesPerSecond)}/s`,
   ];
   if (walLimitBytes !== undefined && retainedWalBytes > walLimitBytes)
     notes.push(
-      `the retained WAL would exceed its limit of ${formatBytes(walLimitBytes)}, and the copy would have to start over. Add disk space on the source, or upgrade during lower write traffic`,
+      `the retained WAL would exceed its limit of ${formatBytes(walLimitBytes)}, and the copy would have to start over. Raise max_slot_wal_keep_size if it sets the limit, add disk space on the source, or upgrade during lower write traffic`,
     );
   if (catchUpMs === undefined)
     notes.push(

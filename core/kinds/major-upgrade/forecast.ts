@@ -13,6 +13,8 @@ export interface WalSample {
   readonly written: number;
   /** The position up to which the target has applied changes. With several databases, the lowest one. */
   readonly applied: number;
+  /** The database with the lowest applied position. */
+  readonly slowestDatabase?: string | undefined;
   /** Whether replication has started, even if it is failing. It is `undefined` if the target is unreachable. */
   readonly isReplicating: boolean | undefined;
   readonly retainedBytes: number;
@@ -25,9 +27,10 @@ export type TimedSample = WalSample & { readonly ms: number };
 interface MeasuredForecast {
   /**
    * Before replication starts, `retaining`, or `nearing-limit` if the limit is likely to be reached first.
-   * Afterward, `keeping-up` if the lag is within `maxLag`, and otherwise `catching-up` or `falling-behind`.
+   * Afterward, `stalled` if the target applies nothing, `keeping-up` if the lag is within `maxLag`, and
+   * otherwise `catching-up` or `falling-behind`.
    */
-  readonly kind: 'retaining' | 'nearing-limit' | 'keeping-up' | 'catching-up' | 'falling-behind';
+  readonly kind: 'retaining' | 'nearing-limit' | 'keeping-up' | 'catching-up' | 'falling-behind' | 'stalled';
   readonly walBytesPerSecond: number;
   /** The rate at which the target advances through the source's WAL. */
   readonly applyBytesPerSecond: number;
@@ -38,6 +41,8 @@ interface MeasuredForecast {
   readonly catchUpMs?: number | undefined;
   /** The time until the retained WAL reaches its limit, if it is growing. */
   readonly untilLimitMs?: number | undefined;
+  /** The database whose replication is stalled. It is absent if the whole target is unreachable. */
+  readonly database?: string | undefined;
 }
 
 /** A prediction of whether the target of a major upgrade will catch up with the source. */
@@ -78,6 +83,13 @@ export function forecastReplication(
   // A target that is built from a standby is unreachable until its copy is complete.
   if (!(last.isReplicating ?? untilReplicationMs === undefined))
     return { ...measured, kind: isNear ? 'nearing-limit' : 'retaining', untilLimitMs };
+  if (first.isReplicating === undefined && last.isReplicating === undefined)
+    return { ...measured, kind: 'stalled', untilLimitMs };
+  // An idle source can end with an incomplete WAL record, which the target cannot receive yet.
+  const hasWork =
+    first.written > last.applied && (last.written > first.written || measured.lagBytes > maxLag);
+  if (hasWork && last.applied <= first.applied)
+    return { ...measured, kind: 'stalled', untilLimitMs, database: last.slowestDatabase };
   if (measured.lagBytes <= maxLag) return { ...measured, kind: 'keeping-up' };
   if (-growth <= minHeadroom * measured.walBytesPerSecond)
     return { ...measured, kind: 'falling-behind', untilLimitMs };
@@ -85,7 +97,7 @@ export function forecastReplication(
 }
 
 export const needsAttention = ({ kind }: ReplicationForecast): boolean =>
-  kind === 'nearing-limit' || kind === 'falling-behind' || kind === 'unknown';
+  kind === 'nearing-limit' || kind === 'falling-behind' || kind === 'stalled' || kind === 'unknown';
 
 /**
  * Describes a forecast for the timeline and the status.
@@ -101,13 +113,15 @@ export function forecastText(forecast: ReplicationForecast, gateMs: number): str
     case 'retaining':
       return `Replication has not started: ${retention}`;
     case 'nearing-limit':
-      return `The copy may not finish within the WAL retention limit: ${retention}. Reduce the write traffic, or roll back and add disk space on the source`;
+      return `The copy may not finish within the WAL retention limit: ${retention}. Reduce the write traffic, raise max_slot_wal_keep_size if it sets the limit, or roll back and add disk space on the source`;
     case 'keeping-up':
       return `Replication is keeping up: ${rates}`;
     case 'catching-up':
       return `Replication will catch up in about ${formatEstimate(catchUpMs)}: ${rates}${catchUpMs > gateMs ? '. If the step exceeds timeouts.gate and blocks, replication continues, so retry the step' : ''}`;
     case 'falling-behind':
-      return `Replication is not keeping up: ${rates}${limitText(forecast)}. ${applyBytesPerSecond === 0 ? "Check the target's server log for apply errors, and the source for a large transaction" : 'Reduce the write traffic, or roll back and upgrade during lower traffic'}`;
+      return `Replication is not keeping up: ${rates}${limitText(forecast)}. Reduce the write traffic, or roll back and upgrade during lower traffic`;
+    case 'stalled':
+      return `Replication is stalled${forecast.database === undefined ? '' : ` in database ${forecast.database}`}: ${rates}${limitText(forecast)}. Check that the target is running, then look for blocking locks, apply errors in its server log, or a large transaction`;
   }
 }
 

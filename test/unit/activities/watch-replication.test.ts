@@ -45,8 +45,15 @@ describe('the replication monitor of a major upgrade', () => {
     expect([kind, ms < hour + 20_000]).toEqual(['falling-behind', true]);
   });
 
+  it('reports a stall only if it lasts', async () => {
+    const frozenUntil = (end: number) => (ms: number) => ({ applied: ms < end ? 0 : 1e6 + ms });
+    expect((await watch(frozenUntil(8000), 'keeping-up')).kind).toBe('keeping-up');
+    expect((await watch(frozenUntil(hour), 'keeping-up')).kind).toBe('stalled');
+    expect((await watch(frozenUntil(hour), 'stalled')).ms).toBeGreaterThanOrEqual(hour);
+  });
+
   it('reverses a trend only if the new one lasts', async () => {
-    const burst = (ms: number) => ({ applied: 2 * Math.min(ms, 5000) });
+    const burst = (ms: number) => ({ applied: 1.5 * Math.min(ms, 5000) + 0.5 * ms });
     expect((await watch(burst, 'retaining')).kind).toBe('catching-up');
     expect((await watch(burst, 'falling-behind')).kind).toBe('falling-behind');
     expect((await watch((ms) => ({ applied: 2 * ms }), 'falling-behind')).kind).toBe('catching-up');

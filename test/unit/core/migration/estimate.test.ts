@@ -57,6 +57,11 @@ describe('R-PLAN: the estimate of a major upgrade', () => {
     expect(estimate(work).notes.slice(2)).toEqual([expect.stringContaining(text)]);
   });
 
+  it('states a total that equals the sum of its rounded parts', () => {
+    const { notes } = estimate({ schemaMs: 100, copyMs: 100, indexMs: 100, validationMs: 100 });
+    expect(notes[0]).toContain('about 5 s');
+  });
+
   it('gives only a lower bound if replication may not keep up', () => {
     const { byStep, notes } = estimate({ applyBytesPerSecond: 50 });
     expect([byStep['dual-write'], notes[0]]).toEqual([undefined, expect.stringContaining('at least 2 min')]);

@@ -25,7 +25,7 @@ describe('the forecast of forward replication', () => {
     [2000, { kind: 'falling-behind', untilLimitMs: undefined }],
     [1500, { kind: 'falling-behind', walBytesPerSecond: 100, untilLimitMs: 300_000 }],
     // The apply worker has restarted, so only the slot's older position is known.
-    [900, { kind: 'falling-behind', applyBytesPerSecond: 0, untilLimitMs: 150_000 }],
+    [900, { kind: 'stalled', applyBytesPerSecond: 0, untilLimitMs: 150_000 }],
   ])('compares the rates when the target has applied %i bytes', (applied, expected) => {
     expect(forecast({ applied })).toMatchObject(expected);
   });
@@ -39,9 +39,18 @@ describe('the forecast of forward replication', () => {
     expect(forecast({ isReplicating: false, ...last }, { untilReplicationMs }).kind).toBe(kind);
   });
 
-  it('counts an unreachable target as falling behind only after the copy', () => {
+  it('counts an unreachable target as stalled only after the copy', () => {
     expect(forecast({ isReplicating: undefined }, { untilReplicationMs: 0 }).kind).toBe('retaining');
-    expect(forecast({ isReplicating: undefined }).kind).toBe('falling-behind');
+    expect(forecast({ isReplicating: undefined }).kind).toBe('stalled');
+  });
+
+  it('reports a stall even if the lag is within maxLag, unless the source is idle', () => {
+    const limits = { maxLag: 1e9 };
+    const stalled = forecast({ slowestDatabase: 'jobs' }, limits);
+    expect(forecastText(stalled, 0)).toMatch(/stalled in database jobs.*locks/);
+    expect(forecast({ written: first.written }, limits).kind).toBe('keeping-up');
+    const down = { ...first, isReplicating: undefined };
+    expect(forecastReplication(down, { ...down, ms: 10_000 }, limits).kind).toBe('stalled');
   });
 
   it('states the rates, the time and the remedy', () => {
