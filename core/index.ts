@@ -39,6 +39,7 @@ export * from './run/documents.js';
 export type { DataAmount, DataProgress, Measurement } from './run/progress.js';
 export * from './run/specs.js';
 export * from './run/state.js';
+export type { Takeover } from './run/takeover.js';
 export * from './run/status.js';
 export * from './spec.js';
 export * from './spec-kinds.js';

@@ -1,6 +1,6 @@
 import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../core/format.js';
 import { receiverOf, senderOf, type Validation } from '../core/index.js';
-import { asynchronousText, indexesText } from '../core/kinds/major-upgrade/view.js';
+import { asynchronousText, cutoverTakeoverText, indexesText } from '../core/kinds/major-upgrade/view.js';
 import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from './format.js';
 import { summarizeValidation } from './summarize-writes.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
@@ -98,13 +98,14 @@ const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
 /** Describes each cutover and rollback, and how long it paused writes. */
 export function cutoverLines({ migration }: Summary): string[] {
   if (!migration) return [];
-  return migration.switches.map((s) =>
+  return migration.switches.flatMap((s) => [
     [
       `${formatCutover(s, migration)}  ${cutoverLabels[s.result]}${s.openedAt === undefined ? '' : ` at ${formatClock(s.openedAt)}`}`,
       ...(s.writeGapMs === undefined ? [] : [`writes paused for ${Math.round(s.writeGapMs)} ms`]),
       ...(s.measuredGapMs === undefined ? [] : [`probe write gap ${Math.round(s.measuredGapMs)} ms`]),
     ].join('  '),
-  );
+    ...(s.takeover ? [`  ${cutoverTakeoverText(s.takeover)}`] : []),
+  ]);
 }
 
 /** Describes one validation, including the differing rows and columns, in the format of the text report. */

@@ -18,6 +18,8 @@ export const Count = z.int().min(0);
 /** A duration in milliseconds. */
 export const Ms = z.number().min(0);
 
+const Takeover = z.strictObject({ silent: z.string(), by: z.string() });
+
 /**
  * A change of the cluster's feature level, with its preconditions and result. See R-SWITCH in test/RULES.md.
  */
@@ -199,6 +201,9 @@ const Cutover = z.strictObject({
   ),
   measuredGapMs: Ms.optional().describe(
     'The longest interval without an acknowledged probe write during the cutover or rollback, including reconnection time. Omitted if not measured.',
+  ),
+  takeover: Takeover.optional().describe(
+    'The worker that stopped responding and the backup worker that took over, each as PID@HOST. `writeGapMs` excludes any earlier pause that the backup worker ended. Omitted if there was no takeover.',
   ),
 });
 
@@ -400,12 +405,9 @@ const Switchover = z.strictObject({
   clientsWaitedMs: Ms.optional().describe(
     'An upper bound on how long the proxy paused clients, including the time to connect to the new primary. If the switchover was retried, the time is counted from the first attempt.',
   ),
-  takeover: z
-    .strictObject({ silent: z.string(), by: z.string() })
-    .optional()
-    .describe(
-      'The worker that stopped responding during the switchover and the backup worker that took over, each as PID@HOST. Omitted if there was no takeover or if Temporal retried the activity first.',
-    ),
+  takeover: Takeover.optional().describe(
+    'The worker that stopped responding during the switchover and the backup worker that took over, each as PID@HOST. Omitted if there was no takeover or if Temporal retried the activity first.',
+  ),
   writeGapMs: Ms.optional().describe(
     'The longest interval without an acknowledged write in this replication group, among those that overlap the switchover. Omitted if not measured.',
   ),

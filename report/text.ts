@@ -4,7 +4,7 @@ import { aligned, formatBytes, formatMs, plural } from '../core/format.js';
 import { storageComparisons } from '../core/kinds/storage-change/kind.js';
 import { stepName } from '../core/plan/step-name.js';
 import { lostByGroup } from '../core/run/ledger.js';
-import { takeoverText } from '../core/run/view.js';
+import { takeoverText } from '../core/run/takeover.js';
 import { describeChange, describeLeftUndone } from '../core/run/wording.js';
 import {
   managedSwitchoverLabel,

@@ -1,3 +1,4 @@
+import type { Takeover } from './takeover.js';
 import type { GroupMembership } from '../kinds/cluster-growth/membership.js';
 import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
@@ -98,15 +99,6 @@ export interface NodeProgress {
   task?: TaskProgress;
   /** The time at which the task verified the reboot of the host. */
   rebootedAt?: string;
-}
-
-/**
- * A backup worker (`by`) took over a switchover from an unresponsive worker (`silent`). Both are named
- * `pid@host`.
- */
-export interface Takeover {
-  readonly silent: string;
-  readonly by: string;
 }
 
 /** The record of one switchover or leadership transfer. Times are in ISO 8601 format. */

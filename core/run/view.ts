@@ -9,7 +9,7 @@ import { capitalized } from '../format.js';
 import { lostByGroup } from './ledger.js';
 import { groupsOf } from './members.js';
 import { isRollingBack, isPausedBy, pausesOf, describePause } from './pauses.js';
-import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
+import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord } from './state.js';
 import {
   drainedNode,
   endedAtOf,
@@ -19,6 +19,7 @@ import {
   awaitedApproval,
   awaitedWindow,
 } from './status.js';
+import { takeoverText } from './takeover.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
@@ -381,11 +382,8 @@ function gateLines(state: RunState): ViewLine[] {
   );
 }
 
-const gateText = ({ name, node, verdict, observed, required }: GateVerdict): string =>
-  `Gate ${name}${node === undefined ? '' : ` on ${node}`} ${verdictTexts[verdict]}: ${observed}${verdict === 'pass' ? '' : ` (required: ${required})`}`;
-
-export const takeoverText = ({ silent, by }: Takeover): string =>
-  `worker ${by} took over after worker ${silent} stopped responding`;
+const gateText = ({ name, node, verdict, observed, required, at }: GateVerdict): string =>
+  `Gate ${name}${node === undefined ? '' : ` on ${node}`} ${verdictTexts[verdict]}: ${observed}${verdict === 'pass' ? ` (as of ${at})` : ` (required: ${required})`}`;
 
 const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = {
   'in-progress': 'in progress',

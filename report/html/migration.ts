@@ -1,7 +1,7 @@
 import { describeMembership } from '../../core/kinds/cluster-growth/membership.js';
 import { describeExpansion } from '../../core/kinds/cluster-growth/seed.js';
 import { counted, formatBytes, formatCount, formatMs } from '../../core/format.js';
-import { indexesText } from '../../core/kinds/major-upgrade/view.js';
+import { cutoverTakeoverText, indexesText } from '../../core/kinds/major-upgrade/view.js';
 import { formatClock, formatElapsed, sideLabel } from '../format.js';
 import {
   differenceLabels,
@@ -94,7 +94,16 @@ function cutoversSection(migration: MigrationSummary): Markup {
   }));
   const explanation =
     'The write pause starts when writes are blocked on one cluster and ends when the other cluster accepts writes. The probe write gap is the longest interval between two acknowledged probe writes during the operation, including the time to reconnect.';
-  return section('Cutovers and rollbacks', table(rows), caption(explanation));
+  const takeovers = migration.switches.flatMap(({ takeover, startedAt }) =>
+    takeover
+      ? [
+          caption(
+            `In the operation that started at ${formatClock(startedAt)}, ${cutoverTakeoverText(takeover)}.`,
+          ),
+        ]
+      : [],
+  );
+  return section('Cutovers and rollbacks', table(rows), ...takeovers, caption(explanation));
 }
 
 const formatMeasuredMs = (figure: number | undefined): string =>

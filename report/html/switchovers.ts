@@ -1,5 +1,5 @@
 import { formatCount, plural } from '../../core/format.js';
-import { takeoverText } from '../../core/run/view.js';
+import { takeoverText } from '../../core/run/takeover.js';
 import {
   managedSwitchoverLabel,
   formatClock,

@@ -172,7 +172,7 @@ async function fenceAndEnable(
   limit: NotAfter,
 ): Promise<void> {
   const { state, pair, pairInput } = migrationParts(run);
-  const fence = await fenceSender(run, direction, validation, limit);
+  const fence = await fenceSender(run, direction, validation, record, limit);
   record.position = fence.position;
   const receiver = pair[receiverOf(direction)].name;
   const summary = `Enable writes on ${receiver}`;
@@ -219,6 +219,7 @@ async function fenceSender(
   run: MigrationRun,
   direction: Direction,
   validation: PassedValidation,
+  record: SideSwitch,
   limit: NotAfter,
 ): Promise<SideFence> {
   const { spec, state, pair, pairInput } = migrationParts(run);
@@ -227,7 +228,7 @@ async function fenceSender(
   addEvent(run, 'migration', `Preparing to fence ${sender}`);
   try {
     // Many retries are acceptable here, because clients are not blocked while a cluster is unreachable.
-    state.fence = await withCutoverBackupWorkers(run, { ...pairInput, direction }, () =>
+    state.fence = await withCutoverBackupWorkers(run, { ...pairInput, direction }, record, () =>
       actPersistently('fenceSide', `Fence ${sender} and switch writes`, {
         ...pairInput,
         ...limit,

@@ -5,6 +5,7 @@ import {
   patched,
   proxyActivities,
 } from '@temporalio/workflow';
+import type { SideSwitch } from '../../core/kinds/major-upgrade/state.js';
 import type {
   Activities,
   ReconcileResult,
@@ -102,6 +103,7 @@ const describeTakeover = ({ silent, by, waiting }: TakeoverResult): string =>
 export async function withCutoverBackupWorkers<T>(
   run: Run,
   input: Parameters<BackupWorkerActivities['standByCutover']>[0],
+  record: SideSwitch,
   fence: () => Promise<T>,
 ): Promise<T> {
   if (!patched('workers-stand-by-cutover')) return fence();
@@ -110,7 +112,9 @@ export async function withCutoverBackupWorkers<T>(
     const result = await standByCutover.executeWithOptions({ summary, taskQueue }, [
       withAuthorization(input),
     ]);
-    if (result) addEvent(run, 'migration', describeCutoverTakeover(result));
+    if (!result) return;
+    record.takeover ??= { silent: result.silent, by: result.by };
+    addEvent(run, 'migration', describeCutoverTakeover(result));
   });
 }
 

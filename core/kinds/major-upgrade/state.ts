@@ -1,3 +1,4 @@
+import type { Takeover } from '../../run/takeover.js';
 import type { NodeId, Position } from '../../view.js';
 import type { FenceAudit } from './fence-audit.js';
 import type { ReplicationForecast } from './forecast.js';
@@ -49,6 +50,8 @@ export interface SideSwitch {
   openedAt?: string;
   /** The time from the start of the write pause until writes were enabled, as measured by the activities. */
   writeGapMs?: number;
+  /** Set if a backup worker took over. `writeGapMs` then excludes any earlier pause that it ended. */
+  takeover?: Takeover;
   /** `undone` marks every failed attempt, even if its fence could not be lifted. */
   result: 'in-progress' | 'done' | 'undone';
 }

@@ -1,4 +1,5 @@
 import type { MigrationRunState } from '../../run/state.js';
+import { type Takeover, takeoverText } from '../../run/takeover.js';
 import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
 import type { StorageMigrationSpec } from '../../spec.js';
 import { counted } from '../../format.js';
@@ -32,7 +33,10 @@ export function migrationDetails(state: MigrationRunState): ViewLine[] {
     ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
     ...(indexes ? [line(`Indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(validationLines),
-    ...state.migration.switches.map((s) => line(cutoverText(s, names))),
+    ...state.migration.switches.flatMap((s) => [
+      line(cutoverText(s, names)),
+      ...(s.takeover ? [line(`  ${cutoverTakeoverText(s.takeover)}`)] : []),
+    ]),
   ];
 }
 
@@ -86,6 +90,9 @@ function cell(value: string | null): string {
   if (value === null) return 'NULL';
   return value === '' ? '(empty)' : value;
 }
+
+export const cutoverTakeoverText = (takeover: Takeover): string =>
+  `${takeoverText(takeover)}, so clients may also have waited during the interrupted attempt`;
 
 function cutoverText(
   { direction, result, startedAt, openedAt, writeGapMs }: SideSwitch,

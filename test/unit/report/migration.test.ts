@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { MigrationState, MigrationRunState, RunState, SideSwitch } from '../../../core/index.js';
+import { migrationDetails } from '../../../core/kinds/major-upgrade/view.js';
 import { renderHtml } from '../../../report/html/run.js';
 import { activeClusterSpans } from '../../../report/html/timeline/writes.js';
 import { summarize } from '../../../report/summarize.js';
@@ -40,6 +41,21 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a major upgrade', () => {
     expect(textOf(waived)).toMatch(/fence bypassed: .* <b>\n(.*not verified.*\n){4}/);
     expect(htmlOf(waived)).toContain('accepted writes to &lt;b&gt;');
     expect(htmlOf(waived)).not.toContain('all clients');
+  });
+
+  test('names both workers after a takeover', () => {
+    const run = migratedRun();
+    const takeover = { silent: '41@ci-1', by: '7@ci-2' };
+    const taken = withMigration(run, { switches: run.migration.switches.map((s) => ({ ...s, takeover })) });
+    expect(Summary.parse(summarize(taken)).migration?.switches[0]?.takeover).toEqual(takeover);
+    for (const shown of [
+      textOf,
+      htmlOf,
+      (state: MigrationRunState) => JSON.stringify(migrationDetails(state)),
+    ]) {
+      expect(shown(taken)).toMatch(/7@ci-2 took over .*41@ci-1.* interrupted attempt/);
+      expect(shown(run)).not.toContain('took over');
+    }
   });
 
   test('includes the current state and all phases', () => {
