@@ -1,4 +1,5 @@
 import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunHandle } from '../../../client/index.js';
@@ -134,7 +135,7 @@ export interface BenchRun {
 }
 
 export async function startRun(
-  { client, signal, trackRun }: BenchStage,
+  { client, signal, say, trackRun }: BenchStage,
   { cluster, destination }: Pick<BenchPair, 'cluster' | 'destination'>,
   fields: Record<string, unknown>,
 ): Promise<BenchRun> {
@@ -170,6 +171,20 @@ export async function startRun(
     const waiting = awaitedApproval(state);
     if (waiting && plan) await handle.approve({ by, step: waiting.step, planHash: plan.hash });
   };
+  /** A request that timed out may still take effect, and a second one would then discard the upgrade. */
+  const requestRollback = async (): Promise<void> => {
+    const reason = randomUUID();
+    for (;;) {
+      try {
+        return void (await handle.rollback({ by, reason }));
+      } catch (error) {
+        if (!(error instanceof RollgateError) || error.code !== 'NO_WORKER') throw error;
+        say(error.message);
+      }
+      const { decisions } = await until('the status is available', () => true);
+      if (decisions.some((decision) => decision.reason === reason)) return;
+    }
+  };
   const untilWaiting = () =>
     until('the cutover waits', (s) => awaitedApproval(s)?.step.startsWith('cutover') === true);
   return {
@@ -189,7 +204,7 @@ export async function startRun(
       }
     },
     async cutBack() {
-      await handle.rollback({ by });
+      await requestRollback();
       await until(
         'the source accepts writes',
         (s) =>
