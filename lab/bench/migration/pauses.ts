@@ -176,7 +176,8 @@ export async function startRun(
     const reason = randomUUID();
     for (;;) {
       try {
-        return void (await handle.rollback({ by, reason }));
+        await handle.rollback({ by, reason });
+        return;
       } catch (error) {
         if (!(error instanceof RollgateError) || error.code !== 'NO_WORKER') throw error;
         say(error.message);
