@@ -27,8 +27,8 @@ export type TimedSample = WalSample & { readonly ms: number };
 interface MeasuredForecast {
   /**
    * Before replication starts, `retaining`, or `nearing-limit` if the limit is likely to be reached first.
-   * Afterward, `stalled` if the target applies nothing, `keeping-up` if the lag is within `maxLag`, and
-   * otherwise `catching-up` or `falling-behind`.
+   * Afterward, `stalled` if the target is unreachable or applies nothing, `keeping-up` if the lag is within
+   * `maxLag`, and otherwise `catching-up` or `falling-behind`.
    */
   readonly kind: 'retaining' | 'nearing-limit' | 'keeping-up' | 'catching-up' | 'falling-behind' | 'stalled';
   readonly walBytesPerSecond: number;
@@ -83,8 +83,7 @@ export function forecastReplication(
   // A target that is built from a standby is unreachable until its copy is complete.
   if (!(last.isReplicating ?? untilReplicationMs === undefined))
     return { ...measured, kind: isNear ? 'nearing-limit' : 'retaining', untilLimitMs };
-  if (first.isReplicating === undefined && last.isReplicating === undefined)
-    return { ...measured, kind: 'stalled', untilLimitMs };
+  if (last.isReplicating === undefined) return { ...measured, kind: 'stalled', untilLimitMs };
   // An idle source can end with an incomplete WAL record, which the target cannot receive yet.
   const hasWork =
     first.written > last.applied && (last.written > first.written || measured.lagBytes > maxLag);

@@ -49,8 +49,11 @@ describe('the forecast of forward replication', () => {
     const stalled = forecast({ slowestDatabase: 'jobs' }, limits);
     expect(forecastText(stalled, 0)).toMatch(/stalled in database jobs.*locks/);
     expect(forecast({ written: first.written }, limits).kind).toBe('keeping-up');
-    const down = { ...first, isReplicating: undefined };
-    expect(forecastReplication(down, { ...down, ms: 10_000 }, limits).kind).toBe('stalled');
+    const justStopped = forecast(
+      { isReplicating: undefined, applied: 5900, slowestDatabase: 'jobs' },
+      limits,
+    );
+    expect(forecastText(justStopped, 0)).toMatch(/^Replication is stalled: /);
   });
 
   it('states the rates, the time and the remedy', () => {

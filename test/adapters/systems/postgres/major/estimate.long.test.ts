@@ -51,7 +51,7 @@ it.each(['13.23', '17.10'] as const)(
     await limitRetainedWal(await locatePrimary(sessions, pair.source), 'forward', 2 ** 31);
     await expect.poll(sample).toMatchObject({ limitBytes: 2 ** 31 });
     await sql('source', 'postgres', "ALTER SYSTEM SET max_slot_wal_keep_size = '1GB'");
-    // From version 14, a transaction above this size starts a parallel apply worker on the target.
+    // With a recent source version, a larger transaction starts a parallel apply worker on the target.
     await sql('source', 'postgres', "ALTER SYSTEM SET logical_decoding_work_mem = '64kB'");
     await sql('source', 'postgres', 'SELECT pg_reload_conf()');
     await expect.poll(sample).toMatchObject({ limitBytes: 2 ** 30 });
