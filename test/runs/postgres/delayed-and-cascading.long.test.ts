@@ -4,6 +4,7 @@ import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { sql } from '../../support/postgres/lag.js';
+import { dropSlotWhenIdle } from '../../support/postgres/slots.js';
 
 const delay = '20s';
 
@@ -25,7 +26,7 @@ async function configureReplicas(sample: SampleCluster): Promise<ClusterSpec> {
   await set(sample, 'pg-3', `primary_conninfo = '${conninfo}'`);
   await set(sample, 'pg-4', `recovery_min_apply_delay = '${delay}'`);
   await until('pg-3 follows pg-2', async () => (await followersOf(sample, 'pg-2')).includes('pg-3'));
-  await sql(sample, 'pg-1', "SELECT pg_drop_replication_slot('pg_3')");
+  await dropSlotWhenIdle(sample, 'pg-1', 'pg_3');
   return sample.cluster;
 }
 

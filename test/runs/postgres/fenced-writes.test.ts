@@ -2,6 +2,7 @@ import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { currentFailure, migrationIn, outcomeOf, type Side, awaitedApproval } from '../../../core/index.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
+import { dropSlotWhenIdle } from '../../support/postgres/slots.js';
 
 it('R-MIG-2: a write on the fenced source blocks finalization, with or without its WAL, until the destination has it', async () => {
   const { state } = await runMigrationScenario({
@@ -28,7 +29,7 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
       expect(failure?.message).toContain('shop.orders');
 
       // A release before 0.2.0 dropped this slot after the cutover.
-      await sql('source', "SELECT pg_drop_replication_slot('rollgate_look')");
+      await dropSlotWhenIdle(pair.source, 'pg-1', 'rollgate_look');
       await sql('source', /UPDATE .*?;/.exec(failure?.remedy ?? '')?.[0] ?? '');
       await handle.retry();
       await until('accept waits again', (s) => awaitedApproval(s)?.step === 'accept');

@@ -2,6 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { known, type Obstacle } from '../../../../core/index.js';
 import { queryEachNode, queryNode, temporarySettings } from '../../../../lab/scenario/restart.js';
+import { dropSlotWhenIdle } from '../../../support/postgres/slots.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 
 const all = ['pg-1', 'pg-2', 'pg-3'];
@@ -140,7 +141,7 @@ describe.each(['13.23', '17.5'] as const)('PostgreSQL %s', (version) => {
   it('retains WAL for a replica without a slot, which is lost otherwise', async () => {
     await set(['pg-3'], 'primary_slot_name', '');
     await restart('pg-3', async () => {
-      await queryNode(real.sample, 'pg-1', "SELECT pg_drop_replication_slot('pg_3')");
+      await dropSlotWhenIdle(real.sample, 'pg-1', 'pg_3');
       await recycleWal();
     });
     await real.stop('pg-3');
