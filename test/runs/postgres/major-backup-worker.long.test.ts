@@ -44,9 +44,10 @@ it.each<[PlannedFault['at'], string[]]>([
   expect(fired).toMatchObject(faults);
   expect([outcomeOf(state), state.writes?.lost, state.leftUndone]).toEqual(['completed', 0, []]);
   expect(migrationIn(state)?.switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
-  // Temporal's retry can precede a takeover, so the number of takeovers varies.
+  // Temporal's retry can precede a takeover, so only one of the three faults must lead to one.
   const takeovers = state.timeline.flatMap(
     ({ text }) => /^Backup worker (\S+) took over/.exec(text)?.[1] ?? [],
   );
+  expect(takeovers).not.toEqual([]);
   expect(migrationIn(state)?.switches.flatMap((s) => s.takeover?.by ?? [])).toEqual(takeovers);
 });

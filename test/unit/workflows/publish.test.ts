@@ -19,6 +19,7 @@ it('R-SAGA-6: the Temporal UI shows the phase, step, nodes, gates, approval and 
   expect(text).toContain('**Phase: waiting-for-approval, step switchover/default**');
   expect(text).toContain(row('pg-2', 'draining', 'replica', '17.5', '17.10', '4096', '■□□□□'));
   expect(text).toContain('**Gate lag-zero on pg-2 is not met');
+  expect(text.split('\n').find((line) => line.includes('cluster-healthy'))).toContain(waiting().gates[0]?.at);
   expect(text).toContain('**Waiting for approval of step switchover/default');
   expect(text).toContain('Rollback:');
 });

@@ -1,5 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { watchReplication } from '../../../../../activities/watch-replication.js';
 import { StorageMigrationSpec } from '../../../../../core/spec.js';
+import { loseNode } from '../../../../../lab/postgres/sample-cluster.js';
+import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createSampleWal } from '../../../../../systems/postgres/major/stream/wal-sample.js';
 import { limitRetainedWal } from '../../../../../systems/postgres/major/stream/wal-retention.js';
 import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
 import { ctx } from '../standby/standby-fixture.js';
@@ -70,3 +74,35 @@ it.each(['13.23', '17.10'] as const)(
   },
   240_000,
 );
+
+it('reports a blocked apply worker and a stopped target as stalled, and a slot that has lost its WAL as an error', async () => {
+  const { clusters, pair, sessions, plan, seed, connect, sql, asApp, dispose } = await createDatabasesFixture(
+    'rows',
+    '17.10',
+  );
+  onTestFinished(dispose);
+  await seed((await plan()).databases);
+  const sample = () => createSampleWal(sessions)(pair, ctx);
+  const input = { known: undefined, waitMs: 0, timeoutMs: 0, limits: { maxLag: 2 ** 20 } };
+  const forecast = () => watchReplication({ secrets: createSecretResolver() }, sample, input, ctx);
+
+  const blocker = await connect('destination', oddName);
+  await blocker.query('BEGIN; LOCK TABLE note');
+  await asApp('source', oddName, addNotes);
+  await expect.poll(forecast).toMatchObject({ kind: 'stalled', database: oddName });
+  await blocker.end();
+  await expect.poll(forecast).toMatchObject({ kind: 'keeping-up' });
+
+  await loseNode(clusters.destination, 'new-1');
+  expect(await forecast()).toMatchObject({ kind: 'stalled' });
+
+  await sql('source', 'postgres', 'ALTER SYSTEM SET max_slot_wal_keep_size = 0');
+  await sql('source', 'postgres', 'SELECT pg_reload_conf()');
+  const recycleWal =
+    'SELECT pg_switch_wal(); CHECKPOINT; SELECT DISTINCT wal_status FROM pg_replication_slots';
+  await expect.poll(() => sql('source', 'postgres', recycleWal)).toEqual(['lost']);
+  expect(await forecast()).toEqual({
+    kind: 'unknown',
+    reason: expect.stringContaining('rollgate rollback') as string,
+  });
+});
