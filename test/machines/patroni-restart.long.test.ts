@@ -75,6 +75,22 @@ it('lowers one limit and raises another under Patroni without a failover', async
   ]);
 });
 
+it('switches over while settings that Patroni passes on the command line are pending on the primary', async () => {
+  const parameters = { wal_level: 'logical', max_replication_slots: 16, track_commit_timestamp: 'on' };
+  const { state } = await maintain(
+    { postgresql: { parameters } },
+    {},
+    {
+      async after(context, result) {
+        await expectCompleted(context, result);
+        for (const [name, value] of Object.entries(parameters))
+          expect(await sqlOnAll(`SHOW ${name}`)).toEqual([value, value, value].map(String));
+      },
+    },
+  );
+  expect(state.switchovers).toMatchObject([{ from: 'n1', result: 'done' }]);
+});
+
 /** Gives Patroni's service a copy of glibc that reports version 2.99, once the test allows the task to continue. */
 const updateGlibc = String.raw`
   until [ -e /run/continue ]; do sleep 0.2; done

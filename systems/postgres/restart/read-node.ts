@@ -1,13 +1,9 @@
 import type { ClusterSpec, NodeId } from '../../../core/index.js';
+import { pendingOptionsSql } from '../server/effective-settings.js';
 import { queryRow } from '../server/query.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { pendingSettingsSql } from '../upgrade/preflight/pending-restart.js';
 import { limitsSql, type RestartNode } from '../server/limits.js';
-
-/** Patroni passes some settings on the command line, and writes their next values to the main configuration file. */
-const pendingOptionsSql = `
-  SELECT s.name FROM pg_settings s JOIN pg_file_settings f ON lower(f.name) = lower(s.name)
-   WHERE s.source = 'command line' AND f.error IS NOT NULL AND f.sourcefile = current_setting('config_file')`;
 
 /**
  * An invalid entry can hide every other change. It counts as pending, so that the node is selected and its trial start

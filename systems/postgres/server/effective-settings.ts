@@ -21,6 +21,11 @@ interface NodeSettings {
   readonly settings: Readonly<Record<string, Setting | undefined>>;
 }
 
+/** Patroni passes some settings on the command line, and writes their next values to the main configuration file. */
+export const pendingOptionsSql = `
+  SELECT s.name FROM pg_settings s JOIN pg_file_settings f ON lower(f.name) = lower(s.name)
+   WHERE s.source = 'command line' AND f.error IS NOT NULL AND f.sourcefile = current_setting('config_file')`;
+
 /**
  * The server-level value of every setting. Role and database settings are replicated, so they cannot differ; where one
  * of them or a startup option hides the server's value from this session, the configuration files supply it. The files
@@ -32,7 +37,8 @@ const statement = `
   effective AS (
     SELECT coalesce(lower(s.name), f.name) AS name, s.context, f.setting AS configured,
            (s.context = 'postmaster' AND s.source <> 'command line'
-            AND (f.error IS NOT NULL OR f.name IS NULL AND s.source = 'configuration file')) IS TRUE AS is_pending,
+            AND (f.error IS NOT NULL OR f.name IS NULL AND s.source = 'configuration file')
+            OR $1 AND s.name IN (${pendingOptionsSql})) IS TRUE AS is_pending,
            s.vartype <> 'string' OR s.name LIKE '%\\_libraries' AS is_public,
            CASE WHEN hidden THEN f.name IS NULL ELSE s.source = 'default' END AS is_default,
            CASE WHEN hidden THEN coalesce(f.setting, s.boot_val, '') ELSE current_setting(s.name) END AS value
@@ -44,7 +50,9 @@ const statement = `
            'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
-export const readSettings = (client: ClientBase): Promise<NodeSettings> => queryRow(client, statement);
+/** @param isManaged Whether Patroni starts the server, in which case a restart can also change command-line options. */
+export const readSettings = (client: ClientBase, isManaged = false): Promise<NodeSettings> =>
+  queryRow(client, statement, [isManaged]);
 
 export function describeValue(setting: Setting | undefined): string {
   if (!setting) return 'not defined';

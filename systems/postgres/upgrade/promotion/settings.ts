@@ -1,7 +1,7 @@
 import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../../core/index.js';
 import { describeValue, readSettings, type Setting } from '../../server/effective-settings.js';
 import { treatmentOf } from '../../server/reviewed-settings.js';
-import type { Sessions } from '../../server/sessions.js';
+import { isManaged, type Sessions } from '../../server/sessions.js';
 import { queryAllNodes } from '../preflight/query-nodes.js';
 
 /*
@@ -59,7 +59,9 @@ async function findDifferences(
   candidates: readonly NodeId[],
   differs = differsNow,
 ) {
-  const { results, unreachable } = await queryAllNodes(sessions, cluster, readSettings);
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, (client) =>
+    readSettings(client, isManaged(cluster)),
+  );
   // A cluster without a primary is rejected by another check.
   const primary = results.find(([, node]) => node.isPrimary);
   if (!primary) return { differences: [], unreachable };
