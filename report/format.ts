@@ -153,7 +153,7 @@ export const verdictLabels = { pass: 'passed', hold: 'not met', unknown: 'unknow
 export const switchoverLabels: Readonly<Record<Summary['switchovers'][number]['result'], string>> = {
   'in-progress': 'in progress',
   done: 'done',
-  restored: 'old primary restored',
+  restored: 'not completed (primary unchanged)',
   failed: 'failed',
 };
 

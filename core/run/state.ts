@@ -130,7 +130,7 @@ export interface SwitchoverRecord {
   takeover?: Takeover;
   /** The time at which the switchover started. */
   startedAt: string;
-  /** The time at which the old primary was fenced. */
+  /** The time at which fencing of the old primary first started. Writes continue until clients are paused or it stops. */
   fencedAt?: string;
   /**
    * The time of the promotion. It can be missing after a successful promotion, for example if the worker

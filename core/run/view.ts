@@ -402,7 +402,7 @@ function switchoverText(record: SwitchoverRecord, showShard: boolean): string {
   if (record.candidatePosition) parts.push(`replica replayed to ${record.candidatePosition.text}`);
   if (record.fencedAt !== undefined && record.promotedAt !== undefined) {
     parts.push(
-      `${Date.parse(record.promotedAt) - Date.parse(record.fencedAt)} ms from shutdown request to promotion`,
+      `${Date.parse(record.promotedAt) - Date.parse(record.fencedAt)} ms from the start of fencing to promotion`,
     );
   }
   if (record.writeGapMs !== undefined) parts.push(`write gap ${record.writeGapMs} ms`);
