@@ -7,11 +7,12 @@ import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
 import { changing, requireFacet, requireSwitchover, requireVersionSwitch } from './effect.js';
 import { awaitLeader, stopLeader } from './election.js';
-import { verifyStartup } from './verify-startup.js';
+import { awaitRecreation, verifyStartup } from './verify-startup.js';
 import { requirePreflight } from './preflight.js';
 import { restartPrimary } from './switchover/restart-primary.js';
 import { settlePrimary } from './settle-primary.js';
 import { awaitSafeToStop, requireServing } from './node-safety.js';
+import { withProbeRetries } from './probe-host.js';
 
 /** The default time for a node to transfer its leaderships to other nodes. */
 const leadershipTransferMs = 30_000;
@@ -39,8 +40,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
 
     // `also` is the other cluster of a major upgrade, and `place` is where the run started the probe before.
     startProbe: ({ cluster, runId, probe, also, place }, ctx) =>
-      deps.probe.start(cluster, runId, { ...probe, also, place }, ctx),
-    stopProbe: ({ runId, place }, ctx) => deps.probe.stop(runId, ctx, place),
+      withProbeRetries(deps.secrets, place, deps.probe.start(cluster, runId, { ...probe, also, place }, ctx)),
+    stopProbe: ({ runId, place }, ctx) =>
+      withProbeRetries(deps.secrets, place, deps.probe.stop(runId, ctx, place)),
 
     proveReplication: async ({ cluster, token, from, on: replicas, timeoutMs, pollMs }, ctx) => {
       const canary = { token, from, on: replicas, timeoutMs, pollMs };
@@ -117,25 +119,31 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     fetchArtifacts: async ({ cluster, versions }, ctx) => {
       const fetched = cluster.nodes.map(async (node) => {
         const host = deps.host(node);
+        const launch = deps.system(cluster).launch(cluster, node.id);
         for (const version of versions[node.id] ?? []) {
-          await host.software.fetch?.(version, cluster.artifacts[version], ctx);
+          await host.software.fetch?.(version, cluster.artifacts[version], ctx, launch);
         }
       });
+      // Let every host remove its temporary objects before a failure ends the step.
+      await Promise.allSettled(fetched);
       await Promise.all(fetched);
     },
 
-    installArtifact: async ({ cluster, node, version }, ctx) => {
-      const spec = nodeSpec(cluster, node);
+    installArtifact: async ({ cluster, node, version, isRollback = false }, ctx) => {
+      const host = deps.host(nodeSpec(cluster, node));
       const system = deps.system(cluster);
       const launch = system.launch(cluster, node);
+      if (host.has('template')) return host.template.select({ version, isRollback }, launch, ctx);
       await system.beforeInstall?.(cluster, node, version, ctx);
-      await deps.host(spec).software.install(version, cluster.artifacts[version], launch, ctx);
+      await host.software.install(version, cluster.artifacts[version], launch, ctx);
+      return undefined;
     },
 
     startNode: async ({ cluster, node, replica, upstream }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const system = deps.system(cluster);
       const launch = system.launch(cluster, node);
+      if (deps.host(spec).has('template')) return awaitRecreation(deps, cluster, node, ctx);
       const status = await deps.host(spec).lifecycle.status(launch, ctx);
       if (status.kind === 'running') return;
       if (replica === true) {

@@ -36,6 +36,7 @@ import { runPreflight, withoutRedundant } from './preflight.js';
 import { checkRouting } from './routing-obstacles.js';
 import { combinedCluster } from './cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
+import { inspectTemplates } from './templates.js';
 
 /*
  * Read-only inspections of clusters and hosts that supply the planners in `core` with their input.
@@ -74,13 +75,23 @@ export async function gatherFacts(
   const { versionRules: rules, ...offered } = await readCapabilities(system, cluster, ctx);
   // The probe, which makes test writes during the run, may write to each replication group separately.
   const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
-  const capabilities = { ...offered, ...(groups > 1 && { probedGroups: groups }) };
+  const templateNodes = cluster.nodes
+    .filter((node) => deps.host(node).has('template'))
+    .map(({ id }) => id)
+    .sort();
+  const capabilities = {
+    ...offered,
+    ...(groups > 1 && { probedGroups: groups }),
+    ...(templateNodes.length > 0 && { templateNodes }),
+  };
+  const templates =
+    targets?.[0] === undefined ? undefined : await inspectTemplates(deps, cluster, targets[0], ctx);
   return {
     cluster: { ...cluster, artifacts: pinned.artifacts },
     view: { ...view, obstacles: [...view.obstacles, ...obstacles] },
     artifacts: pinned.reports,
     installed,
-    notes: dependents?.notes,
+    notes: [...(templates?.notes ?? []), ...(dependents?.notes ?? [])],
     rehearsed: preflight.switchoverBlockers,
     cutOff: await findInterruptedGroups(system, cluster, view, ctx),
     rules,
@@ -134,6 +145,7 @@ export const readCapabilities = async (
       lowers: system.versionSwitch.lower !== undefined,
     },
     backup: system.backup !== undefined,
+    ...(system.backup?.skipsRestore?.(cluster) && { backup: 'unrestored', compare: true }),
     probe: system.probe !== undefined,
     membership: system.membership !== undefined,
   };
@@ -189,7 +201,8 @@ async function readInstalledVersion(
     return known(await host.software.installedVersion(ctx));
   } catch (error) {
     const isHostError =
-      error instanceof RollgateError && ['HOST_UNKNOWN', 'HOST_USER_UNKNOWN'].includes(error.code);
+      error instanceof RollgateError &&
+      ['HOST_UNKNOWN', 'HOST_USER_UNKNOWN', 'KUBERNETES_REFUSED'].includes(error.code);
     if (isHostError) return unknown(error.message);
     throw error;
   }

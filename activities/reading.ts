@@ -9,6 +9,8 @@ import { makeDrainPlan, makePlan, makeSwitchPlan } from './make-plan.js';
 import { makePipelinePlan } from './pipeline-plan.js';
 import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
+import { awaitOrchestrator } from './templates.js';
+import { withProbeRetries } from './probe-host.js';
 
 /**
  * The activities that upgrade or restart one node. Their preflight checks run together before the first of
@@ -58,6 +60,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     },
 
     awaitGates: (input, ctx) => awaitGates(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
+
+    awaitOrchestrator: (input, ctx) => awaitOrchestrator(deps, input, ctx),
 
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
 
@@ -111,7 +115,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     },
 
     // Accounts for the test writes that the probe process, located at `place`, made during the run.
-    readWriteLedger: (input, ctx) => deps.probe.ledger(input.cluster, input.runId, ctx, input.place),
+    readWriteLedger: ({ cluster, runId, place }, ctx) =>
+      withProbeRetries(deps.secrets, place, deps.probe.ledger(cluster, runId, ctx, place)),
   });
 
 function artifactVerdict(report: ArtifactReport, expected: string | undefined): GateVerdict {
@@ -123,7 +128,7 @@ function artifactVerdict(report: ArtifactReport, expected: string | undefined): 
   };
   switch (report.state.kind) {
     case 'ok':
-      return { ...base, verdict: 'pass', observed: `sha256 ${report.state.sha256}` };
+      return { ...base, verdict: 'pass', observed: report.state.image ?? `sha256 ${report.state.sha256}` };
     case 'absent':
       return { ...base, verdict: 'hold', observed: `${report.state.path} does not exist` };
     case 'missing':

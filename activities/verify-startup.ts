@@ -1,6 +1,7 @@
 import {
   findNode,
   type ClusterSpec,
+  type DataSystem,
   type EffectContext,
   type NodeId,
   nodeSpec,
@@ -9,7 +10,7 @@ import {
 } from '../core/index.js';
 import { nextPollDelay } from '../core/poll-delay.js';
 import { withOnly } from '../core/with-only.js';
-import { type ActivityDependencies, sleep } from './effect.js';
+import { type ActivityDependencies, pollInActivity, sleep } from './effect.js';
 import { observed } from './observed.js';
 
 /** How long to watch a node that is not responding yet. After that, the run's health gates wait for it. */
@@ -44,9 +45,33 @@ export async function verifyStartup(
         `Check the server log on ${node}. Fix the problem and retry the step, or roll back.`,
       );
     }
-    const view = valueOf(await observed(() => system(cluster).observe(withOnly(cluster, [node]), ctx), ctx));
-    const nodeView = view && findNode(view, node);
-    if (nodeView && valueOf(nodeView.reachable) === true) return;
+    if (await isReachable(system(cluster), cluster, node, ctx)) return;
     await sleep(nextPollDelay(performance.now() - startedAt, pollMs), ctx.signal);
   }
+}
+
+/**
+ * Like {@link verifyStartup}, for a node that an orchestrator starts. Its host decides when a start has failed.
+ * @throws `HOST_START_FAILED`.
+ */
+export async function awaitRecreation(
+  ...[{ host, system }, cluster, node, ctx]: Parameters<typeof verifyStartup>
+): Promise<void> {
+  const check = async (): Promise<boolean> => {
+    await host(nodeSpec(cluster, node)).lifecycle.start(system(cluster).launch(cluster, node), ctx);
+    return isReachable(system(cluster), cluster, node, ctx);
+  };
+  // The orchestrator delays each restart of a crashing server.
+  await pollInActivity(check, Boolean, { pollMs, timeoutMs: 4 * watchMs }, ctx);
+}
+
+async function isReachable(
+  system: DataSystem,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const view = valueOf(await observed(() => system.observe(withOnly(cluster, [node]), ctx), ctx));
+  const nodeView = view && findNode(view, node);
+  return nodeView !== undefined && valueOf(nodeView.reachable) === true;
 }

@@ -36,6 +36,10 @@ export const errorCatalogue = {
   TASK_TIMED_OUT: { exit: 1, retryable: false },
   TASK_CHANGED_VERSION: { exit: 1, retryable: false },
   HOST_UNKNOWN: { exit: 1, retryable: true },
+  KUBERNETES_REFUSED: { exit: 1, retryable: false },
+  IMAGE_CHECK_FAILED: { exit: 1, retryable: false },
+  TEMPLATE_CHANGED: { exit: 1, retryable: false },
+  EVICTION_REFUSED: { exit: 1, retryable: true },
   DATA_HELD: { exit: 1, retryable: false },
   // A retry has a newer fencing token.
   EFFECT_OVERTAKEN: { exit: 1, retryable: true },

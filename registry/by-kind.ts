@@ -20,7 +20,7 @@ export function adaptersByKind<K extends string, T>(
 ): (value: { readonly kind: string }, label: string) => T {
   const kinds = new Map(Object.entries(pluginKinds));
   for (const kind of Object.keys(create) as K[]) {
-    kinds.set(kind, { settings: settings[kind], create: create[kind] });
+    if (!kinds.has(kind)) kinds.set(kind, { settings: settings[kind], create: create[kind] });
   }
   const instances = new Map<string, T>();
   return (value, label) => {

@@ -2,6 +2,7 @@ import type { HostLookup } from '../core/index.js';
 import { type PluginKinds, adaptersByKind } from './by-kind.js';
 import { createLocalHost } from '../hosts/local/host.js';
 import { createInstalledHost } from '../hosts/installed/host.js';
+import { createKubernetesHost } from '../hosts/kubernetes/host.js';
 import { hostSettings } from './settings.js';
 
 interface HostDependencies {
@@ -15,6 +16,7 @@ const builtInHosts = (
 ): Readonly<Record<keyof typeof hostSettings, () => HostLookup>> => ({
   local: createLocalHost,
   installed: () => createInstalledHost(deps),
+  kubernetes: createKubernetesHost,
 });
 
 /**

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
 import { type Plugin, pluginProtocol } from './plugin-api.js';
-import { hostSettings, routingSettings } from './settings.js';
+import { routingSettings } from './settings.js';
 import { loadModule, moduleUrl } from './load-module.js';
 
 /* Loads and validates the modules specified with `--plugin`. plugin-api.ts defines what a plugin exports. */
@@ -98,9 +98,9 @@ function whyInvalid(plugin: unknown): string | undefined {
  * Adds a plugin to those already loaded. A plugin cannot replace a reserved name or another plugin's name.
  */
 function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
-  const hosts = { ...hostSettings, ...loaded.hosts, ...loaded.hostKinds };
+  // Systems and host kinds that were built in later are not reserved, because existing plugins may have their names.
+  const hosts = { local: true, installed: true, ...loaded.hosts, ...loaded.hostKinds };
   const namesInUse = [
-    // Systems that were built in later are not reserved, because existing plugins may have their names.
     ['systems', { postgres: true, etcd: true, program: true, ...loaded.systems }],
     ['hosts', hosts],
     // `hosts` and `hostKinds` both define values of `host.kind`, so they can clash within one plugin.

@@ -1,6 +1,7 @@
 import { z, type ZodType } from 'zod';
 import { PgbouncerSettings } from '../routers/pgbouncer/settings.js';
 import { InstalledHostSettings } from '../hosts/installed/settings.js';
+import { KubernetesHostSettings } from '../hosts/kubernetes/settings.js';
 import { LocalHostSettings } from '../hosts/local/settings.js';
 import { CommandRoutingSettings } from '../routers/command/settings.js';
 import { HaproxySettings } from '../routers/haproxy/settings.js';
@@ -29,6 +30,7 @@ type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;
 export const hostSettings = {
   local: LocalHostSettings,
   installed: InstalledHostSettings,
+  kubernetes: KubernetesHostSettings,
 } as const satisfies Settings;
 
 /** The schema of a cluster's `routing` entry for each kind. */

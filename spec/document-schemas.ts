@@ -50,11 +50,10 @@ export function documentSchemas(plugins: Plugins): DocumentSchemas {
 }
 
 function makeSchemas(plugins: Plugins) {
+  const pluginHosts = { ...plugins.hosts, ...plugins.hostKinds };
+  const builtInHosts = Object.values(hostSettings).filter(({ shape }) => !(shape.kind.value in pluginHosts));
   const host = z
-    .discriminatedUnion(
-      'kind',
-      oneOrMore([...Object.values(hostSettings), ...settingsOf({ ...plugins.hosts, ...plugins.hostKinds })]),
-    )
+    .discriminatedUnion('kind', oneOrMore([...builtInHosts, ...settingsOf(pluginHosts)]))
     .describe('How rollgate installs, starts and stops the software on this node.');
 
   const router = z.discriminatedUnion(

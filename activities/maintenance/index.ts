@@ -6,6 +6,7 @@ import { type ActivityDependencies, pollInActivity, reading } from '../effect.js
 import { gatherFacts } from '../plan-facts.js';
 import { systemForPlan } from '../required-ports.js';
 import { inspectTask } from './task-plan.js';
+import { inspectTemplates } from '../templates.js';
 
 export async function inspectMaintenance(
   deps: ActivityDependencies,
@@ -14,7 +15,9 @@ export async function inspectMaintenance(
   ctx: EffectContext,
 ): Promise<MaintenancePlanInput> {
   const system = systemForPlan(deps, cluster);
-  const view = await system.observe(cluster, ctx);
+  const observation = await system.observe(cluster, ctx);
+  const templates = await inspectTemplates(deps, cluster, undefined, ctx);
+  const view = { ...observation, obstacles: [...observation.obstacles, ...templates.obstacles] };
   const { task: name = '' } = maintenance;
   const selected = cluster.nodes.map(({ id }) => id).filter((id) => maintenance.nodes?.includes(id) ?? true);
   const [facts, restarts, task] = await Promise.all([

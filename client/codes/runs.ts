@@ -1,12 +1,14 @@
 import type { ErrorCode } from '../../core/index.js';
 import type { CodeExplanation } from './explanation.js';
 import { taskErrorCodes } from './tasks.js';
+import { kubernetesCodes } from './kubernetes.js';
 
 /**
  * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
  * `errorCatalogue`.
  */
 export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
+  ...kubernetesCodes,
   SPEC_UNREADABLE: {
     means: 'An input file does not exist, is a directory, or is not readable.',
     help: 'Correct the path or the file permissions.',

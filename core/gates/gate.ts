@@ -113,9 +113,13 @@ export type Gate =
   /** Replication between the clusters of a major upgrade is running and lags by at most `maxLag`. */
   | { readonly gate: 'stream-caught-up'; readonly direction: Direction; readonly maxLag: number };
 
+/** The gates of a node that an orchestrator recreates from a template. */
+export type OrchestratorGate = 'template-updated' | 'eviction-allowed';
+
 /** The name of a polled gate, or of a check that reports a single verdict, such as a canary write. */
 export type GateName =
   | Gate['gate']
+  | OrchestratorGate
   | 'canary-replicated'
   | 'artifact-verified'
   | 'backup-verified'

@@ -45,6 +45,8 @@ export interface Capabilities {
   readonly noLearners?: true;
   /** Set if the members must restart before a membership change takes effect. */
   readonly restartsAfterMembershipChange?: true;
+  /** The nodes that an orchestrator recreates from a template, if there are any. */
+  readonly templateNodes?: readonly string[];
 }
 
 type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
@@ -52,7 +54,7 @@ type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 /** Selects the capabilities that are stored in a plan (`Plan.means`) and covered by its hash. */
 export function storedCapabilities(capabilities: Capabilities): Capabilities {
   const { switchover, backup, compare, attaches, handsOver, probedGroups } = capabilities;
-  const { noReplicaReads, noLearners, restartsAfterMembershipChange } = capabilities;
+  const { noReplicaReads, noLearners, restartsAfterMembershipChange, templateNodes } = capabilities;
   return {
     switchover,
     backup,
@@ -63,6 +65,7 @@ export function storedCapabilities(capabilities: Capabilities): Capabilities {
     ...(noReplicaReads && { noReplicaReads }),
     ...(noLearners && { noLearners }),
     ...(restartsAfterMembershipChange && { restartsAfterMembershipChange }),
+    ...(templateNodes && { templateNodes }),
   };
 }
 

@@ -98,7 +98,9 @@ export const hostUnreadable = 'host-unreadable';
 
 /** Missing permissions make the other checks of a host inconclusive. Hide those, because their remedies would not help. */
 export function withoutInconclusive(refusals: readonly Refusal[]): Refusal[] {
-  const denied = new Set(refusals.filter((r) => r.code === 'HOST_RIGHTS').map((r) => r.node));
+  const denied = new Set(
+    refusals.filter((r) => ['HOST_RIGHTS', 'RBAC_MISSING'].includes(r.code)).map((r) => r.node),
+  );
   const isInconclusive = ({ code, cause }: Refusal): boolean =>
     cause === hostUnreadable || ['NOT_TRIED', 'HOST_UNKNOWN', 'ARTIFACT_UNKNOWN'].includes(code);
   return refusals.filter((r) => !(denied.has(r.node) && isInconclusive(r)));

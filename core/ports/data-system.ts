@@ -522,6 +522,8 @@ export interface BackupFacet {
    * @throws `BACKUP_UNVERIFIED`.
    */
   save(cluster: ClusterSpec, path: string, ctx: EffectContext): Promise<Backup>;
+  /** Returns whether `save` omits the test restore for this cluster. */
+  skipsRestore?(cluster: ClusterSpec): boolean;
   /** Runs read-only preflight checks for `save` with these versions during planning. */
   rehearse?(
     cluster: ClusterSpec,

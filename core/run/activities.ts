@@ -1,5 +1,5 @@
 import type { SpecialReplicas } from '../special-replicas.js';
-import type { Gate, GateVerdict } from '../gates/gate.js';
+import type { Gate, GateVerdict, OrchestratorGate } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
 import type { ForecastLimits, ReplicationForecast } from '../kinds/major-upgrade/forecast.js';
@@ -54,6 +54,7 @@ import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { MigrationFacet } from '../ports/migration.js';
 import type { InPlaceChangingActivities, InPlaceReadingActivities } from './in-place-activities.js';
 import type { TaskChangingActivities, TaskReadingActivities } from './task-activities.js';
+import type { VersionSelection } from '../ports/node/template.js';
 
 /*
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
@@ -288,6 +289,10 @@ export interface ReadingActivities
     input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
   ): Promise<readonly FollowUp[]>;
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
+  /** Waits until the gate passes, and returns the blocker that remains after `timeoutMs`. */
+  awaitOrchestrator(
+    input: Target & { node: NodeId; name: OrchestratorGate; timeoutMs: number },
+  ): Promise<{ readonly blocker?: Obstacle }>;
   /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
   readSetting(input: Target & { request: OverrideRequest }): Promise<{ formerValue: string | undefined }>;
@@ -348,7 +353,10 @@ export interface ChangingActivities
   stopNode(input: Target & Limits & { node: NodeId; accept: readonly string[] }): Promise<void>;
   /** Downloads the current and target versions for each node, before any node is changed. */
   fetchArtifacts(input: Target & { versions: Readonly<Record<NodeId, readonly string[]>> }): Promise<void>;
-  installArtifact(input: Target & { node: NodeId; version: string }): Promise<void>;
+  /** Installs a version on a stopped node, or selects it for a running node that has a template. */
+  installArtifact(
+    input: Target & { node: NodeId; version: string; isRollback?: boolean },
+  ): Promise<VersionSelection | undefined>;
   /**
    * Starts a node. With `replica`, it replicates from `upstream` if that node is available, or else from the
    * current primary.

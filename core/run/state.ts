@@ -32,6 +32,7 @@ import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
 import type { NodeWork } from '../kinds/maintenance/next-step.js';
 import type { TaskProgress } from './task-activities.js';
 import type { SeedProgress } from '../ports/seed.js';
+import type { VersionSelection } from '../ports/node/template.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -370,6 +371,10 @@ export interface RunRecord extends HookState, PolicyState {
   consumers?: readonly Consumer[] | undefined;
   /** The tasks that remain for the operator after the run. */
   followUps?: readonly FollowUp[];
+  /** How the nodes that are recreated from a template currently get their version. */
+  selection?: VersionSelection;
+  /** A warning that the feature level rose before its step, because the last node was recreated. */
+  earlyLevelRise?: string;
   /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
   /** The compacted final states of the pipeline's earlier stages and stage rollbacks, oldest first. */

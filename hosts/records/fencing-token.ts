@@ -13,13 +13,12 @@ export const supersededExitCode = 75;
 export const tokenArgument = ({ token }: EffectContext): string => String(token ?? '');
 
 /** @throws EFFECT_OVERTAKEN if the exit code of a script shows that a newer operation has started. */
-export function throwIfSuperseded(
-  node: string,
-  { token = 0 }: EffectContext,
-  exitCode: number | string,
-): void {
-  if (exitCode !== supersededExitCode) return;
-  throw new RollgateError(
+export function throwIfSuperseded(node: string, ctx: EffectContext, exitCode: number | string): void {
+  if (exitCode === supersededExitCode) throw supersededError(node, ctx);
+}
+
+export function supersededError(node: string, { token = 0 }: EffectContext): RollgateError {
+  return new RollgateError(
     'EFFECT_OVERTAKEN',
     `an operation on ${node} that was scheduled at ${new Date(token).toISOString()} was superseded by a newer operation`,
     'No action is needed. The outdated change was not applied, and the run continues with the newer operation.',

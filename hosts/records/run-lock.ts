@@ -23,7 +23,7 @@ export interface LockFile {
 /** The exit code of `require_content` in `fencing-token.sh` if the lock file has changed. */
 export const contentDiffers = 44;
 
-const HolderFile = z.object({
+export const HolderRecord = z.object({
   cluster: z.string(),
   /** Identifies the Temporal server and namespace, which alone can tell whether the run is still active. */
   temporal: z.string(),
@@ -34,7 +34,7 @@ const HolderFile = z.object({
 
 function parseHolder(file: LockFile, text: string | undefined): Holder | undefined {
   try {
-    return text === undefined ? undefined : HolderFile.parse(JSON.parse(text));
+    return text === undefined ? undefined : HolderRecord.parse(JSON.parse(text));
   } catch (error) {
     throw file.unknown(`could not parse lock file ${file.path}`, error);
   }

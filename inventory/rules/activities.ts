@@ -43,6 +43,7 @@ const runActivities = [
   'auditFence',
   'awaitGates',
   'awaitHostServices',
+  'awaitOrchestrator',
   'awaitStall',
   'checkInPlace',
   'compareCopies',

@@ -186,6 +186,7 @@ export const inputRules = {
   compared: flag,
   force: flag,
   hosts: flag,
+  isRollback: flag,
   replica: flag,
   staysOut: flag,
   synchronous: flag,

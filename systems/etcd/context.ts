@@ -33,3 +33,7 @@ export const post = <T>(
   schema: ZodType<T>,
   options?: RequestOptions,
 ): Promise<T> => client.post(cluster, node, path, body, schema, { signal: ctx?.signal, ...options });
+
+/** Whether the members are containers, whose files and binaries the worker cannot access. */
+export const runsInContainers = ({ host }: Pick<EtcdDeps, 'host'>, { nodes }: ClusterSpec): boolean =>
+  nodes.every((node) => host(node).has('template'));

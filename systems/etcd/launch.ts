@@ -4,6 +4,15 @@ import { DataDirectory } from '../data-directory.js';
 import { settingsOf } from './client.js';
 import type { EtcdSettings } from './settings.js';
 
+/** The part of the launch specification that is the same for all members. */
+export const etcdProcess: LaunchSpec = {
+  executable: 'etcd',
+  args: [],
+  env: {},
+  versionArgs: ['--version'],
+  stopSignal: 'SIGTERM',
+};
+
 /**
  * Returns the command line and stop signal for an existing member. See
  * https://etcd.io/docs/v3.6/op-guide/configuration/. The cluster state is always `existing`, so that a member
@@ -37,7 +46,7 @@ export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonl
   const clientScheme = settings.tls ? 'https' : 'http';
   const peers = members.map((id) => `${id}=${peerUrl(settings, id)}`);
   return {
-    executable: 'etcd',
+    ...etcdProcess,
     args: [
       // The last occurrence of a flag wins, so `settings.args` can override the listen URLs but not the
       // member's identity.
@@ -51,9 +60,6 @@ export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonl
       `--initial-cluster=${peers.join(',')}`,
       '--initial-cluster-state=existing',
     ],
-    env: {},
-    versionArgs: ['--version'],
-    stopSignal: 'SIGTERM',
   };
 }
 

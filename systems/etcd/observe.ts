@@ -67,6 +67,8 @@ async function hostMismatches(
   report: MemberReport,
   { members }: Context,
 ): Promise<Obstacle[]> {
+  // A pod's files are not accessible. Its host verifies the node's address instead.
+  if (host(report.spec).has('template')) return [];
   // The WRONG_ADDRESS blocker already covers an address that reaches a different member.
   if (members.kind === 'known' && addressMismatch(report, members.value) !== undefined) return [];
   const obstacle = await whyNotOnHost(host(report.spec), report, cluster, ctx);

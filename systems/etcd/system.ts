@@ -2,10 +2,10 @@ import { type DataSystem, RollgateError } from '../../core/index.js';
 import type { SystemDependencies } from '../../core/ports/data-system.js';
 import { createBackup } from './backup/backup.js';
 import { createEtcdClient } from './client.js';
-import type { EtcdDeps } from './context.js';
+import { type EtcdDeps, runsInContainers } from './context.js';
 import { createFormation } from './formation/formation.js';
 import { createGrowth } from './growth/growth.js';
-import { launch, startAsReplica } from './launch.js';
+import { etcdProcess, launch, startAsReplica } from './launch.js';
 import { createMembership } from './membership/membership.js';
 import { checkV2Data, checkNextConfig } from './next-version/next-version.js';
 import { observe, positionUnit } from './observe.js';
@@ -29,9 +29,9 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     positionUnit,
     versionRules,
     // The optional host interfaces (not network ports) that every node's host must implement.
-    requiredPorts: () => ['files', 'data', 'exec', 'scratch'],
+    requiredPorts: (cluster) => (runsInContainers(deps, cluster) ? [] : ['files', 'data', 'exec', 'scratch']),
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
-    launch,
+    launch: (cluster, node) => (runsInContainers(deps, cluster) ? etcdProcess : launch(cluster, node)),
     // `checkNextConfig` tests the members' settings against the target versions. `rehearse` can return only
     // its blockers, so its notes are returned here.
     async dependents(cluster, targets, ctx) {

@@ -42,6 +42,8 @@ export async function nodeObstacles(
 ): Promise<Obstacle[]> {
   if (!state) return [];
   const reported = state.obstacles.map((o) => ({ ...o, node: spec.id }));
+  // Process IDs are not unique among containers. Their host verifies the node's address instead.
+  if (host(spec).has('template')) return reported;
   const { pid } = state;
   if (pid === undefined) {
     return [

@@ -48,6 +48,15 @@ export function callerWith({ retry, ...options }: ActivityOptions): Call {
 
 /** Calls an activity with the default timeouts and retry policy. */
 export const act = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '3s' });
+/**
+ * Calls an activity that needs the probe's host. Workers on other hosts reject it, so the retries last about five
+ * minutes, in which that worker can restart. The activity applies the usual limit to all other errors.
+ */
+export const actOnProbeHost = callerWith({
+  startToCloseTimeout: '15m',
+  heartbeatTimeout: '3s',
+  retry: { maximumAttempts: 100 },
+});
 /** Calls a planning activity. Planning blocks no writes, so a busy worker gets a longer heartbeat timeout. */
 export const actToPlan = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '20s' });
 /** Calls an activity while writes are blocked, with the shortest safe heartbeat timeout. */

@@ -11,7 +11,7 @@ import type { RunState, Stall } from '../../core/run/state.js';
 import { type Ending, currentFailure, isPauseRequested } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';
-import { act } from './activities.js';
+import { act, actOnProbeHost } from './activities.js';
 import {
   hasConsumersToVerify,
   mayHaveAbandonedConsumers,
@@ -100,9 +100,9 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     if (state.borrowed.some((b) => b.kind === 'probe')) {
       try {
         const place = state.probePlace;
-        await act('stopProbe', 'Stop the write probe', { ...run.target, place });
+        await actOnProbeHost('stopProbe', 'Stop the write probe', { ...run.target, place });
         forgetChange(run, 'probe');
-        state.writes = await act('readWriteLedger', "Verify the probe's acknowledged writes", {
+        state.writes = await actOnProbeHost('readWriteLedger', "Verify the probe's acknowledged writes", {
           ...run.target,
           cluster: writableCluster(run),
           place,

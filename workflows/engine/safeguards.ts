@@ -1,5 +1,5 @@
 import { comparesAtEnd, comparesCopies } from '../../core/plan/capabilities.js';
-import { act } from './activities.js';
+import { act, actOnProbeHost } from './activities.js';
 import { now } from './failure.js';
 import { requirePass } from './gates.js';
 import { pinIdentities } from './identities.js';
@@ -35,7 +35,7 @@ export async function lockNodes(run: Run): Promise<void> {
  */
 export async function ensureProbe(run: Run, summary: string): Promise<void> {
   const { state, settings, target } = run;
-  state.probePlace = await act('startProbe', summary, {
+  state.probePlace = await actOnProbeHost('startProbe', summary, {
     ...target,
     probe: settings.probe,
     place: state.probePlace,

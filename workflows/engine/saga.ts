@@ -5,7 +5,7 @@ import type { TemporaryChange } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';
 import { listed, replicationName } from '../../core/format.js';
 import type { OverrideRequest, NodeId } from '../../core/view.js';
-import { act } from './activities.js';
+import { act, actOnProbeHost } from './activities.js';
 import { toRunFailure, now } from './failure.js';
 import { addEvent } from './record.js';
 import { type Run, targetOf, targetWith } from './run.js';
@@ -262,7 +262,10 @@ async function undo(
       });
       return;
     case 'stop-probe':
-      await act('stopProbe', 'Stop the write probe', { ...run.target, place: run.state.probePlace });
+      await actOnProbeHost('stopProbe', 'Stop the write probe', {
+        ...run.target,
+        place: run.state.probePlace,
+      });
       return;
     case 'drop-scratch':
       for (const { what, cluster } of run.procedure.scratchClusters?.(run) ?? [

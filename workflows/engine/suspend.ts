@@ -1,4 +1,4 @@
-import { act } from './activities.js';
+import { act, actOnProbeHost } from './activities.js';
 import { now } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
@@ -38,7 +38,7 @@ export async function suspend(run: Run): Promise<void> {
   state.restingSince = now();
   if (hasCompensation(run, 'probe')) {
     await bestEffort(run, 'Could not stop the write probe', async () => {
-      await act('stopProbe', 'Stop the write probe while the run is waiting', {
+      await actOnProbeHost('stopProbe', 'Stop the write probe while the run is waiting', {
         ...target,
         place: state.probePlace,
       });

@@ -18,6 +18,7 @@ import { allowedVersions, plannedSpecialReplicas, overrideSettingsForStop } from
 import { managesPrimary, switchesByElection } from './capabilities.js';
 import { forceElection, returnPreviousLeader } from './election.js';
 import { reconcilePrimary } from './reconcile-primary.js';
+import { hasTemplate, passOrchestratorGate } from './template.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
@@ -141,6 +142,7 @@ async function prepareSwitchover(
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
   if (switchesByElection(run)) {
+    if (hasTemplate(run, from)) await passOrchestratorGate(run, from, 'eviction-allowed');
     const version = reportedVersion(findNode(view, from)) ?? '';
     await act('rehearseRestart', `Check that ${from} can be restarted`, { ...target, node: from, version });
   }

@@ -22,11 +22,14 @@ import {
   retentionId,
   manualUndo,
   forgetChange,
+  hasCompensation,
 } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { commitDowngrade, targetLevel } from './levels.js';
 import { stopRiskOf } from '../../core/gates/node-traits.js';
 import { drainTransfersLeadership, replicasNeedAttaching } from './capabilities.js';
+import { ensureProbe } from '../engine/safeguards.js';
+import { hasTemplate, passOrchestratorGate, selectVersion } from './template.js';
 
 /*
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
@@ -49,6 +52,7 @@ export type NodeStep = Extract<NextStep, { kind: 'replace' }>;
 export async function upgradeNode(run: Run, step: NodeStep, view: ClusterView): Promise<void> {
   const { node } = step;
   progressOf(run, node).startedAt ??= now();
+  if (hasTemplate(run, node) && !runsVersion(view, node, step.to)) await selectVersion(run, node, step.to);
   // A resumed step must drain again if the node serves clients and still needs a version change.
   const skipsDrain =
     step.resume && (isDrained(run, node) || !isReachable(view, node) || runsVersion(view, node, step.to));
@@ -90,6 +94,8 @@ export async function takeOutOfService(
 ): Promise<ClusterView> {
   const { settings } = run;
   const { node, to } = step;
+  const isRecreated = hasTemplate(run, node) && !isMaintainedExternally(run);
+  if (isRecreated) await passOrchestratorGate(run, node, 'eviction-allowed');
   const latest = await passGates(run, {
     what: `${node} can be taken out of service safely`,
     node,
@@ -102,6 +108,9 @@ export async function takeOutOfService(
   if (preflight) await preflight();
   else if (!isMaintainedExternally(run)) await verifyArtifact(run, node, to);
 
+  // The probe does not survive the loss of its worker's pod.
+  if (isRecreated && hasCompensation(run, 'probe'))
+    await ensureProbe(run, 'Ensure that the write probe is running');
   await overrideSettingsForStop(run, node, latest ?? view);
 
   const { deferrable } = run;
@@ -255,8 +264,10 @@ export const allowedVersions = (run: Run): string[] => [
 async function reinstall(run: Run, step: NodeStep): Promise<void> {
   const { node, to } = step;
   await stopNode(run, node, 'upgrading');
-  addEvent(run, 'step', `Stopped ${node}; installing version ${to}`, node);
-  await act('installArtifact', `Install ${to} on ${node}`, { ...run.target, node, version: to });
+  if (!hasTemplate(run, node)) {
+    addEvent(run, 'step', `Stopped ${node}; installing version ${to}`, node);
+    await act('installArtifact', `Install ${to} on ${node}`, { ...run.target, node, version: to });
+  }
   await startReplica(run, step);
 }
 

@@ -42,6 +42,14 @@ import {
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 import { prepareStageRollback } from '../nodes/stage-rollback.js';
+import { hasTemplate, selectVersion } from '../nodes/template.js';
+import {
+  adoptRecreatedNodes,
+  bypassedLevelStep,
+  reportEarlyLevelRise,
+  verifyTemplates,
+  withLastNodeMonitor,
+} from './recreated-nodes.js';
 
 /*
  * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
@@ -116,6 +124,7 @@ async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   if (needsPrepare(run)) return attemptPrepare(run);
   const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const view = await reconcileAndObserve(run);
+    adoptRecreatedNodes(run, view);
     return { view, next: selectStep(run, view) };
   });
   if (typeof decision === 'string') return decision;
@@ -140,7 +149,9 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
     cleared: approvedGroups(state, targetLevel(state)),
   });
   if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
-  return next;
+  const bypassed = next.kind === 'complete' ? bypassedLevelStep(run) : undefined;
+  if (bypassed) reportEarlyLevelRise(run);
+  return bypassed ?? next;
 }
 
 /** Runs the final approval and health checks. */
@@ -150,6 +161,7 @@ const verify = (run: Run): Promise<StepResult | 'complete'> =>
     const { state } = run;
     const level = levelAtEnd(state);
     const skippedVersions = Object.fromEntries(state.skipped.map((id) => [id, progressOf(run, id).from]));
+    await verifyTemplates(run);
     await verifyFinalState(run, { ...targetVersions(state), ...skippedVersions }, level);
     if (level !== undefined) recordLevelReached(run, level);
     return 'complete';
@@ -186,14 +198,19 @@ async function executeStep(
     const id = switchStepId(next.how, next.group);
     const title = switchTitles[next.how](next.to);
     return attempt(run, id, title, undefined, () =>
-      switchLevel(run, next, view, () => awaitStepApproval(run, id, title)),
+      switchLevel(run, next, view, () =>
+        withLastNodeMonitor(run, next.last, () => awaitStepApproval(run, id, title)),
+      ),
     );
   }
   const id = `switchover/${next.group}`;
   const title = `Switch over from ${next.from}`;
-  return attemptInWindow(run, id, title, next.from, () =>
-    switchOver(run, next, view, upgradeSwitchoverGates(run, next)),
-  );
+  return attemptInWindow(run, id, title, next.from, async () => {
+    // A switchover can be irreversible, so the version must not have been withdrawn from the template.
+    if (hasTemplate(run, next.from) && !isMaintainedExternally(run))
+      await selectVersion(run, next.from, targetVersions(state)[next.from] ?? '');
+    await switchOver(run, next, view, upgradeSwitchoverGates(run, next));
+  });
 }
 
 const switchTitles = {
@@ -206,6 +223,7 @@ const switchTitles = {
 function rollBack(run: Run): void {
   const { state } = run;
   state.skipped = [];
+  delete state.earlyLevelRise;
   for (const node of state.nodes) {
     if (node.status === 'complete' && node.from !== node.to) node.status = 'pending';
     node.endedAt = undefined;

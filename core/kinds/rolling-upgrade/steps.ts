@@ -189,7 +189,9 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
       isExternal
         ? `waits for the external updater to install ${change.to} on ${node} and run \`rollgate rejoin\``
-        : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
+        : capabilities.templateNodes?.includes(node)
+          ? `replaces the pod of ${node} with one that runs ${change.to}`
+          : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
       // With `attaches`, replicas do not find the primary automatically.
       ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
       `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${isDelayed ? 'accept connections' : 'catch up and receive a canary write'}`,

@@ -11,6 +11,7 @@ import type { NodeCopies, NodeScratch } from './scratch.js';
 import type { NodeSoftware } from './software.js';
 import type { NodeWatchdog } from './watchdog.js';
 import type { NodeTasks } from './tasks.js';
+import type { NodeTemplate } from './template.js';
 
 /**
  * The interfaces (ports) that a host kind implements for one node. A system lists the optional ports that it
@@ -45,6 +46,8 @@ export interface NodePorts {
   readonly majors?: NodeMajors;
   /** Runs the package updates, commands and reboots of maintenance tasks. */
   readonly tasks?: NodeTasks;
+  /** Selects the version of a node that an orchestrator recreates from a template. */
+  readonly template?: NodeTemplate;
 }
 
 export type PortName = keyof NodePorts;
@@ -71,6 +74,7 @@ const portNames = [
   'copies',
   'majors',
   'tasks',
+  'template',
 ] as const;
 
 /** The methods of every placeholder for a missing port throw an error. */

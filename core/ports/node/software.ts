@@ -36,7 +36,12 @@ export interface NodeSoftware {
    *
    * @throws `HOST_INSTALL_FAILED` or `HOST_UNKNOWN`.
    */
-  fetch?(version: string, artifact: ArtifactSpec | undefined, ctx: EffectContext): Promise<void>;
+  fetch?(
+    version: string,
+    artifact: ArtifactSpec | undefined,
+    ctx: EffectContext,
+    launch?: LaunchSpec,
+  ): Promise<void>;
   /**
    * Verifies and installs the packages or binaries for a version. The node must be stopped, and the previous
    * version must remain available for reinstallation.
@@ -67,6 +72,8 @@ export interface ArtifactReport {
         readonly packages?: Readonly<Record<string, string>>;
         readonly path?: string;
         readonly fetch?: true;
+        /** The container image. `sha256` is then the digest of this reference, not of its content. */
+        readonly image?: string;
       }
     | { readonly kind: 'absent'; readonly path: string }
     /**

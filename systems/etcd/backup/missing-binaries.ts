@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import type { Obstacle } from '../../../core/index.js';
-import type { EtcdOperation } from '../context.js';
+import { type EtcdOperation, runsInContainers } from '../context.js';
 import { readStatuses, seriesOf } from '../status.js';
 import { binaryNames } from './verify-restore.js';
 
@@ -21,7 +21,7 @@ export async function checkRestoreBinaries(
   // If rollgate starts etcd itself, the binaries are in declared directories. Only nodes that a service
   // manager starts may need a fetch, and the first such node represents them all.
   const node = cluster.nodes.find((n) => host(n).lifecycle.usesServiceConfig);
-  if (!node) return [];
+  if (!node || runsInContainers(etcd, cluster)) return [];
   const running = (await readStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
   // The first backup uses a running version. Another backup precedes a change of the cluster version, which
   // happens only for a target in another release series (such as 3.6 after 3.5).

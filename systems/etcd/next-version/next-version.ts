@@ -33,7 +33,10 @@ export async function checkNextConfig(etcd: EtcdOperation, targets: readonly str
   const results = await Promise.all(
     etcd.cluster.nodes.map((node) => checkMember(etcd, etcd.host(node), versions.get(node.id), targets)),
   );
-  return { notes: results.flatMap((r) => r.notes), obstacles: results.flatMap((r) => r.obstacles) };
+  return {
+    notes: [...new Set(results.flatMap((r) => r.notes))],
+    obstacles: results.flatMap((r) => r.obstacles),
+  };
 }
 
 /** Checks 3.5 members for v2 API data, which prevents etcd 3.6 from starting. */
@@ -61,6 +64,7 @@ async function checkMember(
 ): Promise<Dependents> {
   let configs: StartupConfigs;
   try {
+    if (host.has('template')) return await checkTemplate(host, ctx);
     configs = await readStartupConfigs(host, cluster, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
@@ -109,6 +113,16 @@ async function checkMember(
     }
   }
   return { notes, obstacles };
+}
+
+async function checkTemplate(host: NodeHost, ctx: EtcdOperation['ctx']): Promise<Dependents> {
+  const { command: args = [], env = {} } = (await host.lifecycle.nextStart?.(ctx)) ?? {};
+  return {
+    notes: [
+      'the etcd settings of a pod cannot be tested in advance, so the first replaced follower tests them',
+    ],
+    obstacles: forceNewClusterObstacles(host.node, { args, env }),
+  };
 }
 
 const forceFlag = 'force-new-cluster';

@@ -32,6 +32,10 @@ export async function v2DataObstacles(
   version: string,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  if (host.has('template')) {
+    const command = `kubectl exec ${host.node.id} -- etcdutl check v2store --data-dir DIRECTORY`;
+    return [unchecked(host.node.id, 'rollgate does not run commands in pods', `Run "${command}".`)];
+  }
   const dataDir = DataDirectory.parse(host.node.host);
   const declared = declaredEtcdutl(cluster);
   const isRecentEnough = compareVersions(version, minCheckVersion) >= 0;

@@ -1,0 +1,42 @@
+import {
+  type ClusterSpec,
+  type Dependents,
+  type EffectContext,
+  nodeSpec,
+  type ReadingActivities,
+  valueOf,
+} from '../core/index.js';
+import { type ActivityDependencies, pollInActivity } from './effect.js';
+import { observed } from './observed.js';
+
+/* Read-only checks for nodes that an orchestrator recreates from a template (see `NodeTemplate`). */
+
+/** Collects the plan's notes and blockers. The preflight checks report a template that cannot be read. */
+export async function inspectTemplates(
+  { host }: ActivityDependencies,
+  cluster: ClusterSpec,
+  version: string | undefined,
+  ctx: EffectContext,
+): Promise<Dependents> {
+  const hosts = cluster.nodes.map(host).filter((nodeHost) => nodeHost.has('template'));
+  const results = await Promise.all(
+    hosts.map(({ template }) => observed(() => template.inspect(version, ctx), ctx)),
+  );
+  const known = results.flatMap((result) => valueOf(result) ?? []);
+  return { notes: [...new Set(known.flatMap((r) => r.notes))], obstacles: known.flatMap((r) => r.obstacles) };
+}
+
+export async function awaitOrchestrator(
+  { host }: ActivityDependencies,
+  { cluster, node, name, timeoutMs }: Parameters<ReadingActivities['awaitOrchestrator']>[0],
+  ctx: EffectContext,
+): ReturnType<ReadingActivities['awaitOrchestrator']> {
+  const { template } = host(nodeSpec(cluster, node));
+  const blocker = await pollInActivity(
+    () => (name === 'template-updated' ? template.whyOutdated(ctx) : template.whyIrreplaceable(ctx)),
+    (found) => !found,
+    { timeoutMs, pollMs: 500, details: (found) => ({ waitingFor: found?.message }) },
+    ctx,
+  );
+  return { blocker };
+}

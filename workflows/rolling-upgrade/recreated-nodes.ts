@@ -1,0 +1,97 @@
+import { isCancellation } from '@temporalio/workflow';
+import { reportedVersion } from '../../core/gates/checks.js';
+import { type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
+import { type ClusterView, findNode, type NodeId } from '../../core/view.js';
+import { watchIdly } from '../engine/activities.js';
+import { buildGateInput } from '../engine/gates.js';
+import { withMonitor } from '../engine/monitor.js';
+import { addEvent, recordError, recordView, setNodeStatus } from '../engine/record.js';
+import type { Run } from '../engine/run.js';
+import { hasCompensation } from '../engine/saga.js';
+import { approvedGroups, targetLevel, targetVersions } from '../nodes/levels.js';
+import { hasTemplate, passOrchestratorGate, selectVersion } from '../nodes/template.js';
+import { isMaintainedExternally } from '../nodes/upgrade-node.js';
+
+/*
+ * Handles nodes that an orchestrator recreates with another version during a run, for example after a Kubernetes node
+ * drain. rollgate cannot prevent this, so it reports the change and applies the checks that the node has bypassed.
+ */
+
+/** Updates the progress of the nodes whose version has changed outside their step. */
+export function adoptRecreatedNodes(run: Run, view: ClusterView): void {
+  const { state } = run;
+  const targets = targetVersions(state);
+  for (const { id, status } of state.nodes.filter((n) => hasTemplate(run, n.id))) {
+    const version = reportedVersion(findNode(view, id));
+    // In a rollback, a pending node with the target version may never have been upgraded.
+    const isAhead = status === 'pending' && version === targets[id] && state.direction === 'forward';
+    const isBehind = status === 'complete' && version !== targets[id];
+    if (version === undefined || !(isAhead || isBehind)) continue;
+    addEvent(run, 'step', `${id} was recreated with version ${version} outside its upgrade step`, id);
+    // The loop resumes a rejoining replica at its catch-up gates. A primary has nothing to catch up with.
+    const adopted = view.groups.some((g) => g.primaries.includes(id)) ? 'complete' : 'rejoining';
+    setNodeStatus(run, id, isAhead ? adopted : 'pending');
+  }
+}
+
+/** Returns the planned feature level step if all nodes were upgraded without it. Its approval is still required. */
+export function bypassedLevelStep({ state }: Run): Extract<NextStep, { kind: 'switch' }> | undefined {
+  const to = targetLevel(state);
+  if (!state.plan?.means?.templateNodes || state.direction === 'back' || to === undefined) return undefined;
+  const { steps } = state.plan;
+  const group = state.nodes[0]?.group ?? '';
+  const { action } = steps.find(({ id }) => id === switchStepId('by-last-node', group)) ?? {};
+  const isPlanned = action?.kind === 'switch' && action.how === 'by-last-node';
+  const isBypassed =
+    state.nodes.every((n) => n.version === n.to) && !approvedGroups(state, to).includes(group);
+  return isPlanned && isBypassed ? { kind: 'switch', group, how: 'by-last-node', to } : undefined;
+}
+
+export function reportEarlyLevelRise(run: Run): void {
+  if (run.state.earlyLevelRise !== undefined) return;
+  const text = `The last node was upgraded ahead of its step, which raises the feature level to ${targetLevel(run.state) ?? ''} early. To undo this, roll back the run`;
+  run.state.earlyLevelRise = text;
+  addEvent(run, 'failure', text);
+}
+
+/** Watches the last outdated node during an approval, so that the approver sees whether the level has already risen. */
+export function withLastNodeMonitor(
+  run: Run,
+  node: NodeId | undefined,
+  wait: () => Promise<void>,
+): Promise<void> {
+  if (node === undefined || !hasTemplate(run, node)) return wait();
+  const gates = [{ gate: 'version-reported', node, version: targetVersions(run.state)[node] } as const];
+  const monitor = async (): Promise<void> => {
+    const timeoutMs = run.settings.approvals.expireAfter;
+    let input = { ...buildGateInput(run, { gates, timeoutMs }), pollMs: 2000 };
+    for (;;) {
+      const { result, verdicts, view } = await watchIdly(
+        'awaitGates',
+        `Monitor the version of ${node}`,
+        input,
+      );
+      if (result === 'passed' && view) {
+        recordView(run, view);
+        return reportEarlyLevelRise(run);
+      }
+      input = { ...input, reported: verdicts };
+    }
+  };
+  const onError = (error: unknown): void => {
+    if (!isCancellation(error)) recordError(run, `Could not monitor the version of ${node}`, error);
+  };
+  return withMonitor(() => monitor().catch(onError), wait);
+}
+
+/** Checks at the end of a run that a recreated node would keep its version, or records why it would not. */
+export async function verifyTemplates(run: Run): Promise<void> {
+  const { state } = run;
+  if (isMaintainedExternally(run) || !hasCompensation(run, 'data-lock')) return;
+  for (const { id, from, to } of state.nodes.filter((n) => n.from !== n.to && hasTemplate(run, n.id))) {
+    // A rollback must restore the template even if no node has changed.
+    if (state.direction === 'back') await selectVersion(run, id, from);
+    else if (state.selection?.followUp) await selectVersion(run, id, to);
+    else await passOrchestratorGate(run, id, 'template-updated', 0);
+  }
+}
