@@ -2,11 +2,13 @@ import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.
 import type { FindFixedAddress, DiscoveredCluster } from '../core/ports/discovery.js';
 import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
-import type { DetectedRouter, FoundRouter } from '../routers/discover.js';
+import type { DetectedRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
 import { inspectHost, mergeArtifacts } from './inspect-host.js';
 import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
+import { discoverStatefulSet } from './statefulset.js';
+import type { Discovered, DiscoverOptions } from './types.js';
 
 /*
  * Implements `rollgate discover`. The system's adapter reports the nodes of a running cluster. Each node's
@@ -15,50 +17,7 @@ import { createSecretResolver } from '../registry/secrets.js';
  * major upgrade.
  */
 
-/** Options for {@link discoverCluster} and {@link discoverUpgrade}. */
-export interface DiscoverOptions {
-  /** The address of any node: a PostgreSQL URI or libpq connection string, a Patroni REST URL, an etcd client URL, or a Redis URL. */
-  readonly url: URL | string;
-  /** The cluster name to use. By default, the name is detected from the cluster. */
-  readonly name?: string;
-  /** The SSH user. The default comes from your SSH configuration. */
-  readonly login?: string;
-  /** The absolute path of an SSH configuration file. */
-  readonly sshConfig?: string;
-  /** A target version to include in the `artifacts` key of the result. */
-  readonly to?: string;
-  /** The paths of the CA bundle, client certificate and client key for HTTPS connections. */
-  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
-  /** Aborting this signal cancels the inspection of the hosts. */
-  readonly signal: AbortSignal;
-}
-
-/** The configuration of a running cluster, as returned by {@link discoverCluster}. */
-export interface Discovered {
-  /** The cluster name. */
-  readonly name: string;
-  /** The `spec` of the `Cluster` document. */
-  readonly spec: {
-    readonly system: string;
-    readonly settings: Readonly<Record<string, unknown>>;
-    readonly nodes: readonly {
-      readonly id: string;
-      readonly group?: string;
-      readonly address: string;
-      readonly host: unknown;
-    }[];
-    readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
-  };
-  /** The items that an operator must review for each node, in the same order as `spec.nodes`. */
-  readonly decide: readonly (readonly string[])[];
-  /** Client addresses and detected proxies. Review them to determine whether the cluster needs a `routing` key. */
-  readonly between: {
-    readonly clients: readonly string[];
-    readonly routers: readonly FoundRouter[];
-    /** This is set if a proxy's configuration file could not be read, so its settings are assumed. */
-    readonly isGuess?: true;
-  };
-}
+export type { Discovered, DiscoverOptions };
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
 
@@ -78,6 +37,7 @@ export const hostPart = (address: string): string => address.slice(0, address.la
  * ```
  */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
+  if (String(options.url).startsWith('k8s:')) return discoverStatefulSet(new URL(options.url), options);
   return inspectHosts(await findCluster(options), options);
 }
 

@@ -6,7 +6,10 @@ export function discoverCommand(cli: Cli): Command {
     .description(
       'Generate a cluster file from a running cluster.\n\nrollgate reads the cluster topology from one node, inspects each host, and prints the configuration as YAML. This command is read-only.\n\nSet the database password in the PGPASSWORD, ETCD_PASSWORD or REDIS_PASSWORD environment variable.',
     )
-    .argument('<address...>', 'PostgreSQL URI, Patroni REST API URL, etcd client URL or Redis URL')
+    .argument(
+      '<address...>',
+      'PostgreSQL URI, Patroni REST API URL, etcd client URL, Redis URL, or k8s://NAMESPACE/NAME for a StatefulSet',
+    )
     .option('--name <name>', 'Cluster name (default: detected)')
     .option(
       '--to <version>',
