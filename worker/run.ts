@@ -1,3 +1,4 @@
+import type { Server } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { Client, type Connection } from '@temporalio/client';
 import type { WorkerInterceptors } from '@temporalio/worker';
@@ -34,6 +35,7 @@ import { guardActivities } from '../inventory/guard.js';
 import { openInventory } from '../inventory/open.js';
 import { withTrustedMetrics } from '../inventory/rules/trains.js';
 import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
+import { serveHealth } from './health.js';
 
 /*
  * Each process runs two Temporal workers: one on the shared task queue,
@@ -73,6 +75,8 @@ export interface WorkerOptions {
    * runs several workers, only the first worker's address is used.
    */
   readonly metrics?: string;
+  /** The `ip:port` address on which to answer HTTP health checks. The status is 200 while the worker is running. */
+  readonly health?: string;
   /** The Pino logger to use. The default is the result of {@link createLogger}. */
   readonly logger?: Logger;
   /** The interceptors to pass to the Temporal worker. */
@@ -142,7 +146,10 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
   const { connection, namespace } = embedding ? connectLoopback(embedding.address) : await connectTemporal();
   // The SDK's workers cannot use a client connection, so they need a second, native one.
   let native: NativeConnection | undefined;
+  let health: Server | undefined;
+  let hasStarted = false;
   try {
+    if (options.health !== undefined) health = await serveHealth(options.health, () => hasStarted);
     const missing = await ensureSearchAttributes(connection, namespace, logger);
     const temporal = await readNamespaceId(connection, namespace);
     const deps = {
@@ -202,6 +209,7 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
       publishMetrics(client, taskQueue, Runtime.instance().metricMeter, logger, shutdown.signal);
     const stopped = Promise.race([whenAborted(options.signal), whenAborted(shutdown.signal)]);
     const running = [worker, backupWorker].map((instance) => instance.runUntil(stopped));
+    hasStarted = true;
     embedding?.onStarted();
     try {
       await Promise.all(running);
@@ -213,6 +221,7 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
     }
     logger.info({ taskQueue }, 'worker stopped');
   } finally {
+    health?.close();
     await native?.close();
     await connection.close();
   }

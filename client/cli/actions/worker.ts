@@ -14,6 +14,7 @@ interface WorkerFlags {
   readonly clusters?: string;
   readonly inventoryKey?: string;
   readonly metrics?: string;
+  readonly health?: string;
 }
 
 export async function startWorker(invocation: Invocation, options: WorkerFlags): Promise<number> {
@@ -26,6 +27,7 @@ export async function startWorker(invocation: Invocation, options: WorkerFlags):
     clusters: options.clusters,
     inventoryKey: options.inventoryKey,
     metrics: options.metrics,
+    health: options.health,
     plugins: invocation.plugins,
     codec: invocation.codec,
     signal: invocation.context.signal,

@@ -20,6 +20,10 @@ export function workerCommand(cli: Cli): Command {
       '--metrics <ip:port>',
       'Serve Prometheus metrics at /metrics on this address, including metrics for waiting runs and release trains',
     )
+    .option(
+      '--health <ip:port>',
+      'Answer HTTP health checks on this address, for readiness and liveness probes',
+    )
     .action(cli.gracefulAction(async () => (await import('../actions/worker.js')).startWorker));
 }
 
