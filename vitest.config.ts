@@ -77,6 +77,9 @@ export default defineConfig({
       ...(process.env['LAB_SSH_CONFIG'] === undefined
         ? []
         : [project('machines', ['temporal'], minutes(20), onMachines)]),
+      ...(process.env['LAB_NODE_ADDRESS'] === undefined
+        ? []
+        : [project('kubernetes', ['temporal'], minutes(20), { fileParallelism: false, maxConcurrency: 3 })]),
     ],
   },
 });

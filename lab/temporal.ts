@@ -78,7 +78,8 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
       'server',
       'start-dev',
       '--ip',
-      '127.0.0.1',
+      // Pods of the Kubernetes test cluster must reach the server. That network is private.
+      process.env['LAB_NODE_ADDRESS'] === undefined ? '127.0.0.1' : '0.0.0.0',
       '--port',
       String(port),
       '--log-level',

@@ -24,8 +24,7 @@ interface PartResult {
   readonly leftOut: readonly string[];
 }
 
-const withMachines = inCheckout('lab/machines/with-machines.sh');
-/** The exit code of `with-machines.sh` on a host that cannot run containers. */
+/** The exit code of an environment's script on a host that cannot run containers. */
 const unsupportedHost = 69;
 
 process.chdir(inCheckout());
@@ -71,11 +70,11 @@ function sourceDigest(): string {
 }
 
 function runPart(part: Part, path: string): PartResult {
-  const { name, needsMachines } = part;
+  const { name, environment } = part;
   const all = filesOf(part);
   if (
-    needsMachines &&
-    spawnSync(withMachines, ['--check'], { stdio: 'inherit' }).status === unsupportedHost
+    environment &&
+    spawnSync(inCheckout(environment[0]), ['--check'], { stdio: 'inherit' }).status === unsupportedHost
   ) {
     return { name, status: 'NOT RUN', results: [], pending: all, leftOut: [] };
   }
@@ -95,7 +94,7 @@ function runPart(part: Part, path: string): PartResult {
   };
 }
 
-function runVitest({ tier, needsMachines, repeatIn }: Part, files: readonly string[], path: string): boolean {
+function runVitest({ tier, environment, repeatIn }: Part, files: readonly string[], path: string): boolean {
   const args = [
     inCheckout('node_modules/vitest/vitest.mjs'),
     'run',
@@ -104,11 +103,11 @@ function runVitest({ tier, needsMachines, repeatIn }: Part, files: readonly stri
   ];
   // Each long run keeps a cluster under write load, so more of them at once only slow each other down. Projects ignore
   // `--maxWorkers`. The variable overrides all projects, so it is not set for the machine tests, which must run serially.
-  const workers = tier === 'full' && !needsMachines ? { VITEST_MAX_WORKERS: '2' } : {};
+  const workers = tier === 'full' && !environment ? { VITEST_MAX_WORKERS: '2' } : {};
   const env = { ...process.env, ...workers, ROLLGATE_TEST_RESULTS: path };
   const options = { stdio: 'inherit', env } as const;
-  const { error, status } = needsMachines
-    ? spawnSync(withMachines, ['3', process.execPath, ...args], options)
+  const { error, status } = environment
+    ? spawnSync(inCheckout(environment[0]), [...environment.slice(1), process.execPath, ...args], options)
     : spawnSync(process.execPath, args, options);
   if (error) throw error;
   return status === 0;

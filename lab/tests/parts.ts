@@ -11,18 +11,23 @@ export interface Part {
   readonly tier: Tier;
   /** Matches paths below `test/`. A file belongs to the first part that matches it. */
   readonly files: RegExp;
-  /** The part runs next to the containers of `lab/machines/with-machines.sh`. */
-  readonly needsMachines?: true;
+  /** The script, with its arguments, that starts the hosts which the part needs and runs the tests serially. */
+  readonly environment?: readonly [script: string, ...args: string[]];
   /** The part repeats files of another part in this Vitest project. */
   readonly repeatIn?: string;
 }
+
+const machines = ['lab/machines/with-machines.sh', '3'] as const;
+const kubernetes = ['lab/kubernetes/lab.sh', 'run'] as const;
 
 export const parts: readonly Part[] = [
   { name: 'default', tier: 'default', files: /^(unit|saga|releases|smoke)\/(?!.*\.long\.)/ },
   // A backup worker must act before Temporal retries the switchover, which it may not do while other tests run.
   { name: 'takeover', tier: 'ci', files: /^runs\/killed\./ },
   { name: 'servers', tier: 'ci', files: /^(adapters|runs|random)\/(?!.*\.long\.)/ },
-  { name: 'machines-main', tier: 'ci', files: /^machines\/[\w-]+\.test/, needsMachines: true },
+  { name: 'machines-main', tier: 'ci', files: /^machines\/[\w-]+\.test/, environment: machines },
+  { name: 'kubernetes-main', tier: 'ci', files: /^kubernetes\/(?!.*\.long\.)/, environment: kubernetes },
+  { name: 'kubernetes', tier: 'full', files: /^kubernetes\//, environment: [...kubernetes, '--machines'] },
   { name: 'adapters', tier: 'full', files: /^(unit|adapters)\// },
   { name: 'runs', tier: 'full', files: /^runs\// },
   { name: 'workflows', tier: 'full', files: /^(saga\/|random\/train|full\/(train|workflows)\/)/ },
@@ -36,10 +41,10 @@ export const parts: readonly Part[] = [
     name: 'machines-major',
     tier: 'full',
     files: /^machines\/.*(major|migration|source-lost)/,
-    needsMachines: true,
+    environment: machines,
   },
-  { name: 'machines-patroni', tier: 'full', files: /^machines\/.*patroni/, needsMachines: true },
-  { name: 'machines-other', tier: 'full', files: /^machines\//, needsMachines: true },
+  { name: 'machines-patroni', tier: 'full', files: /^machines\/.*patroni/, environment: machines },
+  { name: 'machines-other', tier: 'full', files: /^machines\//, environment: machines },
 ];
 
 /** These tests execute the shell scripts for database hosts, which need `/proc` and GNU tools. */
