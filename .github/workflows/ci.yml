@@ -27,6 +27,7 @@ jobs:
       options: --privileged --init --volume /machines
     env:
       LAB: /machines
+      LAB_KUBERNETES: /machines/kubernetes
     steps:
       - uses: actions/checkout@v4
         with:

@@ -16,6 +16,7 @@ jobs:
       matrix:
         node: [20, 22, 24]
         part:
+          - kubernetes
           - adapters
           - runs
           - workflows
@@ -35,6 +36,7 @@ jobs:
       options: --privileged --init --volume /machines
     env:
       LAB: /machines
+      LAB_KUBERNETES: /machines/kubernetes
     steps:
       - uses: actions/checkout@v4
         with:

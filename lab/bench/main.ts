@@ -3,6 +3,8 @@ import { RollgateError } from '../../core/index.js';
 import { runWithMachines } from '../machines/machine.js';
 import { benchActions } from './actions/bench.js';
 import { benchEtcd } from './etcd.js';
+import { nodeAddress, rerunWithKubernetes } from '../kubernetes/commands.js';
+import { benchKubernetes } from './kubernetes.js';
 import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchKilledCutover } from './migration/killed.js';
@@ -35,6 +37,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   plan: benchPlan,
   nodes: benchNodes,
   etcd: benchEtcd,
+  kubernetes: benchKubernetes,
   startup: benchStartup,
   machines: benchMachines,
   patroni: benchPatroni,
@@ -51,6 +54,8 @@ const onMachines = ['machines', 'patroni'].includes(words.at(-1) ?? '');
 if (!chosen) {
   console.error(`there is no bench "${words.join(' ')}"; there are: ${Object.keys(benches).join(', ')}`);
   process.exitCode = 2;
+} else if (chosen === benchKubernetes && nodeAddress === undefined) {
+  process.exitCode = rerunWithKubernetes();
 } else if (onMachines && process.env['LAB_SSH_CONFIG'] === undefined) {
   process.exitCode = await runWithMachines('dist/lab/bench/main.js', words);
 } else {

@@ -32,7 +32,7 @@ interface WorkerOptions {
   readonly values?: Readonly<Record<string, unknown>> & { readonly replicas?: number };
   /** Maps paths in the pod to paths on this host. */
   readonly mounts?: Readonly<Record<string, string>>;
-  /** The entries of the Secret `credentials`, which are also environment variables. */
+  /** The entries of the Secret `credentials`, which become environment variables and files in `/etc/rollgate`. */
   readonly secrets?: Readonly<Record<string, string>>;
 }
 
@@ -69,8 +69,14 @@ export async function installWorkers(
       }),
       resources: { requests: { cpu: '100m' } },
       envFrom: [{ secretRef: { name: 'credentials' } }],
-      volumes: paths.map(([, path], i) => ({ name: `host-${i}`, hostPath: { path } })),
-      volumeMounts: paths.map(([mountPath], i) => ({ name: `host-${i}`, mountPath, readOnly: true })),
+      volumes: [
+        { name: 'credentials', secret: { secretName: 'credentials' } },
+        ...paths.map(([, path], i) => ({ name: `host-${i}`, hostPath: { path } })),
+      ],
+      volumeMounts: [
+        { name: 'credentials', mountPath: '/etc/rollgate' },
+        ...paths.map(([mountPath], i) => ({ name: `host-${i}`, mountPath, readOnly: true })),
+      ],
       ...values,
     },
   );

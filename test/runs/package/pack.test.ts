@@ -82,7 +82,9 @@ describe('the published package', () => {
     expect(
       [...folders].filter(
         (f) =>
-          !/^(?:|docs(?:\/.+)?|client\/adapter-templates|examples\/(?:postgres|etcd)|dist(?:\/.+)?)$/.test(f),
+          !/^(?:|docs(?:\/.+)?|client\/adapter-templates|charts\/rollgate-worker|examples\/(?:postgres|etcd)|dist(?:\/.+)?)$/.test(
+            f,
+          ),
       ),
     ).toEqual([]);
     expect(files().filter((path) => /^dist\/dev\/|\.map$|\.test\.|\.tgz$/.test(path))).toEqual([]);
