@@ -17,6 +17,7 @@ import {
   unknown,
 } from '../core/index.js';
 import { nextPollDelay } from '../core/poll-delay.js';
+import { sealedGroups } from '../core/gates/node-traits.js';
 import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
@@ -101,9 +102,10 @@ export async function awaitGates(
     const { verdicts, view } = outcome;
     if (allPass(verdicts)) return { ...outcome, result: 'passed' };
     if (waitedMs() >= timeoutMs) return { ...outcome, result: 'timed-out' };
-    // The result `ask-again` lets the workflow record the verdicts and then resume the wait.
-    const changed = waitedMs() >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
-    if (changed || waitedMs() >= usableMs) return { ...outcome, result: 'ask-again' };
+    // The result `ask-again` lets the workflow record the verdicts, unseal nodes, and then resume the wait.
+    const hasNews = !sameVerdicts(verdicts, input.reported) || sealedGroups(view).length > 0;
+    if ((hasNews && waitedMs() >= reportAfterMs) || waitedMs() >= usableMs)
+      return { ...outcome, result: 'ask-again' };
     await pause();
 
     // A completed soak stays in the subset, because it would restart if its node were not observed.

@@ -45,6 +45,8 @@ function evaluateCalendars(calendars: readonly Calendar[], now: number): Calenda
 
 const formatRoles = (view: ClusterView): string =>
   nodesOf(view)
-    .map((n) => `${n.id}: ${valueOf(n.role) ?? 'silent'} ${valueOf(n.upstream) ?? ''}`.trim())
+    .map((n) =>
+      `${n.id}: ${valueOf(n.role) ?? (n.needsUnseal ? 'sealed' : 'silent')} ${valueOf(n.upstream) ?? ''}`.trim(),
+    )
     .sort()
     .join(', ');

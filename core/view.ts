@@ -132,6 +132,8 @@ export interface NodeView {
   readonly leads?: Observed<number>;
   /** A warning that is set if the node's response nearly timed out. */
   readonly slow?: string;
+  /** Set if the node is sealed and `DataSystem.attach` can unseal it. A run then does so even while it waits for gates. */
+  readonly needsUnseal?: true;
   /** Set for a special-purpose replica. */
   readonly aside?: SpecialReplica;
   /** The node's feature level, if the system has one. In etcd, this is the cluster and storage version. */

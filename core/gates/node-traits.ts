@@ -1,4 +1,4 @@
-import type { NodeView, StopSafety } from '../view.js';
+import type { ClusterView, GroupId, NodeView, StopSafety } from '../view.js';
 
 /* Reads the stored properties of an observed node under their standard names. */
 
@@ -14,3 +14,7 @@ export const isCascadingReplica = (node: NodeView): boolean => node.aside?.follo
 /** Returns the risk that an operator must acknowledge before the node is stopped, if there is one. */
 export const stopRiskOf = (node: NodeView | undefined): StopSafety['window'] =>
   node?.stop.verdict === 'hold' ? node.stop.window : undefined;
+
+/** Returns the groups with a node that the run must unseal. */
+export const sealedGroups = (view: ClusterView | undefined): GroupId[] =>
+  (view?.groups ?? []).filter(({ nodes }) => nodes.some((n) => n.needsUnseal)).map(({ id }) => id);

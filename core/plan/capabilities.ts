@@ -35,6 +35,10 @@ export interface Capabilities {
   readonly membership?: boolean;
   /** Set if replicas must be pointed at the primary after each start and switchover. */
   readonly attaches?: true;
+  /** With `attaches`, set if `DataSystem.attach` unseals nodes instead of configuring replication. */
+  readonly unseals?: true;
+  /** Set if a leadership transfer cannot name the new leader. */
+  readonly electsSuccessor?: true;
   /** Set if the system ensures that a stopped replica restarts as a replica. */
   readonly startsAsReplica?: true;
   /** Set if a drained node transfers the leadership of its additional consensus groups. */
@@ -55,12 +59,15 @@ type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 export function storedCapabilities(capabilities: Capabilities): Capabilities {
   const { switchover, backup, compare, attaches, handsOver, probedGroups } = capabilities;
   const { noReplicaReads, noLearners, restartsAfterMembershipChange, templateNodes } = capabilities;
+  const { unseals, electsSuccessor } = capabilities;
   return {
     switchover,
     backup,
     compare,
     ...(probedGroups !== undefined && { probedGroups }),
     ...(attaches && { attaches }),
+    ...(unseals && { unseals }),
+    ...(electsSuccessor && { electsSuccessor }),
     ...(handsOver && { handsOver }),
     ...(noReplicaReads && { noReplicaReads }),
     ...(noLearners && { noLearners }),
@@ -76,8 +83,9 @@ export const reconcilesPrimary = (support: Pick<Capabilities, 'switchover'> | un
   support?.switchover === 'fence' || support?.switchover === 'handover';
 
 /** Whether rollgate can make a specific node the primary. Otherwise, no step may depend on the winner. */
-export const choosesPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
-  support?.switchover !== 'election';
+export const choosesPrimary = (
+  support: Pick<Capabilities, 'switchover' | 'electsSuccessor'> | undefined,
+): boolean => support?.switchover !== 'election' && !support?.electsSuccessor;
 
 /** Whether a switchover stops the previous primary and starts it again as a replica. */
 export const switchoverRestartsPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>

@@ -150,7 +150,9 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
       ...riskEffects(input, from),
       `verifies replication with a canary write on ${from}`,
       ...switchoverEffects(input, group, from, [...candidates].sort().join(', ')),
-      ...(capabilities.attaches ? ['configures the other nodes to replicate from the new primary'] : []),
+      ...(capabilities.attaches && !capabilities.unseals
+        ? ['configures the other nodes to replicate from the new primary']
+        : []),
       routers === ''
         ? noProxyEffect
         : `redirects ${routers} to the new primary${how === 'election' ? '' : '; a proxy that supports pausing queues client requests during the switchover'}`,

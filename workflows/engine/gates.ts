@@ -1,12 +1,13 @@
 import type { Gate, GateVerdict } from '../../core/gates/gate.js';
+import { sealedGroups } from '../../core/gates/node-traits.js';
 import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
 import type { Activities, GateWait } from '../../core/run/activities.js';
 import { verdictTexts } from '../../core/run/wording.js';
 import type { ClusterSpec } from '../../core/spec.js';
-import type { ClusterView, NodeId } from '../../core/view.js';
+import type { ClusterView, GroupId, NodeId } from '../../core/view.js';
 import { act, actUrgently } from './activities.js';
-import { failStep, StepObsolete } from './failure.js';
-import { recordVerdicts, recordView } from './record.js';
+import { failStep, now, StepObsolete } from './failure.js';
+import { recordChanges, recordVerdicts, recordView } from './record.js';
 import { interruptible, type Run } from './run.js';
 
 /*
@@ -61,11 +62,21 @@ export async function passGates(run: Run, options: GateOptions): Promise<Cluster
     // is never abandoned.
     const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
     if (reason !== undefined) throw new StepObsolete(reason);
+    for (const group of sealedGroups(wait.view)) await unseal(run, group);
     const timeoutMs = Math.max(0, limitMs - (Date.now() - startedAt));
     // `reported` lets the activity wait for different verdicts. `held` carries over how long the nodes have
     // been healthy, so that soak periods do not restart.
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }
+}
+
+/** Unseals the nodes that were restarted outside the run, which would otherwise never pass a gate. */
+async function unseal(run: Run, group: GroupId): Promise<void> {
+  const { poll, timeouts } = run.settings;
+  const scheduledAt = now();
+  const input = { ...run.target, group, pollMs: poll, stopMs: timeouts.stop, startMs: timeouts.start };
+  const { did: changes } = await act('settlePrimary', `Unseal the nodes of group ${group}`, input);
+  recordChanges(run, 'step', changes, scheduledAt);
 }
 
 /** Builds the input of the `awaitGates` activity. With `timeoutMs: 0`, the activity checks only once. */

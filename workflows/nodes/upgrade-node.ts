@@ -321,7 +321,9 @@ export async function attachToPrimary(run: Run, { node, group }: NodeStep, timeo
   const scheduledAt = now();
   const { did: changes } = await act(
     'settlePrimary',
-    `Configure ${node} to replicate from the primary of group ${group}`,
+    run.state.plan?.means?.unseals
+      ? `Ensure that ${node} is unsealed`
+      : `Configure ${node} to replicate from the primary of group ${group}`,
     {
       ...target,
       group,

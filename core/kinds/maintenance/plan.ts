@@ -173,7 +173,8 @@ function requestRefusals({
   if (maintenance.switchBack && !choosesPrimary(capabilities))
     refusals.push({
       code: 'SWITCHOVER_UNSUPPORTED',
-      message: 'cannot switch back to the original leader, because the service has no leadership transfer',
+      message:
+        'cannot switch back to the original leader, because the service cannot transfer leadership to a specific node',
       remedy: 'Omit `--switch-back` or spec.switchBack.',
     });
   return refusals;

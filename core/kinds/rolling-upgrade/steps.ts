@@ -193,7 +193,13 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
           ? `replaces the pod of ${node} with one that runs ${change.to}`
           : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
       // With `attaches`, replicas do not find the primary automatically.
-      ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
+      ...(capabilities.attaches
+        ? [
+            capabilities.unseals
+              ? `ensures that ${node} is unsealed`
+              : `configures ${node} to replicate from the primary`,
+          ]
+        : []),
       `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${isDelayed ? 'accept connections' : 'catch up and receive a canary write'}`,
       ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
       `requires ${node} to stay healthy for ${duration(change.soak)} (soak period)`,
