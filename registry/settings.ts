@@ -9,6 +9,7 @@ import { EtcdSettings } from '../systems/etcd/settings.js';
 import { PostgresSettings } from '../systems/postgres/settings.js';
 import { ProgramSettings } from '../systems/program/settings.js';
 import { ValkeySettings } from '../systems/valkey/settings.js';
+import { VaultSettings } from '../systems/vault/settings.js';
 
 /*
  * The settings schemas of the built-in systems, hosts and routers. This module loads no implementation or
@@ -22,6 +23,7 @@ export const systemSettings: Readonly<Record<string, ZodType>> = {
   program: ProgramSettings,
   valkey: ValkeySettings,
   redis: ValkeySettings,
+  vault: VaultSettings,
 };
 
 type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;

@@ -4,6 +4,7 @@ import { createEtcdSystem } from '../systems/etcd/system.js';
 import { createPostgresSystem } from '../systems/postgres/system.js';
 import { createProgramSystem } from '../systems/program/system.js';
 import { createValkeySystem } from '../systems/valkey/system.js';
+import { createVaultSystem } from '../systems/vault/system.js';
 
 type Systems = Readonly<Record<string, (deps: SystemDependencies) => DataSystem>>;
 
@@ -14,6 +15,7 @@ const systems: Systems = {
   program: createProgramSystem,
   valkey: (deps) => createValkeySystem('valkey', deps),
   redis: (deps) => createValkeySystem('redis', deps),
+  vault: createVaultSystem,
 };
 
 /**

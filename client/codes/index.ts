@@ -9,6 +9,7 @@ import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
 import { taskCodes } from './tasks.js';
 import { valkeyCodes } from './valkey.js';
+import { vaultCodes } from './vault.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
@@ -22,6 +23,7 @@ export const codes: Codes = {
   ...patroniCodes,
   ...etcdCodes,
   ...valkeyCodes,
+  ...vaultCodes,
   ...majorUpgradeCodes,
   ...routingCodes,
 };

@@ -59,6 +59,7 @@ const variantHeadings: Readonly<Record<string, string>> = {
   etcd: 'etcd settings',
   valkey: 'Valkey and Redis settings',
   redis: 'Valkey and Redis settings',
+  vault: 'Vault settings',
   program: 'Custom service settings',
   installed: 'Installed hosts',
   local: 'Local hosts',
