@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { nodeAddress, rerunWithKubernetes } from '../kubernetes/commands.js';
 import { runWithMachines } from '../machines/machine.js';
 import { playEtcd } from './etcd.js';
 import { playFormation } from './formation.js';
 import { playGrow } from './grow.js';
+import { playKubernetes } from './kubernetes.js';
 import { playMachines } from './machines.js';
 import { playMaintenance } from './maintenance.js';
 import { playMajor } from './major.js';
@@ -31,6 +33,7 @@ import { playValkey } from './valkey.js';
  * - `grow`: adding replicas to a standalone PostgreSQL server.
  * - `own-service`: upgrading a custom service through an adapter.
  * - `valkey`: upgrading three shards.
+ * - `kubernetes`: upgrading etcd and Vault as StatefulSets.
  * - `train`: upgrading six clusters in waves.
  *
  * `--keep` leaves the environment running afterward.
@@ -58,6 +61,7 @@ const demos: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   maintenance: { cluster: 'orders', play: playMaintenance },
   'own-service': { cluster: 'shelf', play: playOwnService },
   valkey: { cluster: 'sessions', play: playValkey },
+  kubernetes: { cluster: 'etcd', play: playKubernetes },
   train: { cluster: 'orders', play: playTrain },
 };
 
@@ -68,6 +72,8 @@ if (!chosen || positionals.length > 1) {
     `unknown demo "${positionals.join(' ')}" (available demos: ${Object.keys(demos).join(', ')})`,
   );
   process.exitCode = 2;
+} else if (name === 'kubernetes' && nodeAddress === undefined) {
+  process.exitCode = rerunWithKubernetes();
 } else if (
   ['machines', 'patroni', 'maintenance', 'grow', 'major', 'pg-upgrade'].includes(name) &&
   process.env['LAB_SSH_CONFIG'] === undefined
@@ -90,10 +96,12 @@ if (!chosen || positionals.length > 1) {
 
 function printKeepHint({ temporal, work }: DemoStage, cluster: string): void {
   printHeading('The demo environment is still running. Try these commands in another terminal:');
+  if (name === 'kubernetes') console.log('  lab/kubernetes/lab.sh shell');
   console.log(`  export TEMPORAL_ADDRESS=${temporal.address}`);
   console.log(`  node dist/client/cli/main.js status ${cluster}`);
   console.log('  node dist/client/cli/main.js list');
   if (name === 'train') console.log('  node dist/client/cli/main.js train status postgres-17.10 --all');
+  else if (name === 'kubernetes') console.log('  kubectl get pods -A');
   else console.log(`  node dist/client/cli/main.js doctor -f ${join(work, 'cluster', 'cluster.yaml')}`);
   console.log(`  node dist/client/cli/main.js report ${cluster} --out artifacts`);
   if (temporal.uiUrl !== undefined) console.log(`  ${temporal.uiUrl}`);

@@ -19,6 +19,8 @@ import { describeFault, printResult, printHeading } from './print.js';
 interface FollowOptions {
   readonly expected: Outcome;
   readonly kills: number;
+  /** The kills that the demo performs itself, instead of through `DemoStage.plan`. */
+  readonly faults?: RunState['faults'];
   /** Runs when a step needs approval. If it returns false, the demo approves the step. */
   readonly onApproval?: (handle: RunHandle, state: RunState) => Promise<boolean>;
   /** Runs once for each failure that blocks the run, and must retry, roll back or abort. */
@@ -124,7 +126,7 @@ export async function runDemo(
         }
         const ended = await followToEnd(handle, interrupt, options);
         const fired = kills();
-        const state = { ...ended, faults: fired.slice(reportedKills) };
+        const state = { ...ended, faults: options.faults ?? fired.slice(reportedKills) };
         reportedKills = fired.length;
         const { directory } = await writeArtifacts(state, artifacts);
         const ok = printResult(state, options);

@@ -3,8 +3,10 @@ import { join } from 'node:path';
 import { findTemporal } from '../../embedded/temporal-binary.js';
 import { cacheArtifact } from '../artifact-cache.js';
 import { withCondaPackage } from '../conda-forge.js';
-import { prepareEtcd, usualEtcdVersions } from '../etcd/binaries.js';
+import { prepareEtcd, prepareGoTool, usualEtcdVersions } from '../etcd/binaries.js';
 import { prepareShelf } from '../shelf/cluster.js';
+import { prepareVault } from '../vault/binaries.js';
+import { vaultVersions } from './vault.js';
 
 /* Downloads all binaries for `lab.sh`, whose network has no internet access. Prints the directory of Kubernetes. */
 
@@ -18,6 +20,8 @@ const binaries =
 await findTemporal(console.error);
 for (const release of usualEtcdVersions) await prepareEtcd(release, console.error);
 for (const release of ['1.0.0', '2.0.0'] as const) await prepareShelf(release, console.error);
+for (const release of vaultVersions) await prepareVault(release, console.error);
+await prepareGoTool('linearizability', console.error);
 const kubernetes = await cacheArtifact(`kubernetes-${version}`, async (to) => {
   const directory = `${to}-packages`;
   await mkdir(to);

@@ -8,6 +8,7 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
     executable: 'bin/vault',
     args: kind === 'local' ? ['server', `-config=${join(String(directory), 'vault.hcl')}`] : [],
     env: {},
+    versionArgs: ['version'],
     stopSignal: 'SIGTERM',
   };
 }

@@ -16,10 +16,12 @@ import {
   evictExternally,
   expectOutcome,
   isBlocked,
+  manage,
   reach,
   versionsOf,
   waitsFor,
 } from '../support/kubernetes/sample.js';
+import { createVaultSet } from '../../lab/kubernetes/vault.js';
 
 function faultyImage(version: string, script: string) {
   const file = join(mkdtempSync(join(tmpdir(), 'rollgate-image-')), 'etcd');
@@ -154,6 +156,19 @@ describe.concurrent('faults during the upgrade of a StatefulSet', () => {
       expect(await versionsOf(name)).toEqual(all('3.5.35'));
     },
   );
+
+  test('a Vault pod that another client evicts is unsealed, which frees the budget', async (context) => {
+    const { cluster, secrets } = await createVaultSet('sealed', { writeTemplate: true });
+    const { upgrade } = await manage(context, cluster, { secrets });
+    const handle = await upgrade({ to: '2.0.1' });
+    await reach(handle, ({ nodes }) => nodes.some(({ swappedAt }) => swappedAt));
+    await handle.pause();
+    const { nodes } = await reach(handle, ({ status }) => status.kind === 'paused');
+    await evictExternally(nodes.find(({ status }) => status === 'complete')?.id ?? '');
+    await handle.resume();
+    const state = await expectOutcome(handle, 'completed');
+    expect(state.nodes.map(({ version }) => version)).toEqual(all('2.0.1'));
+  });
 
   test('with `rollback: wait`, a rollback changes no pod until the owner reverts the template', async (context) => {
     const { name, upgrade } = await etcdSample(context, 'waiting', { rollback: 'wait' });

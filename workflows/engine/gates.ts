@@ -71,7 +71,7 @@ export async function passGates(run: Run, options: GateOptions): Promise<Cluster
 }
 
 /** Unseals the nodes that were restarted outside the run, which would otherwise never pass a gate. */
-async function unseal(run: Run, group: GroupId): Promise<void> {
+export async function unseal(run: Run, group: GroupId): Promise<void> {
   const { poll, timeouts } = run.settings;
   const scheduledAt = now();
   const input = { ...run.target, group, pollMs: poll, stopMs: timeouts.stop, startMs: timeouts.start };

@@ -3,6 +3,7 @@ import { compareVersions } from '../../core/plan/version-path.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
+import { unseal } from '../engine/gates.js';
 import { addEvent, progressOf, recordVerdicts } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
 
@@ -37,7 +38,7 @@ const requirements: Readonly<Record<OrchestratorGate, string>> = {
 
 /** The first call is short, so that the status soon shows what the run waits for. */
 const firstWaitMs = 1000;
-const maxWaitMs = 600_000;
+const maxWaitMs = 120_000;
 
 export async function passOrchestratorGate(
   run: Run,
@@ -66,5 +67,7 @@ export async function passOrchestratorGate(
     );
     if (!blocker) return;
     if (!isWaiting) failStep(blocker.code, blocker.message, `${blocker.remedy} Then retry the step.`, node);
+    // A sealed pod is not ready, so it would use up the disruption budget indefinitely.
+    if (run.state.plan?.means?.unseals) await unseal(run, progressOf(run, node).group);
   }
 }
