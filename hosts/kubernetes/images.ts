@@ -15,7 +15,7 @@ export function parseImage(image: string): { repository: string; tag: string; di
 function isSameRelease(a: string, b: string): boolean {
   const [first, second] = [parseImage(a), parseImage(b)];
   if (first.digest !== undefined && second.digest !== undefined) return first.digest === second.digest;
-  return first.tag === second.tag;
+  return first.tag === second.tag && (first.tag !== '' || first.digest === second.digest);
 }
 
 export function versionOfImage(images: Images, image: string): string | undefined {

@@ -63,6 +63,7 @@ const variantHeadings: Readonly<Record<string, string>> = {
   program: 'Custom service settings',
   installed: 'Installed hosts',
   local: 'Local hosts',
+  kubernetes: 'Kubernetes pods',
   none: 'Routing',
   'pg-upgrade': 'In-place MajorUpgrade',
   pgbouncer: 'PgBouncer',
