@@ -1,4 +1,4 @@
-import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { ClusterSpec, type EffectContext, type NodeId, nodeSpec } from '../../core/index.js';
@@ -54,7 +54,10 @@ export async function createVaultCluster(options: VaultOptions = {}): Promise<Va
   const directory = options.directory ?? (await newReachableDirectory('rollgate-vault-'));
   const artifacts: Record<string, { path: string; sha256: string }> = {};
   for (const v of versions) {
-    const { directory: path, sha256 } = await prepareVault(v);
+    const { directory: cached, sha256 } = await prepareVault(v);
+    // An installed host reads the version from the directory name.
+    const path = isInstalled ? join(directory, `release-${v}`) : cached;
+    if (isInstalled) await cp(cached, path, { recursive: true });
     artifacts[v] = { path, sha256 };
   }
   const nodes = [];
