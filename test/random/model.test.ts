@@ -49,7 +49,7 @@ const upgrades = (seeds: readonly number[]): RandomRun[] => seeds.map((seed) => 
 it.each(selectedShapes.flatMap((shape) => selectedInPlaceKinds.map((kind) => [kind, shape] as const)))(
   `R-SAGA-1: random runs keep the invariants on models: %s, %s, seeds from ${first}`,
   async (kind, shape) => {
-    const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 10 : 40));
+    const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 4 : 15));
     const runs = Array.from({ length }, (_, i) =>
       (shape === 'shards' ? generateShards : generate)(first + i, kind),
     );

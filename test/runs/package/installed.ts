@@ -11,6 +11,7 @@ import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { connectTemporal } from '../../../temporal/connection.js';
+import { inCheckout } from '../../../lab/checkout.js';
 
 /* Helpers that install the npm package into a temporary project and test it as a user would run it. */
 
@@ -23,19 +24,15 @@ export const run = (file: string, argv: readonly string[], env: NodeJS.ProcessEn
   return { child, said, ended };
 };
 
-/**
- * Returns a minimal environment without references to the checkout. V8 coverage records which files each
- * process executes.
- */
+/** Returns a minimal environment without references to the checkout. */
 export const userEnv = (home: string) => ({
   PATH: [dirname(process.execPath), '/usr/bin', '/bin'].join(delimiter),
   HOME: home,
   TEMPORAL_ADDRESS: inject('temporalAddress'),
   TEMPORAL_NAMESPACE: 'default',
-  NODE_V8_COVERAGE: join(home, 'coverage'),
 });
-export const start = (folder: string, argv: readonly string[]) =>
-  run(join(folder, 'node_modules', '.bin', 'rollgate'), argv, userEnv(folder), folder);
+export const start = (folder: string, argv: readonly string[], env = {}) =>
+  run(join(folder, 'node_modules', '.bin', 'rollgate'), argv, { ...userEnv(folder), ...env }, folder);
 
 export const succeed = async (file: string, argv: readonly string[], cwd: string): Promise<void> => {
   const { code, stderr } = await run(file, argv, process.env, cwd).ended;
@@ -47,10 +44,22 @@ export const install = (packageSpec: string, folder: string, ...options: string[
   return succeed('npm', ['install', packageSpec, '--prefix', folder, ...flags, ...options], folder);
 };
 
+export async function installPackageFile(project: string): Promise<void> {
+  writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }');
+  // `dist` is already built. Rebuilding it here would delete it while other tests are using it.
+  await succeed('npm', ['pack', inCheckout(), '--ignore-scripts', '--pack-destination', project], project);
+  const [file] = readdirSync(project).filter((name) => name.endsWith('.tgz'));
+  if (file === undefined) throw new Error('npm pack has left no package file');
+  // Neither the package nor its dependencies may need install scripts.
+  await install(join(project, file), project, '--ignore-scripts');
+}
+
 /** Registers tests that run the package installed in `folder` against a real cluster. */
 export function testInstalledPackage(folder: string): void {
   const installed = join(folder, 'node_modules', 'rollgate');
-  const startRollgate = (...argv: string[]) => start(folder, argv);
+  // V8 coverage records which files each process executes.
+  const startRollgate = (...argv: string[]) =>
+    start(folder, argv, { NODE_V8_COVERAGE: join(folder, 'coverage') });
   const rollgate = (...argv: string[]) => startRollgate(...argv).ended;
   const name = `package-${Math.random().toString(36).slice(2, 10)}`;
   let sample: SampleCluster | undefined;

@@ -23,7 +23,7 @@ import { createAdapters } from '../../../registry/adapters.js';
 import { loadPlugins } from '../../../registry/plugins.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { routerContract } from '../../support/hosts/router-contract.js';
-import { install, run as runIn, start, succeed, testInstalledPackage, userEnv } from './installed.js';
+import { installPackageFile, run as runIn, start, succeed, userEnv } from './installed.js';
 import { scriptDirectories } from '../../../lab/source-directories.js';
 
 const root = inCheckout();
@@ -37,15 +37,7 @@ const run = (file: string, argv: readonly string[], env = process.env, cwd = pro
   runIn(file, argv, env, cwd);
 const rollgate = (...argv: string[]) => start(project, argv).ended;
 
-beforeAll(async () => {
-  writeFileSync(inProject('package.json'), '{ "private": true, "type": "module" }');
-  // `dist` is already built. Rebuilding it here would delete it while other tests are using it.
-  await succeed('npm', ['pack', root, '--ignore-scripts', '--pack-destination', project], project);
-  const [file] = readdirSync(project).filter((name) => name.endsWith('.tgz'));
-  if (file === undefined) throw new Error('npm pack has left no package file');
-  // Neither the package nor its dependencies may need install scripts.
-  await install(inProject(file), project, '--ignore-scripts');
-});
+beforeAll(() => installPackageFile(project));
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 /** Paths below the installed package, in POSIX form. */
@@ -352,5 +344,3 @@ describe('the example plugin from the docs', () => {
     expect(read.stderr).toContain('error USAGE: ');
   });
 });
-
-describe('installed from a package file', () => testInstalledPackage(project));
