@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { type HostStatus, messageOf, type NextStart, RollgateError } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { evict, whyIrreplaceable } from './eviction.js';
+import { versionOfImage } from './images.js';
 import { readState, recordProgress, type RunRecord } from './lease.js';
 import {
   describePod,
@@ -67,10 +68,12 @@ async function requestReplacement(node: PodNode, set: StatefulSet): Promise<Stop
   const [pod, { run }] = await Promise.all([readPod(node, set), readState(node)]);
   const patch =
     run.target?.method === 'patch' && run.target.image !== set.image ? run.target.image : undefined;
+  const isPatched =
+    patch !== undefined && versionOfImage(node.settings.images, pod?.image ?? '') === run.target?.version;
   const earlier = run.stop?.activity === activity ? run.stop : undefined;
-  if (earlier && (pod?.uid !== earlier.uid || pod.isTerminating || pod.image === patch)) return earlier;
+  if (earlier && (pod?.uid !== earlier.uid || pod.isTerminating || isPatched)) return earlier;
   // There is nothing to replace, and no pod has this UID.
-  if (!pod || pod.image === patch) return { activity, uid: '' };
+  if (!pod || isPatched) return { activity, uid: '' };
   await requireReplaceable(node, set);
   const stop = { activity, uid: pod.uid, imageId: patch && (pod.status?.imageID ?? '') };
   await recordProgress(node, { stop });

@@ -81,7 +81,9 @@ export async function selectVersion(
   if (set.image === image || writeTemplate) {
     if (set.image !== image) await writeImage(node, set, image);
     await record('evict');
-    return { description: `Replacing pods from the template of ${setName(node)}, which now names ${image}` };
+    return {
+      description: `The template of ${setName(node)} now names ${image}, so pods with another version will be evicted`,
+    };
   }
   if (!isRollback || rollback === 'wait') {
     await record('wait');
@@ -93,7 +95,7 @@ export async function selectVersion(
   }
   await record('patch');
   return {
-    description: `Patching the image of each pod to ${image}, because the template of ${setName(node)} still names ${set.image}`,
+    description: `The template of ${setName(node)} still names ${set.image}, so upgraded pods will be patched to ${image}`,
     followUp: {
       what: `Revert the template of ${setName(node)} in its source, because a recreated pod would run ${set.image}`,
       command: setImageCommand(node, set, image),

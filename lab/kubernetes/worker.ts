@@ -42,7 +42,7 @@ export async function installWorkers(
 ): Promise<void> {
   await buildImage(
     'rollgate:checkout',
-    [process.execPath, '/usr/bin/ssh', '/bin/bash'],
+    [process.execPath, '/usr/bin/ssh', '/usr/bin/flock', '/bin/bash'],
     ['node', '/opt/rollgate/dist/client/cli/main.js'],
   );
   const checkout = ['dist', 'node_modules', 'package.json'].map((path) => [

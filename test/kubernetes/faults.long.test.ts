@@ -41,6 +41,7 @@ describe.concurrent('faults during the upgrade of a StatefulSet', () => {
       const state = await (await upgrade({ to, onFailure: 'rollback' })).result();
       expect(state).toMatchObject({
         cause: { code: 'IMAGE_CHECK_FAILED' },
+        followUps: [{}],
         status: { outcome: 'rolled-back' },
       });
     }

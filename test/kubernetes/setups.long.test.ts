@@ -14,7 +14,14 @@ import { clusterYaml, discover } from '../../lab/kubernetes/worker.js';
 import { createEtcdMachines } from '../../lab/machines/etcd-cluster.js';
 import { onMachine, realDisk, sshConfig } from '../../lab/machines/machine.js';
 import { prepareShelf } from '../../lab/shelf/cluster.js';
-import { all, etcdSample, expectOutcome, manage, versionsOf } from '../support/kubernetes/sample.js';
+import {
+  all,
+  approvalOf,
+  etcdSample,
+  expectOutcome,
+  manage,
+  versionsOf,
+} from '../support/kubernetes/sample.js';
 
 const codesOf = ({ refusals }: Plan) => [...new Set(refusals.map(({ code }) => code))];
 
@@ -87,7 +94,7 @@ describe.concurrent('operations on a StatefulSet', () => {
     ['adapter', ''],
     ['election', 'leadership-transfer'],
   ] as const)(
-    '%s: a custom service is upgraded, then downgraded by patching its pods',
+    '%s: a custom service is upgraded, then rolled back by patching its pods',
     async ([name, lacks], context) => {
       let binary = '';
       for (const version of ['1.0.0', '2.0.0'] as const) {
@@ -116,11 +123,16 @@ describe.concurrent('operations on a StatefulSet', () => {
       const mounts = { '/opt/adapter.sh': inCheckout('lab/shelf/adapter.sh'), '/opt/shelf': binary };
       const { upgrade, uids } = await manage(context, await discover(name, { settings }), { mounts });
       await setImage(name, 'shelf:2.0.0');
-      const upgraded = await expectOutcome(await upgrade({ to: '2.0.0' }), 'completed');
+      const handle = await upgrade({ to: '2.0.0', approvals: { before: ['finish'] } });
+      await approvalOf(handle, 'finish');
+      const upgraded = await handle.status();
       expect(upgraded.nodes.map(({ version }) => version)).toEqual(all('2.0.0'));
       const before = await uids();
-      const downgraded = await expectOutcome(await upgrade({ to: '1.0.0', downgrade: true }), 'completed');
-      expect(downgraded.nodes.map(({ version }) => version)).toEqual(all('1.0.0'));
+      await handle.rollback();
+      const downgraded = await expectOutcome(handle, 'rolled-back');
+      expect(downgraded.nodes.map(({ version, status }) => `${version} ${status}`)).toEqual(
+        all('1.0.0 complete'),
+      );
       expect(downgraded.followUps).toHaveLength(1);
       expect(await uids()).toBe(before);
     },

@@ -3,9 +3,10 @@ import { reportedVersion } from '../../core/gates/checks.js';
 import { type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { type ClusterView, findNode, type NodeId } from '../../core/view.js';
 import { watchIdly } from '../engine/activities.js';
+import { now } from '../engine/failure.js';
 import { buildGateInput } from '../engine/gates.js';
 import { withMonitor } from '../engine/monitor.js';
-import { addEvent, recordError, recordView, setNodeStatus } from '../engine/record.js';
+import { addEvent, progressOf, recordError, recordView, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { hasCompensation } from '../engine/saga.js';
 import { approvedGroups, targetLevel, targetVersions } from '../nodes/levels.js';
@@ -21,13 +22,15 @@ import { isMaintainedExternally } from '../nodes/upgrade-node.js';
 export function adoptRecreatedNodes(run: Run, view: ClusterView): void {
   const { state } = run;
   const targets = targetVersions(state);
-  for (const { id, status } of state.nodes.filter((n) => hasTemplate(run, n.id))) {
+  for (const { id, status, swappedAt } of state.nodes.filter((n) => hasTemplate(run, n.id))) {
     const version = reportedVersion(findNode(view, id));
-    // In a rollback, a pending node with the target version may never have been upgraded.
-    const isAhead = status === 'pending' && version === targets[id] && state.direction === 'forward';
+    // A rollback has nothing to do on a node that was never upgraded.
+    const needsChange = state.direction === 'forward' || swappedAt !== undefined;
+    const isAhead = status === 'pending' && version === targets[id] && needsChange;
     const isBehind = status === 'complete' && version !== targets[id];
     if (version === undefined || !(isAhead || isBehind)) continue;
-    addEvent(run, 'step', `${id} was recreated with version ${version} outside its upgrade step`, id);
+    addEvent(run, 'step', `${id} restarted with version ${version} outside its own step`, id);
+    progressOf(run, id).swappedAt ??= now();
     // The loop resumes a rejoining replica at its catch-up gates. A primary has nothing to catch up with.
     const adopted = view.groups.some((g) => g.primaries.includes(id)) ? 'complete' : 'rejoining';
     setNodeStatus(run, id, isAhead ? adopted : 'pending');
@@ -94,4 +97,15 @@ export async function verifyTemplates(run: Run): Promise<void> {
     else if (state.selection?.followUp) await selectVersion(run, id, to);
     else await passOrchestratorGate(run, id, 'template-updated', 0);
   }
+}
+
+/** Warns that the nodes of an unfinished run can still change their version. */
+export function reportUnverifiedTemplates({ state, ending }: Run): void {
+  const isVerified = ending === 'completed' || (ending === 'rolled-back' && state.selection !== undefined);
+  if (isVerified || !state.plan?.means?.templateNodes) return;
+  const followUp = {
+    what: 'The pods may differ from their template, so a recreated pod can change its version',
+    command: 'set the intended image in the template, and run `rollgate upgrade FILE --to VERSION`',
+  };
+  state.followUps = [...(state.followUps ?? []), followUp];
 }

@@ -47,6 +47,7 @@ import {
   adoptRecreatedNodes,
   bypassedLevelStep,
   reportEarlyLevelRise,
+  reportUnverifiedTemplates,
   verifyTemplates,
   withLastNodeMonitor,
 } from './recreated-nodes.js';
@@ -245,7 +246,10 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
       ? 'the previous version cannot run on the upgraded data; retry or abort instead'
       : undefined,
   reconcile: (run) => reconcileGroups(run),
-  restoreNodes: (run) => reconcileGroups(run, reportNodesInMaintenance(run)),
+  restoreNodes: (run) => {
+    reportUnverifiedTemplates(run);
+    return reconcileGroups(run, reportNodesInMaintenance(run));
+  },
   requiredVersions: ({ state }) =>
     usesExternalUpdater(state.spec.upgrade)
       ? {}

@@ -84,7 +84,7 @@ export const describeHolder = (
     ? {
         message: `${message}, which uses a different Temporal server or namespace`,
         remedy:
-          'Wait for the other run to finish. If that run cannot be resumed, remove the lock file <data directory>.rollgate-run on each host.',
+          'Wait for the other run to finish. If that run cannot be resumed, remove the lock file <data directory>.rollgate-run on each host, or the Lease rollgate-<StatefulSet> on Kubernetes.',
       }
     : {
         message,
