@@ -369,7 +369,7 @@ function failureLines(state: RunState): ViewLine[] {
 
 const shownGates = 6;
 
-/** Lists the notices about templates, the gates that have not passed, and the most recently passed ones. */
+/** Lists the gates that have not passed, followed by the most recently passed ones. */
 function gateLines(state: RunState): ViewLine[] {
   if (state.status.kind === 'ended') return [];
   const unmet = state.gates.filter((g) => g.verdict !== 'pass');
@@ -377,13 +377,9 @@ function gateLines(state: RunState): ViewLine[] {
     .filter((g) => g.verdict === 'pass')
     .sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const spareLines = shownGates - unmet.length;
-  const notices = [state.selection?.description, state.earlyLevelRise].flatMap((text) =>
-    text === undefined ? [] : line(text, 'attention'),
-  );
-  const gates = [...unmet, ...(spareLines > 0 ? passed.slice(-spareLines) : [])].map((g) =>
+  return [...unmet, ...(spareLines > 0 ? passed.slice(-spareLines) : [])].map((g) =>
     line(gateText(g), g.verdict === 'pass' ? 'quiet' : 'attention'),
   );
-  return [...notices, ...gates];
 }
 
 const gateText = ({ name, node, verdict, observed, required, at }: GateVerdict): string =>

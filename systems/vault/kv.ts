@@ -42,6 +42,16 @@ export const probeKeyPrefix = 'rollgate-probe.';
 /** Both KV versions accept this body. */
 export const secretBody = (value: string): object => ({ data: { value } });
 
+const Secret = z.object({ data: z.object({ data: z.object({ value: z.string() }).nullable() }).optional() });
+
+export const readSecret = async (
+  v: Vault,
+  active: NodeId,
+  path: string,
+  limit: { timeoutMs: number } = slowRequest,
+): Promise<string | undefined> =>
+  (await call(v, active, path, Secret, { ...limit, allow: [404] })).data?.data?.value;
+
 /** An empty path returns HTTP 404 with no errors, unlike a missing mount. */
 const Listing = z.union([
   z.object({ data: z.object({ keys: z.array(z.string()) }) }).transform(({ data }) => data.keys),

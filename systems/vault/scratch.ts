@@ -35,9 +35,6 @@ export async function proveReplication(
   return { ...result, ms: Math.round(performance.now() - startedAt), byPosition: true };
 }
 
-/** Vault has no bulk deletion. */
-const concurrentDeletions = 16;
-
 /** Deletes only the secrets with rollgate's names, because applications may use the same path. */
 export async function deleteTestSecrets(v: Vault): Promise<void> {
   const active = await findActive(v);
@@ -45,10 +42,9 @@ export async function deleteTestSecrets(v: Vault): Promise<void> {
   const keys = (await listKeys(v, active, kv)).filter(
     (key) => key === canaryKey || key.startsWith(probeKeyPrefix),
   );
-  const remove = (key: string) =>
-    call(v, active, kv.metadata + encodeURIComponent(key), z.unknown(), { ...slowRequest, method: 'DELETE' });
-  while (keys.length > 0) {
-    await Promise.all(keys.splice(-concurrentDeletions).map(remove));
-    v.ctx.heartbeat({ remaining: keys.length });
-  }
+  for (const key of keys)
+    await call(v, active, kv.metadata + encodeURIComponent(key), z.unknown(), {
+      ...slowRequest,
+      method: 'DELETE',
+    });
 }

@@ -59,6 +59,26 @@ async function upgrade(id: string): Promise<void> {
   await until('the cluster is healthy', async () => (await observeNode('vault-0'))?.stop.verdict === 'pass');
 }
 
+it('the probe stores consecutive writes in one secret, and later writes do not hide a loss', async () => {
+  const client = system.probe?.connect(sample.cluster, { name: 'writer' });
+  const write = async (...seqs: number[]) => {
+    for (const seq of seqs)
+      expect(await client?.write({ runId: 'r', writer: 0, seq }, 60_000)).toEqual({ kind: 'acknowledged' });
+  };
+  await write(1, 2, 3, 4);
+  const { data } = await sample.call<{ data: { keys: string[] } }>(
+    'vault-0',
+    'secret/metadata/rollgate/?list=true',
+  );
+  expect(data.keys).toHaveLength(1);
+  await sample.call('vault-0', `secret/data/rollgate/${data.keys.join()}`, { data: { value: '2' } });
+  await write(5, 6);
+  const stored: number[] = [];
+  for await (const { seq } of system.probe?.readBack(sample.cluster, 'r') ?? []) stored.push(seq);
+  expect(stored).toEqual([1, 2, 5, 6]);
+  await system.scratch.drop(sample.cluster, ctx);
+});
+
 it('reports problems with the token, the keys, the KV mount and the member list', async () => {
   const token = async (fields: object) => {
     const body = { policies: ['rollgate'], ...fields };
