@@ -3,6 +3,7 @@ import { type SpecialReplicas, specialReplicasOf } from '../../core/special-repl
 import { reportedVersion } from '../../core/gates/checks.js';
 import { levelSupportGates, nodeLevelGates, nodeUpgradeGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
+import { hasUpgradedData } from '../../core/kinds/rolling-upgrade/undo.js';
 import { mayBeLaterSeries } from '../../core/plan/version-path.js';
 import type { DrainResult, NotAfter } from '../../core/run/activities.js';
 import { duration } from '../../core/format.js';
@@ -60,8 +61,22 @@ export async function upgradeNode(run: Run, step: NodeStep, view: ClusterView): 
 
   const onTarget = isReachable(latest, node) && runsVersion(latest, node, step.to);
   if (!onTarget && step.resume) await requireCompatibleLevel(run, step, isReachable(latest, node));
+  if (!onTarget) requireReversible(run, node);
   await (onTarget ? attachToPrimary(run, step, run.settings.timeouts.start) : reinstall(run, step));
   await rejoin(run, step);
+}
+
+/** A rollback request is validated against an earlier observation, so each of its steps checks again. */
+export function requireReversible(run: Run, node: NodeId): void {
+  const progress = progressOf(run, node);
+  if (run.state.direction === 'forward' || !hasUpgradedData(run.state, progress)) return;
+  if (!patched('rollback-checks-data')) return;
+  failStep(
+    'STUCK',
+    `cannot roll back ${node}, because version ${progress.from} cannot run on the data that version ${progress.to} has written`,
+    `Abort the run, and start the upgrade to ${progress.to} again.`,
+    node,
+  );
 }
 
 /** Returns the replicas that the plan excludes from promotion, such as delayed replicas. */

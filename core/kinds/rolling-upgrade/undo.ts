@@ -1,3 +1,4 @@
+import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress, RunRecord } from '../../run/state.js';
 
 /** A preview of the rollback of a rolling upgrade, for status output. See R-SAGA 6 in test/RULES.md. */
@@ -48,14 +49,25 @@ const isMidUpgrade = (status: NodeProgress['status']): boolean =>
   status === 'upgrading' || status === 'rejoining' || status === 'failed';
 
 /** Whether an upgrade that is declared irreversible has passed its point of no return. */
-export function isPastNoReturn({ plan, nodes, switchovers }: Parameters<typeof previewRollback>[0]): boolean {
-  const started = nodes.filter((n) => n.from !== n.to && n.status !== 'pending');
-  if (plan?.rollback !== 'until-switchover') return plan?.rollback === 'impossible' && started.length > 0;
-  // A switchover with an unknown outcome counts, and so does an unplanned failover to an upgraded node.
-  return (
-    switchovers.some(({ result }) => result !== 'restored') ||
-    started.some((n) => n.roleAfter === 'primary' && n.version === n.to)
-  );
+export function isPastNoReturn(state: Parameters<typeof previewRollback>[0]): boolean {
+  const { plan, nodes, switchovers } = state;
+  if (nodes.some((node) => hasUpgradedData(state, node))) return true;
+  // A switchover with an unknown outcome counts.
+  if (plan?.rollback === 'until-switchover') return switchovers.some(({ result }) => result !== 'restored');
+  return plan?.rollback === 'impossible' && nodes.some((n) => n.from !== n.to && n.status !== 'pending');
+}
+
+/**
+ * Whether the latest observation shows that the target version has written data that the node's previous version
+ * cannot read. This also happens outside the run's steps, for example in a failover.
+ */
+export function hasUpgradedData(
+  { plan, nodes }: Pick<RunRecord, 'nodes' | 'plan'>,
+  { group, from, to, version }: NodeProgress,
+): boolean {
+  if (compareVersions(from, to) >= 0) return false;
+  if (plan?.rollback !== 'until-switchover') return plan?.rollback === 'impossible' && version === to;
+  return nodes.some((n) => n.group === group && n.roleAfter === 'primary' && n.version === to);
 }
 
 /** Describes in one line what a rollback would do now. */
