@@ -189,4 +189,12 @@ export default tseslint.config(
       'no-restricted-globals': ['error', 'process', 'setInterval'],
     },
   },
+  {
+    // The Kubernetes client declares the JSON objects of the API as classes, which are used only as types.
+    files: ['{hosts,lab}/kubernetes/*.ts'],
+    rules: {
+      '@typescript-eslint/no-unsafe-class-instance-assignment': 'off',
+      '@typescript-eslint/no-misused-spread': 'off',
+    },
+  },
 );

@@ -46,7 +46,7 @@ export async function resolveLatest(
   const warnings = hosts.flatMap(({ id, listing }) =>
     listing?.refreshError === undefined
       ? []
-      : `a newer release may exist, because the package lists of ${id} could not be refreshed: ${listing.refreshError}`,
+      : `a newer release may exist, because the releases for ${id} could not be listed: ${listing.refreshError}`,
   );
   if (eligible.length === 0 && warnings.length > 0) throw unresolved(warnings.join('; '));
 
@@ -101,5 +101,5 @@ const unresolved = (reason: string): RollgateError =>
   new RollgateError(
     'PLAN_REFUSED',
     `could not determine the latest release: ${reason}`,
-    'Make sure that the worker can reach every host and that the hosts can reach their repositories, or pass a version number to --to.',
+    'Pass a version number to --to. Outside Kubernetes, also check that the worker can reach every host and that the hosts can reach their repositories.',
   );

@@ -26,6 +26,12 @@ export async function inspectTemplates(
   return { notes: [...new Set(known.flatMap((r) => r.notes))], obstacles: known.flatMap((r) => r.obstacles) };
 }
 
+const checks = {
+  'template-updated': 'whyOutdated',
+  'template-applied': 'whyDrifted',
+  'eviction-allowed': 'whyIrreplaceable',
+} as const;
+
 export async function awaitOrchestrator(
   { host }: ActivityDependencies,
   { cluster, node, name, timeoutMs }: Parameters<ReadingActivities['awaitOrchestrator']>[0],
@@ -33,7 +39,7 @@ export async function awaitOrchestrator(
 ): ReturnType<ReadingActivities['awaitOrchestrator']> {
   const { template } = host(nodeSpec(cluster, node));
   const blocker = await pollInActivity(
-    () => (name === 'template-updated' ? template.whyOutdated(ctx) : template.whyIrreplaceable(ctx)),
+    () => template[checks[name]](ctx),
     (found) => !found,
     { timeoutMs, pollMs: 500, details: (found) => ({ waitingFor: found?.message }) },
     ctx,

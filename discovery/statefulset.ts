@@ -22,6 +22,12 @@ export async function discoverStatefulSet(url: URL, options: DiscoverOptions): P
     );
   const reference = { api: createApi()(options.signal), settings: { namespace, statefulSet } };
   const set = withServerContainer(await readSet(reference));
+  if (set.pods.length === 0)
+    throw new RollgateError(
+      'USAGE',
+      `${setName(reference)} has 0 replicas`,
+      'Scale it up, then run the command again.',
+    );
   const product = productOf(set.image);
   if (product !== undefined && product !== 'etcd' && product !== 'vault') {
     throw new RollgateError(

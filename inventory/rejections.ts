@@ -7,14 +7,14 @@ export const unknownCluster = (name: string): RollgateError =>
   new RollgateError(
     'NOT_IN_INVENTORY',
     `cluster ${name} is not in the worker's inventory`,
-    "Add its Cluster document to the --clusters directory of every worker. If the document is already there, check the worker's log for reload errors.",
+    "Add its Cluster document to the --clusters directory of every worker. A changed ConfigMap takes up to two minutes to arrive. If the document is already there, check the worker's log for reload errors.",
   );
 
 export const differentCluster = (name: string, path: string): RollgateError =>
   new RollgateError(
     'NOT_IN_INVENTORY',
     `cluster ${name} differs from its definition in the worker's inventory at spec.${path}`,
-    "Use the same cluster file as the workers, or update their --clusters directory. If the files are identical, check the worker's log for reload errors.",
+    "Use the same cluster file as the workers, or update their --clusters directory. A changed ConfigMap takes up to two minutes to arrive. If the files are identical, check the worker's log for reload errors.",
   );
 
 export const unknownEntry = (kind: Entry['kind'], path: string): RollgateError =>

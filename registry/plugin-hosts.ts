@@ -27,7 +27,7 @@ const requiredMethods: { readonly [P in PortName]: readonly (keyof NodeHost[P])[
   scratch: ['node', 'fetchBinaries'],
   majors: ['upgraded', 'home', 'check', 'install', 'select', 'enable', 'reload'],
   tasks: ['preflight', 'startJob', 'jobState'],
-  template: ['inspect', 'select', 'whyOutdated', 'whyIrreplaceable'],
+  template: ['inspect', 'select', 'whyOutdated', 'whyDrifted', 'whyIrreplaceable'],
   copies: ['copyTo', 'moveTo', 'removeScratch'],
 };
 

@@ -71,7 +71,7 @@ const noResponse = (error: unknown, subject: string): RollgateError =>
   new RollgateError(
     'TEMPORAL_UNREACHABLE',
     `the Temporal server did not respond to a request for ${subject}: ${rootMessage(error)}`,
-    'Check that the Temporal server is running and reachable, then try again. Runs in progress are not affected as long as the workers can reach the server.',
+    'Check that the Temporal server is running and reachable, then try again. A status request also needs a running worker. Runs in progress are not affected as long as the workers can reach the server.',
     { cause: error },
   );
 

@@ -291,7 +291,7 @@ export interface ReadingActivities
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
   /** Waits until the gate passes, and returns the blocker that remains after `timeoutMs`. */
   awaitOrchestrator(
-    input: Target & { node: NodeId; name: OrchestratorGate; timeoutMs: number },
+    input: Target & { node: NodeId; name: OrchestratorGate | 'template-applied'; timeoutMs: number },
   ): Promise<{ readonly blocker?: Obstacle }>;
   /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;

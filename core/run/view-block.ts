@@ -1,3 +1,5 @@
+import type { FollowUp } from '../ports/consumers.js';
+
 /*
  * The format-independent building blocks of status output, which the command line and the Temporal UI render.
  */
@@ -20,6 +22,9 @@ export type ViewBlock =
     };
 
 export const line = (text: string, tone: Tone = 'plain'): ViewLine => ({ text, tone });
+
+export const followUpLine = ({ what, command }: FollowUp): ViewLine =>
+  line(`To do: ${what}: ${command}`, 'attention');
 
 const nodeTones: Readonly<Record<string, Tone>> = { pending: 'plain', complete: 'good', failed: 'bad' };
 

@@ -22,6 +22,7 @@ import {
   inspectTemplate,
   prepareVersion,
   selectVersion,
+  whyDrifted,
   whyOutdated,
 } from './template.js';
 
@@ -44,7 +45,10 @@ export function createKubernetesHost(): HostLookup {
         installedVersion: (ctx) => readVersion(bind(ctx)),
         listVersions: async (ctx) => {
           const inTemplate = versionOfImage(settings.images, (await readSet(bind(ctx))).image);
-          return { versions: Object.keys(settings.images).concat(inTemplate ?? []) };
+          return {
+            versions: Object.keys(settings.images).concat(inTemplate ?? []),
+            refreshError: 'rollgate does not query image registries',
+          };
         },
         verify: async (version, _artifact, ctx) => ({
           node: node.id,
@@ -52,14 +56,16 @@ export function createKubernetesHost(): HostLookup {
           state: await verify(bind(ctx), version),
         }),
         fetch: (version, _artifact, ctx, launch) => prepareVersion(bind(ctx), version, launch),
-        install: async (version, _artifact, launch, ctx) =>
-          void (await selectVersion(bind(ctx), { version, isRollback: false }, launch)),
+        install: async (version, _artifact, launch, ctx) => {
+          await selectVersion(bind(ctx), { version, isRollback: false }, launch);
+        },
       },
       lock: createLock(bind),
       template: {
         inspect: (version, ctx) => inspectTemplate(bind(ctx), version),
         select: (target, launch, ctx) => selectVersion(bind(ctx), target, launch),
         whyOutdated: async (ctx) => whyOutdated(bind(ctx), await readSet(bind(ctx))),
+        whyDrifted: (ctx) => whyDrifted(bind(ctx)),
         whyIrreplaceable: async (ctx) => whyIrreplaceable(bind(ctx), await readSet(bind(ctx))),
       },
     });

@@ -5,21 +5,39 @@ import { messageOf, notTried, type Obstacle, otherServerAt } from '../../core/in
 import { whyEvictionRefused } from './eviction.js';
 import { checkPod, checkPodName } from './image-check.js';
 import { leaseName } from './lease.js';
-import { type Pod, type PodNode, podsPath, readPod, readSet, setName, type StatefulSet } from './objects.js';
+import {
+  describePod,
+  findFailedContainer,
+  kubectl,
+  type Pod,
+  type PodNode,
+  podsPath,
+  readPod,
+  readSet,
+  setName,
+  type StatefulSet,
+} from './objects.js';
 import { setObstacles } from './set-checks.js';
 
 /** Checks everything that replacing a pod needs, with dry runs in place of changes. */
 export async function preflight(node: PodNode, address: string): Promise<Obstacle[]> {
-  const denied = await permissionObstacles(node);
+  const denied = await permissionObstacles(node, requiredPermissions(node));
   if (denied.length > 0) return denied;
   const set = await readSet(node);
   if (!set.pods.includes(node.id))
     return [
       otherServerAt(node.id, `${setName(node)} has no pod named ${node.id} (pods: ${set.pods.join(', ')})`),
     ];
+  // The StatefulSet may have been scaled up since the Role was created.
+  const unreadable = await permissionObstacles(
+    node,
+    set.pods.map((name) => ({ resource: 'pods', name, verb: 'get' })),
+  );
+  if (unreadable.length > 0) return unreadable;
   const pods = await Promise.all(set.pods.map((name) => readPod(node, set, name)));
   const pod = pods[set.pods.indexOf(node.id)];
   if (!pod) return [...setObstacles(node, set), notTried(node.id, 'the pod does not exist')];
+  if (findFailedContainer(pod)) return [...setObstacles(node, set), startFailure(node, pod)];
   const results = await Promise.all([
     whyWrongAddress(pod, pods, address),
     whyCheckPodRejected(node, set, pod),
@@ -28,6 +46,13 @@ export async function preflight(node: PodNode, address: string): Promise<Obstacl
   ]);
   return [...setObstacles(node, set), ...results.filter((obstacle) => obstacle !== undefined)];
 }
+
+const startFailure = (node: PodNode, pod: Pod): Obstacle => ({
+  code: 'HOST_START_FAILED',
+  node: node.id,
+  message: `pod ${node.id} does not start: ${describePod(pod)}`,
+  remedy: `Correct or revert the template, then recreate the pod: ${kubectl(node, `delete pod ${node.id}`)}`,
+});
 
 /** The Helm chart grants exactly these permissions. */
 function requiredPermissions(node: PodNode): V1ResourceAttributes[] {
@@ -50,9 +75,12 @@ function requiredPermissions(node: PodNode): V1ResourceAttributes[] {
   ];
 }
 
-async function permissionObstacles(node: PodNode): Promise<Obstacle[]> {
+async function permissionObstacles(
+  node: PodNode,
+  required: readonly V1ResourceAttributes[],
+): Promise<Obstacle[]> {
   const { namespace } = node.settings;
-  const reviews = requiredPermissions(node).map(async (permission) => {
+  const reviews = required.map(async (permission) => {
     const { body } = await node.api<V1SelfSubjectAccessReview>(
       '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews',
       {

@@ -1,4 +1,5 @@
 import { type LaunchSpec, type Obstacle, RollgateError } from '../../core/index.js';
+import { compareVersions } from '../../core/plan/version-path.js';
 import type { NodeTemplate, VersionSelection } from '../../core/ports/node/template.js';
 import { checkImage } from './image-check.js';
 import { imageOfVersion, versionOfImage } from './images.js';
@@ -139,6 +140,17 @@ async function whyRestartChangesVersion(node: PodNode, set: StatefulSet): Promis
   };
 }
 
+export async function whyDrifted(node: PodNode): Promise<Obstacle | undefined> {
+  const set = await readSet(node);
+  const revision = (await readPod(node, set))?.object.metadata?.labels?.['controller-revision-hash'];
+  if (revision === undefined || revision === set.object.status?.updateRevision) return undefined;
+  return {
+    code: 'TEMPLATE_CHANGED',
+    message: `pod ${node.id} lacks the latest change to the template of ${setName(node)}`,
+    remedy: 'rollgate restart FILE',
+  };
+}
+
 export async function inspectTemplate(
   node: PodNode,
   version: string | undefined,
@@ -150,7 +162,10 @@ export async function inspectTemplate(
   }
   const { writeTemplate, rollback } = node.settings;
   const image = (await findImage(node, set, version)) ?? `version ${version}`;
-  const change = writeTemplate ? 'the run changes it to' : 'the run waits until its owner changes it to';
+  const isDowngrade = compareVersions(version, versionOfImage(node.settings.images, set.image) ?? '') < 0;
+  const withoutWriting =
+    isDowngrade && rollback === 'patch' ? 'patches each pod to' : 'waits until its owner changes it to';
+  const change = `the run ${writeTemplate ? 'changes it to' : withoutWriting}`;
   const undo = { patch: 'patches the image of each pod', wait: 'waits until the template is reverted' };
   const notes = [
     `the template of ${setName(node)} names ${set.image}${set.image === image ? '' : `, and ${change} ${image}`}; a rollback ${writeTemplate ? 'restores the template' : undo[rollback]}`,

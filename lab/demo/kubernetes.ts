@@ -17,6 +17,7 @@ import type { DemoStage } from './stage.js';
  * templates, and deletes the worker's pod once in each run.
  */
 export async function playKubernetes(stage: DemoStage): Promise<boolean> {
+  console.log('  These addresses are reachable only from within: lab/kubernetes/lab.sh shell');
   printHeading(`Two StatefulSets with three pods each: etcd 3.5.35 and Vault ${vaultVersions[0]}`);
   await createEtcdSet('etcd');
   const vault = await createVaultSet('vault');
@@ -89,7 +90,9 @@ async function upgrade(
     });
     await deleteWorkerPod();
   };
-  const onBlocked = async (): Promise<void> => void (await handle.abort());
+  const onBlocked = async (): Promise<void> => {
+    await handle.abort();
+  };
   const [passed] = await Promise.all([
     stage.follow(handle, { expected: 'completed', kills: 1, faults, onBlocked }),
     intervene(),

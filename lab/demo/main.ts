@@ -104,6 +104,6 @@ function printKeepHint({ temporal, work }: DemoStage, cluster: string): void {
   else if (name === 'kubernetes') console.log('  kubectl get pods -A');
   else console.log(`  node dist/client/cli/main.js doctor -f ${join(work, 'cluster', 'cluster.yaml')}`);
   console.log(`  node dist/client/cli/main.js report ${cluster} --out artifacts`);
-  if (temporal.uiUrl !== undefined) console.log(`  ${temporal.uiUrl}`);
+  if (temporal.uiUrl !== undefined && name !== 'kubernetes') console.log(`  ${temporal.uiUrl}`);
   console.log('  Press Ctrl-C in this terminal to stop the demo and clean up.');
 }

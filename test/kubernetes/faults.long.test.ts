@@ -22,6 +22,7 @@ import {
   waitsFor,
 } from '../support/kubernetes/sample.js';
 import { createVaultSet } from '../../lab/kubernetes/vault.js';
+import { buildRunView } from '../../core/run/view.js';
 
 function faultyImage(version: string, script: string) {
   const file = join(mkdtempSync(join(tmpdir(), 'rollgate-image-')), 'etcd');
@@ -69,6 +70,7 @@ describe.concurrent('faults during the upgrade of a StatefulSet', () => {
         expect(state.cause?.code).toBe('HOST_START_FAILED');
         expect(state.cause?.message).toContain('bad flag');
         expect(state.followUps ?? []).toHaveLength(writeTemplate ? 0 : 1);
+        expect(JSON.stringify(buildRunView(state)).includes('set image')).toBe(!writeTemplate);
       });
       expect(client).toMatchObject({ lost: 0, leaderChanges: 0 });
       expect(await versionsOf(name)).toEqual(all('3.5.35'));
@@ -169,6 +171,40 @@ describe.concurrent('faults during the upgrade of a StatefulSet', () => {
     await handle.resume();
     const state = await expectOutcome(handle, 'completed');
     expect(state.nodes.map(({ version }) => version)).toEqual(all('2.0.1'));
+  });
+
+  test('during an approval, a run unseals a recreated Vault pod and notices the point of no return', async (context) => {
+    const { cluster, secrets } = await createVaultSet('watched', { writeTemplate: true });
+    const handle = await (
+      await manage(context, cluster, { secrets })
+    ).upgrade({ to: '2.0.1', ...beforeSwitchover });
+    const approve = await approvalOf(handle, 'switchover/default');
+    await evictExternally('watched-0');
+    await reach(handle, ({ nodes: [first] }) => first?.version === '2.0.1' && first.roleAfter === 'replica');
+    await expect(handle.rollback()).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
+    await approve();
+    await expectOutcome(handle, 'completed');
+  });
+
+  test('a rollback stops if an upgraded Vault pod became active during a pause', async (context) => {
+    const { cluster, secrets } = await createVaultSet('failover', { writeTemplate: true });
+    const { upgrade, client, template } = await manage(context, cluster, { secrets });
+    const handle = await upgrade({ to: '2.0.1', ...beforeSwitchover });
+    const approve = await approvalOf(handle, 'switchover/default');
+    await handle.pause();
+    await approve();
+    await reach(handle, ({ status }) => status.kind === 'paused');
+    await evictExternally('failover-0');
+    await until(
+      'a standby is active',
+      async () => (await client.inspect(cluster)).groups[0]?.primaries.length === 1,
+    );
+    await handle.rollback();
+    await handle.resume();
+    expect(currentFailure(await reach(handle, isBlocked))?.code).toBe('STUCK');
+    expect(await template()).toBe(imageName('vault:2.0.1'));
+    await handle.abort();
+    await handle.result();
   });
 
   test('with `rollback: wait`, a rollback changes no pod until the owner reverts the template', async (context) => {

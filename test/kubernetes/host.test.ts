@@ -3,7 +3,7 @@ import { type EffectContext, NodeSpec } from '../../core/index.js';
 import { discoverCluster } from '../../discovery/index.js';
 import { createKubernetesHost } from '../../hosts/kubernetes/host.js';
 import { apply, imageName, kubectl, namespace } from '../../lab/kubernetes/commands.js';
-import { awaitReady, createStatefulSet, hostOf } from '../../lab/kubernetes/statefulset.js';
+import { awaitReady, createStatefulSet, hostOf, setImage } from '../../lab/kubernetes/statefulset.js';
 import { etcdProcess } from '../../systems/etcd/launch.js';
 
 const name = 'idle';
@@ -57,9 +57,17 @@ test("an address must be a name of the node's own pod", async () => {
 });
 
 test("a quota without room for the image check's pod is a blocker", async ({ onTestFinished }) => {
-  onTestFinished(async () => void (await kubectl('delete', 'quota', name)));
+  onTestFinished(async () => {
+    await kubectl('delete', 'quota', name);
+  });
   await kubectl('create', 'quota', name, '--hard=pods=3');
   await expect.poll(blockersOf).toEqual(['KUBERNETES_REFUSED']);
+});
+
+test('a pod that cannot start is a blocker', async () => {
+  await setImage(name, 'missing:1');
+  await kubectl('delete', 'pod', 'idle-0', '--grace-period=1');
+  await expect.poll(blockersOf, { interval: 500 }).toEqual(['HOST_START_FAILED']);
 });
 
 /** Discovers a StatefulSet whose pods are never scheduled. */

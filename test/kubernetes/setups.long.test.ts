@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parseSpecs } from '../../spec/index.js';
 import { type ClusterSpec, type Plan } from '../../core/index.js';
-import { MaintenanceSpec } from '../../core/spec.js';
+import { MaintenanceSpec, RollingUpgradeSpec } from '../../core/spec.js';
 import { inCheckout } from '../../lab/checkout.js';
 import { statusOf } from '../../lab/etcd/inspect.js';
 import { buildImage, imageName, kubectl } from '../../lab/kubernetes/commands.js';
@@ -20,6 +20,7 @@ import {
   etcdSample,
   expectOutcome,
   manage,
+  reach,
   versionsOf,
 } from '../support/kubernetes/sample.js';
 
@@ -57,6 +58,14 @@ describe.concurrent('operations on a StatefulSet', () => {
       spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null } },
     });
 
+    await patch({ spec: { replicas: 4 } });
+    expect(codesOf(await plan())).toEqual(['RBAC_MISSING']);
+    await patch({ spec: { replicas: 3 } });
+    const upgrade = RollingUpgradeSpec.parse({ name, cluster: name, to: '1' });
+    await expect(client.plan(cluster, { ...upgrade, to: 'latest' })).rejects.toMatchObject({
+      code: 'PLAN_REFUSED',
+    });
+
     // The chart grants nothing that the plan does not require.
     const role = `role/${name}:${name}:${name}`;
     const { rules } = JSON.parse(await kubectl('get', role, '-o', 'json')) as {
@@ -74,16 +83,25 @@ describe.concurrent('operations on a StatefulSet', () => {
     }
   });
 
-  test('a rolling restart applies a changed template, but never another version', async (context) => {
+  test('a rolling restart applies a changed template, reports a later change, and rejects another version', async (context) => {
     const { name, cluster, client } = await etcdSample(context, 'restart');
     const input = { cluster, maintenance: MaintenanceSpec.parse({ name, cluster: name, soak: '0s' }) };
     await setImage(name, 'etcd:v3.6.16');
     expect(codesOf(await client.planMaintenance(input))).toEqual(['TEMPLATE_CHANGED']);
     await setImage(name, 'etcd:v3.5.35');
     await kubectl('set', 'env', `statefulset/${name}`, 'ETCD_LOG_LEVEL=warn');
-    const result = await withEtcdClient(name, async () =>
-      expectOutcome(await client.startMaintenance(input), 'completed'),
-    );
+    const result = await withEtcdClient(name, async () => {
+      const handle = await client.startMaintenance(input);
+      await reach(handle, ({ nodes }) => nodes.some(({ restartedAt }) => restartedAt));
+      await kubectl(
+        'patch',
+        'statefulset',
+        name,
+        '-p',
+        '{"spec":{"template":{"metadata":{"annotations":{"a":"b"}}}}}',
+      );
+      expect((await expectOutcome(handle, 'completed')).followUps).toHaveLength(1);
+    });
     expect(result).toMatchObject({ lost: 0, leaderChanges: 1 });
     expect(await kubectl('get', 'pods', '-l', `app=${name}`, '-o', 'jsonpath={..env[*].value}')).toBe(
       'warn warn warn',

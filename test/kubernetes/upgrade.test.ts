@@ -16,7 +16,7 @@ test("a worker from the chart waits for the template, then upgrades etcd and sur
     await setImage(name, 'etcd:v3.6.16');
     await reach(handle, ({ nodes }) => nodes.some(({ swappedAt }) => swappedAt));
     await deleteWorkerPod(name);
-    await expectOutcome(handle, 'completed');
+    expect((await expectOutcome(handle, 'completed')).followUps).toBeUndefined();
   });
 
   expect(client).toMatchObject({ lost: 0, leaderChanges: 1 });

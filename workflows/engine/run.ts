@@ -51,6 +51,8 @@ export interface Procedure<S extends RunState = RunState> {
   reconcile?(run: Run<S>): Promise<void>;
   /** Wraps a long wait, such as for an operator, to keep the cluster writable during it. */
   duringWait?<T>(run: Run<S>, wait: () => Promise<T>): Promise<T>;
+  /** Wraps the wait for an approval. */
+  duringApproval?<T>(run: Run<S>, wait: () => Promise<T>): Promise<T>;
   /** Returns stopped nodes to service when the run ends, regardless of the outcome. */
   restoreNodes?(run: Run<S>): Promise<void>;
   /** Executes an undo action that is specific to this kind of run. */

@@ -94,7 +94,9 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   const { expiresAt } = pending?.step === step ? pending : requestApproval(run, step, title);
   const isAnswered = (): boolean => run.verdict !== undefined || run.interrupt !== undefined;
   // A parked request may already have expired, but the timer needs a positive duration.
-  const inTime = await condition(orHistoryLimit(isAnswered), Math.max(1, Date.parse(expiresAt) - Date.now()));
+  const wait = (): Promise<boolean> =>
+    condition(orHistoryLimit(isAnswered), Math.max(1, Date.parse(expiresAt) - Date.now()));
+  const inTime = await (run.procedure.duringApproval?.(run, wait) ?? wait());
   if (inTime && !isAnswered()) throw new Parked('approval');
   changeStatus(state, runningStatus(state));
   checkInterrupt(run);

@@ -35,6 +35,7 @@ import { movePrimary, recoverNode, switchBack } from '../nodes/restarts.js';
 import { plannedSpecialReplicas } from '../nodes/upgrade-node.js';
 import { maintainNode, type MaintenanceRun, recordWork, resumeNode } from './maintain-node.js';
 import { restartPrimary } from './restart-primary.js';
+import { reportDrift } from '../nodes/template.js';
 
 /*
  * The workflow of `rollgate restart` and `rollgate maintain`. Each iteration observes the cluster and executes
@@ -173,6 +174,7 @@ const verify = (run: MaintenanceRun): Promise<StepResult | 'complete'> =>
         on: plannedNodes(state.plan),
         timeoutMs: settings.timeouts.rejoin,
       });
+    await reportDrift(run);
     return 'complete';
   });
 

@@ -1,4 +1,5 @@
 import type { OrchestratorGate } from '../../core/gates/gate.js';
+import { capitalized } from '../../core/format.js';
 import { compareVersions } from '../../core/plan/version-path.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
@@ -69,5 +70,20 @@ export async function passOrchestratorGate(
     if (!isWaiting) failStep(blocker.code, blocker.message, `${blocker.remedy} Then retry the step.`, node);
     // A sealed pod is not ready, so it would use up the disruption budget indefinitely.
     if (run.state.plan?.means?.unseals) await unseal(run, progressOf(run, node).group);
+  }
+}
+
+/** Adds a task for each node that the run replaced before the latest change to its template. */
+export async function reportDrift(run: Run): Promise<void> {
+  const { state } = run;
+  // Patched nodes differ by design, and already have a task.
+  if (state.direction === 'back' || state.selection?.followUp) return;
+  for (const { id: node } of state.nodes.filter((n) => hasTemplate(run, n.id) && n.startedAt !== undefined)) {
+    const input = { ...run.target, node, name: 'template-applied', timeoutMs: 0 } as const;
+    const { blocker } = await act('awaitOrchestrator', `Compare ${node} with its template`, input);
+    if (!blocker) continue;
+    const followUp = { what: capitalized(blocker.message), command: blocker.remedy };
+    state.followUps = [...(state.followUps ?? []), followUp];
+    addEvent(run, 'step', `${followUp.what}: ${followUp.command}`, node);
   }
 }

@@ -1,11 +1,14 @@
 import { isCancellation } from '@temporalio/workflow';
 import { reportedVersion } from '../../core/gates/checks.js';
+import type { Gate } from '../../core/gates/gate.js';
+import { sealedGroups } from '../../core/gates/node-traits.js';
 import { type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { type ClusterView, findNode, type NodeId } from '../../core/view.js';
+import { type ClusterView, findNode } from '../../core/view.js';
 import { watchIdly } from '../engine/activities.js';
 import { now } from '../engine/failure.js';
-import { buildGateInput } from '../engine/gates.js';
+import { buildGateInput, unseal } from '../engine/gates.js';
 import { withMonitor } from '../engine/monitor.js';
+import { publish } from '../engine/publish.js';
 import { addEvent, progressOf, recordError, recordView, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { hasCompensation } from '../engine/saga.js';
@@ -57,34 +60,35 @@ export function reportEarlyLevelRise(run: Run): void {
   addEvent(run, 'failure', text);
 }
 
-/** Watches the last outdated node during an approval, so that the approver sees whether the level has already risen. */
-export function withLastNodeMonitor(
-  run: Run,
-  node: NodeId | undefined,
-  wait: () => Promise<void>,
-): Promise<void> {
-  if (node === undefined || !hasTemplate(run, node)) return wait();
-  const gates = [{ gate: 'version-reported', node, version: targetVersions(run.state)[node] } as const];
-  const monitor = async (): Promise<void> => {
-    const timeoutMs = run.settings.approvals.expireAfter;
-    let input = { ...buildGateInput(run, { gates, timeoutMs }), pollMs: 2000 };
-    for (;;) {
-      const { result, verdicts, view } = await watchIdly(
-        'awaitGates',
-        `Monitor the version of ${node}`,
-        input,
-      );
-      if (result === 'passed' && view) {
-        recordView(run, view);
-        return reportEarlyLevelRise(run);
-      }
-      input = { ...input, reported: verdicts };
-    }
-  };
+/** Watches the nodes during an approval, so that the approver decides on their current versions and roles. */
+export function withRestartMonitor<T>(run: Run, wait: () => Promise<T>): Promise<T> {
+  if (!run.state.plan?.means?.templateNodes || !hasCompensation(run, 'data-lock')) return wait();
   const onError = (error: unknown): void => {
-    if (!isCancellation(error)) recordError(run, `Could not monitor the version of ${node}`, error);
+    if (!isCancellation(error)) recordError(run, 'Stopped monitoring the nodes during the approval', error);
   };
-  return withMonitor(() => monitor().catch(onError), wait);
+  return withMonitor(() => watchRestarts(run).catch(onError), wait);
+}
+
+/** Returns once all nodes are healthy on the target version. */
+async function watchRestarts(run: Run): Promise<void> {
+  const gates = run.state.nodes.flatMap(({ id: node, to }): Gate[] => [
+    { gate: 'version-reported', node, version: to },
+    { gate: 'node-healthy', node },
+  ]);
+  let input = {
+    ...buildGateInput(run, { gates, timeoutMs: run.settings.approvals.expireAfter }),
+    pollMs: 2000,
+  };
+  for (;;) {
+    // The activity returns whenever a verdict changes.
+    const { result, verdicts, view } = await watchIdly('awaitGates', 'Monitor the nodes for restarts', input);
+    if (view) recordView(run, view);
+    if (bypassedLevelStep(run)) reportEarlyLevelRise(run);
+    publish(run.state);
+    for (const group of sealedGroups(view)) await unseal(run, group);
+    if (result === 'passed') return;
+    input = { ...input, reported: verdicts };
+  }
 }
 
 /** Checks at the end of a run that a recreated node would keep its version, or records why it would not. */

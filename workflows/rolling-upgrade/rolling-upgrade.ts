@@ -31,7 +31,12 @@ import {
   targetVersions,
   targetLevel,
 } from '../nodes/levels.js';
-import { plannedSpecialReplicas, isMaintainedExternally, upgradeNode } from '../nodes/upgrade-node.js';
+import {
+  plannedSpecialReplicas,
+  isMaintainedExternally,
+  requireReversible,
+  upgradeNode,
+} from '../nodes/upgrade-node.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import {
   whyReconcileFirst,
@@ -42,14 +47,14 @@ import {
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 import { prepareStageRollback } from '../nodes/stage-rollback.js';
-import { hasTemplate, selectVersion } from '../nodes/template.js';
+import { hasTemplate, reportDrift, selectVersion } from '../nodes/template.js';
 import {
   adoptRecreatedNodes,
   bypassedLevelStep,
   reportEarlyLevelRise,
   reportUnverifiedTemplates,
   verifyTemplates,
-  withLastNodeMonitor,
+  withRestartMonitor,
 } from './recreated-nodes.js';
 
 /*
@@ -150,6 +155,8 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
     cleared: approvedGroups(state, targetLevel(state)),
   });
   if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
+  if (next.kind === 'replace' || next.kind === 'switchover')
+    requireReversible(run, next.kind === 'replace' ? next.node : next.from);
   const bypassed = next.kind === 'complete' ? bypassedLevelStep(run) : undefined;
   if (bypassed) reportEarlyLevelRise(run);
   return bypassed ?? next;
@@ -165,6 +172,7 @@ const verify = (run: Run): Promise<StepResult | 'complete'> =>
     await verifyTemplates(run);
     await verifyFinalState(run, { ...targetVersions(state), ...skippedVersions }, level);
     if (level !== undefined) recordLevelReached(run, level);
+    await reportDrift(run);
     return 'complete';
   });
 
@@ -199,9 +207,7 @@ async function executeStep(
     const id = switchStepId(next.how, next.group);
     const title = switchTitles[next.how](next.to);
     return attempt(run, id, title, undefined, () =>
-      switchLevel(run, next, view, () =>
-        withLastNodeMonitor(run, next.last, () => awaitStepApproval(run, id, title)),
-      ),
+      switchLevel(run, next, view, () => awaitStepApproval(run, id, title)),
     );
   }
   const id = `switchover/${next.group}`;
@@ -245,6 +251,7 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
     request === 'rollback' && isPastNoReturn(state)
       ? 'the previous version cannot run on the upgraded data; retry or abort instead'
       : undefined,
+  duringApproval: withRestartMonitor,
   reconcile: (run) => reconcileGroups(run),
   restoreNodes: (run) => {
     reportUnverifiedTemplates(run);

@@ -25,6 +25,8 @@ export interface NodeTemplate {
   ): Promise<VersionSelection>;
   /** Returns why the template does not allow the selected version yet. Read-only. */
   whyOutdated(ctx: EffectContext): Promise<Obstacle | undefined>;
+  /** Returns why the node was not created from the current template. Read-only. */
+  whyDrifted(ctx: EffectContext): Promise<Obstacle | undefined>;
   /** Returns why the orchestrator would not stop or recreate the node now. Read-only. */
   whyIrreplaceable(ctx: EffectContext): Promise<Obstacle | undefined>;
 }

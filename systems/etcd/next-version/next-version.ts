@@ -64,7 +64,12 @@ async function checkMember(
 ): Promise<Dependents> {
   let configs: StartupConfigs;
   try {
-    if (host.has('template')) return await checkTemplate(host, ctx);
+    if (host.has('template'))
+      return await checkTemplate(
+        host,
+        targets.some((to) => compareSeries(to, runningVersion ?? to) < 0),
+        ctx,
+      );
     configs = await readStartupConfigs(host, cluster, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
@@ -115,11 +120,20 @@ async function checkMember(
   return { notes, obstacles };
 }
 
-async function checkTemplate(host: NodeHost, ctx: EtcdOperation['ctx']): Promise<Dependents> {
+async function checkTemplate(
+  host: NodeHost,
+  isDowngrade: boolean,
+  ctx: EtcdOperation['ctx'],
+): Promise<Dependents> {
   const { command: args = [], env = {} } = (await host.lifecycle.nextStart?.(ctx)) ?? {};
   return {
     notes: [
       'the etcd settings of a pod cannot be tested in advance, so the first replaced follower tests them',
+      ...(isDowngrade
+        ? [
+            'revert the template only after the switch step, because the older version cannot start until then',
+          ]
+        : []),
     ],
     obstacles: forceNewClusterObstacles(host.node, { args, env }),
   };

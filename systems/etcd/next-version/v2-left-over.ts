@@ -33,8 +33,14 @@ export async function v2DataObstacles(
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   if (host.has('template')) {
-    const command = `kubectl exec ${host.node.id} -- etcdutl check v2store --data-dir DIRECTORY`;
-    return [unchecked(host.node.id, 'rollgate does not run commands in pods', `Run "${command}".`)];
+    const command = `kubectl -n ${String(host.node.host['namespace'])} exec ${host.node.id} -- etcdutl check v2store --data-dir DIRECTORY`;
+    return [
+      unchecked(
+        host.node.id,
+        'rollgate does not run commands in pods',
+        `Run "${command}", with --wal-dir if the member sets it.`,
+      ),
+    ];
   }
   const dataDir = DataDirectory.parse(host.node.host);
   const declared = declaredEtcdutl(cluster);

@@ -70,7 +70,7 @@ export async function evictExternally(pod: string) {
   await until(`${pod} is recreated`, async () => (await uid()) !== before);
 }
 
-export const timelineOf = (state?: RunState) =>
+const timelineOf = (state?: RunState) =>
   state?.timeline.map(({ at, text }) => `${at.slice(14, 22)} ${text}`).join('\n');
 
 /** Waits for a state, and fails with the timeline if the run ends or blocks first. */
