@@ -88,7 +88,7 @@ export async function gatherFacts(
     targets?.[0] === undefined ? undefined : await inspectTemplates(deps, cluster, targets[0], ctx);
   return {
     cluster: { ...cluster, artifacts: pinned.artifacts },
-    view: { ...view, obstacles: [...view.obstacles, ...obstacles] },
+    view: { ...view, obstacles: [...view.obstacles, ...obstacles, ...(templates?.obstacles ?? [])] },
     artifacts: pinned.reports,
     installed,
     notes: [...(templates?.notes ?? []), ...(dependents?.notes ?? [])],

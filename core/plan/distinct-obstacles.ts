@@ -5,10 +5,11 @@ import { isNotTried, type Obstacle } from '../view.js';
  * check could not run because the node did not respond. Several checks may report that, so only the first is
  * kept for each node. The hosts of several nodes can also report the same blocker of the whole cluster.
  */
-export const distinctObstacles = (obstacles: readonly Obstacle[]): Obstacle[] =>
-  obstacles.filter(
-    (o, i) =>
-      obstacles.findIndex(
-        (p) => p.code === o.code && p.node === o.node && (isNotTried(o) || p.message === o.message),
-      ) === i,
-  );
+export function distinctObstacles(obstacles: readonly Obstacle[]): Obstacle[] {
+  const distinct = new Map<string, Obstacle>();
+  for (const obstacle of obstacles) {
+    const key = JSON.stringify(isNotTried(obstacle) ? [obstacle.node] : obstacle);
+    if (!distinct.has(key)) distinct.set(key, obstacle);
+  }
+  return [...distinct.values()];
+}
