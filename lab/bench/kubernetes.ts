@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { createRollgateClient, type RollgateClient } from '../../client/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
+import { sleep } from '../../util/poll.js';
 import { post } from '../etcd/inspect.js';
 import { kubectl } from '../kubernetes/commands.js';
 import { type ClientResult, createEtcdSet, readMembers, withEtcdClient } from '../kubernetes/etcd.js';
@@ -25,6 +26,8 @@ export const benchKubernetes = (): Promise<void> =>
     for (let round = 0; round < rounds; round++) {
       for (const method of ['kubectl', 'rollgate'] as const) {
         await recreate(round % 3);
+        // kube-proxy needs time to add all new pods to the Service.
+        await sleep(4000);
         const startedAt = performance.now();
         const result = await withEtcdClient(name, methods[method]);
         results[method].push({ ...result, seconds: Math.round((performance.now() - startedAt) / 1000) });
