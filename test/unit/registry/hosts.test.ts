@@ -13,7 +13,7 @@ test('R-SPEC-2: rejects an unknown host or routing kind and lists the valid ones
   expect(() => createHosts()(node({ kind: 'cloud' }))).toThrow(
     expect.objectContaining({
       code: 'SPEC_INVALID',
-      remedy: expect.stringMatching(/: local, installed\..*--plugin/) as string,
+      remedy: expect.stringMatching(/: local, installed, kubernetes\..*--plugin/) as string,
     }),
   );
   expect(() => createHosts()(node({ kind: 'toString' }))).toThrow(/unknown kind "toString"/);
