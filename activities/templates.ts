@@ -4,14 +4,13 @@ import {
   type EffectContext,
   nodeSpec,
   type ReadingActivities,
-  valueOf,
 } from '../core/index.js';
 import { type ActivityDependencies, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 
 /* Read-only checks for nodes that an orchestrator recreates from a template (see `NodeTemplate`). */
 
-/** Collects the plan's notes and blockers. The preflight checks report a template that cannot be read. */
+/** Collects the plan's notes and blockers. A template that cannot be read is a blocker. */
 export async function inspectTemplates(
   { host }: ActivityDependencies,
   cluster: ClusterSpec,
@@ -20,10 +19,18 @@ export async function inspectTemplates(
 ): Promise<Dependents> {
   const hosts = cluster.nodes.map(host).filter((nodeHost) => nodeHost.has('template'));
   const results = await Promise.all(
-    hosts.map(({ template }) => observed(() => template.inspect(version, ctx), ctx)),
+    hosts.map(async ({ node, template }): Promise<Dependents> => {
+      const result = await observed(() => template.inspect(version, ctx), ctx);
+      if (result.kind === 'known') return result.value;
+      const message = `could not inspect the template of ${node.id}: ${result.reason}`;
+      const remedy = 'Resolve the reported error, then run the plan again.';
+      return { notes: [], obstacles: [{ code: 'HOST_UNKNOWN', node: node.id, message, remedy }] };
+    }),
   );
-  const known = results.flatMap((result) => valueOf(result) ?? []);
-  return { notes: [...new Set(known.flatMap((r) => r.notes))], obstacles: known.flatMap((r) => r.obstacles) };
+  return {
+    notes: [...new Set(results.flatMap((r) => r.notes))],
+    obstacles: results.flatMap((r) => r.obstacles),
+  };
 }
 
 const checks = {

@@ -74,6 +74,8 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
       const previous = (ctx.resumed as HeartbeatDetails | undefined)?.place;
       const place = options.place ?? previous ?? { host: hostname(), directory: resolve(deps.directory) };
       const layout = localLayout(place, runId);
+      // New journals would hide the loss of the earlier ones, and could write lost keys again.
+      if (options.place) await readConfig(layout);
       await mkdir(layout.sessions, { recursive: true, mode: 0o700 });
       // The probe exits when the lease expires or the stop file exists, so renew the one and remove the
       // other.

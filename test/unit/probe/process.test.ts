@@ -284,6 +284,15 @@ describe('R-SAGA-1: adopting, restarting and stopping the probe', () => {
     await expect(other.stop(runId, ctx, far)).rejects.toMatchObject({ code: 'PROBE_FAILED' });
   });
 
+  test('does not start new journals after the earlier ones were lost', async () => {
+    const place = await start();
+    await runner().stop(runId, ctx, place);
+    await rename(join(directory, runId), join(directory, 'lost'));
+    await expect(runner().start(cluster, runId, { ...options, place }, ctx)).rejects.toMatchObject({
+      code: 'PROBE_FAILED',
+    });
+  });
+
   test('creates one probe for concurrent starts', async () => {
     await Promise.all([start(), start(), start()]);
     const { pid } = await liveSession();
