@@ -34,7 +34,7 @@ export async function benchUpgrade(): Promise<void> {
 
 /** Compares the write gap of a switchover with that of a worker from the previous release. */
 export async function benchRelease(): Promise<void> {
-  const release = '7f9897c1';
+  const release = '1a2bcf69';
   const builds = { released: await prepareRelease(release, console.error), current: inCheckout() };
   const gaps = { released: new Array<number>(), current: new Array<number>() };
   const order: (keyof typeof builds)[] = ['released', 'current'];

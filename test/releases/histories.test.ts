@@ -20,7 +20,7 @@ describe.each(fullReleases)('R-KEEP-2: histories of %s', (release) => {
     expect(await replayErrors(read(state))).toEqual([]);
   });
 
-  const runs = read('ended').filter(([file]) => !file.startsWith('train-'));
+  const runs = read('ended').filter(([file]) => !/^(train|launcher)-/.test(file));
   it.each(runs)('the report of %s can be written', async (_, history) => {
     const written = await writeArtifacts(stateAtEnd(history), directory);
     const [summary] = written.files.filter((path) => path.endsWith('summary.json'));

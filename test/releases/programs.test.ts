@@ -81,13 +81,19 @@ it.each(fullReleases)('R-KEEP-1: the adapter template of %s works', async (relea
   }
 });
 
-const exchanges = readJson(ofRelease('7f9897c1', 'adapters/exchanges.json')) as {
-  request: { verb: Verb };
-  answer: object;
-}[];
+it('R-KEEP-1: a host kind that was written for 1a2bcf69 is loaded', async () => {
+  const { hostKinds = {} } = await loadPlugins([ofRelease('1a2bcf69', 'plugins/minimal-host.mjs')]);
+  expect(Object.keys(hostKinds)).toEqual(['minimal']);
+});
+
+const exchanges = (['7f9897c1', '1a2bcf69'] as const).flatMap((release) =>
+  (
+    readJson(ofRelease(release, 'adapters/exchanges.json')) as { request: { verb: Verb }; answer: object }[]
+  ).map((exchange) => ({ ...exchange, release })),
+);
 
 it.each(exchanges)(
-  'R-KEEP-1: the adapter verb $request.verb works as in 7f9897c1',
+  'R-KEEP-1: the adapter verb $request.verb works as in $release',
   async ({ request, answer }) => {
     const {
       cluster: { name, nodes },

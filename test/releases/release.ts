@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { inCheckout } from '../../lab/checkout.js';
 
 /** Released commits. Each folder holds files that were written for that release or by it. Never change them. */
-export const releases = ['7a41f3c', '4537821', '7f9897c1'] as const;
+export const releases = ['7a41f3c', '4537821', '7f9897c1', '1a2bcf69'] as const;
 /** Releases whose plugins, adapters and stored data are supported too, not only their user files. */
 export const fullReleases = releases.slice(1);
 export type Release = (typeof releases)[number];
@@ -13,6 +13,7 @@ export const releasedVersions: Record<Release, string> = {
   '7a41f3c': '0.1.0',
   '4537821': '0.1.0',
   '7f9897c1': '0.1.0',
+  '1a2bcf69': '0.2.0',
 };
 
 export const ofRelease = (release: Release, ...path: string[]): string =>
