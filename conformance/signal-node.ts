@@ -21,7 +21,7 @@ export async function signalNode(
   ctx: EffectContext,
 ): Promise<void> {
   // `rollgate` becomes the script's `$0`. `artifact` is the directory of the executable.
-  const args = ['-c', script, 'rollgate', signal, String(pid)];
+  const args = ['-uc', script, 'rollgate', signal, String(pid)];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 10_000 };
   const { code, stderr } = await host.exec.run(tool, ctx);
   if (code === 0) return;

@@ -28,4 +28,4 @@ export function adminScripts(asAdmin: RunScript, password: string): ReturnType<S
 }
 
 const withArgs = (script: string, args: readonly string[]): string =>
-  `(\ncd /; set -- ${args.map(quoted).join(' ')}\n${script}\n) </dev/null`;
+  `(\ncd /; set -u -- ${args.map(quoted).join(' ')}\n${script}\n) </dev/null`;

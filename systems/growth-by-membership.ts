@@ -172,7 +172,7 @@ async function moveDataAside(
       const exists = {
         artifact: '/bin',
         executable: 'sh',
-        args: ['-c', '[ -e "$0" ]', keptPath],
+        args: ['-uc', '[ -e "$0" ]', keptPath],
         timeoutMs: 10_000,
       };
       return (await nodeHost.exec.run(exists, ctx)).code === 0 ? keptPath : undefined;

@@ -15,8 +15,8 @@ sudo_error=$(as_owner /bin/sh -c true 2>&1) || echo "missing any command as $dat
 # The state directory is created on first use, so a writable parent is sufficient.
 if ! as_owner test -w "$state_dir" && ! as_owner test -w "$(dirname "$state_dir")"; then echo unwritable-state-dir; fi
 # An installation must be able to open or create this lock file.
-if [ -e "$HOME/.rollgate-lock" ]; then lock_path=$HOME/.rollgate-lock; else lock_path=$HOME; fi
-[ -w "$lock_path" ] || echo "unwritable-home $HOME"
+if [ -e "${HOME-}/.rollgate-lock" ]; then lock_path=${HOME-}/.rollgate-lock; else lock_path=${HOME-}; fi
+[ -w "$lock_path" ] || echo "unwritable-home ${HOME-}"
 if [ "$(id -u)" = 0 ]; then exit 0; fi
 # `sudo -l COMMAND` tests the permission without running the command. `eval` removes the quoting.
 for command; do eval "sudo -n -k -l $command" >/dev/null 2>&1 || echo "missing $command"; done

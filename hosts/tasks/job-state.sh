@@ -1,5 +1,5 @@
 # Prints the state of a job for job.ts, or nothing if it has not started. The arguments are those of start-job.sh.
-job=${1:-$HOME/.rollgate-tasks}/$2
+job=${1:-${HOME-}/.rollgate-tasks}/$2
 [ -L "$job/pid" ] || exit 0
 pid=$(readlink "$job/pid")
 # The command line rules out a reused process ID. The exit code is read afterward, because the job may end meanwhile.

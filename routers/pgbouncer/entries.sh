@@ -19,6 +19,7 @@ parse_config() {
   # The BEGIN block parses each root into `text[file, line]`, with `entry_at[root, name]` as an entry's
   # location and `conninfo_column[location]` as the column of its connection string. For each requested name, it then
   # edits the entry in every root that declares it, or else `*`.
+  set -- "$1" "$2" "${3-}" "${4-}" "${5-}"
   roots=$1 mode=$2 names=$3 host=$(host_of "$4") port=${4##*:} file=$5 LC_ALL=C awk '
 function read_lines(file,    line, n) {
   if (file in line_count) return line_count[file] >= 0

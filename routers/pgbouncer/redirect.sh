@@ -6,7 +6,7 @@
 
 # `entries_on_nodes names|addresses [EXCEPT_ADDRESS]` lists the entries that point directly to a database node.
 entries_on_nodes() {
-  echo "$entry_states" | awk -v nodes=" $NODE_ADDRESSES " -v output="$1" -v except="$2" '
+  echo "$entry_states" | awk -v nodes=" $NODE_ADDRESSES " -v output="$1" -v except="${2-}" '
     { name = $1; address = $2 }
     index(nodes, " " address " ") && address != except { print (output == "names" ? name : address) }
   ' | sort -u

@@ -53,7 +53,7 @@ function buildCommand({
   if (killOnDeadline !== true) return [program, args];
   // Let the worker's own timer fire first, because it can report the reason.
   const seconds = String(Math.ceil(timeoutMs / 1000) + 1);
-  return ['/bin/sh', ['-c', watchdogScript, 'rollgate', seconds, program, ...args]];
+  return ['/bin/sh', ['-uc', watchdogScript, 'rollgate', seconds, program, ...args]];
 }
 
 /** Starts the adapter in its own process group, so that it can be killed together with its children. */

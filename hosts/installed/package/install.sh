@@ -5,7 +5,7 @@ lock_timeout_seconds=$1 claim_script=$2 token_file=$3 token=$4 install_script=$5
 # An installation continues if the connection is lost, so a lock makes the next one wait for it. The lock file
 # is private, because any user who can read it could lock it.
 trap '' HUP
-lock_file=$HOME/.rollgate-lock; (umask 077; : >>"$lock_file") || exit 1
+lock_file=${HOME-}/.rollgate-lock; (umask 077; : >>"$lock_file") || exit 1
 exec 4<"$lock_file" && flock -w "$lock_timeout_seconds" 4 || { echo 'timed out waiting for an earlier installation to finish' >&2; exit 1; }
 
 # Check the fencing token after the wait, as the user who owns its file. The word `rollgate` fills `$0`.

@@ -1,7 +1,7 @@
 # Defines `describe_process PID`, which prints the `KEY VALUE` lines from which process.ts identifies a server.
 # It prints nothing if the process is not running.
 describe_process() {
-  pid=$1
+  pid=$1 boot_id=''
   case $pid in '' | 0) return 0 ;; *[!0-9]*) echo "$pid is not a process ID" >&2; return 1 ;; esac
   [ -e "/proc/$pid/stat" ] || return 0
   exe=$(readlink "/proc/$pid/exe"); cwd=$(readlink "/proc/$pid/cwd")

@@ -125,7 +125,7 @@ function watchProcesses(startSpan: StartSpan): void {
     const { process: child } = message as { process: ChildProcess };
     const describeCommand = (): string => {
       const [, option, script = '', ...args] = child.spawnargs;
-      return option === '-c'
+      return option === '-c' || option === '-uc'
         ? describeScript(script, args)
         : child.spawnargs.map((word) => basename(word)).join(' ');
     };

@@ -127,7 +127,7 @@ async function whyCannotConnect(
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
   // `: <>PATH` only opens the connection. LC_ALL=C keeps the error in English, because the caller matches it.
   // The result is the first line of the error without bash's prefix. A timeout prints nothing.
-  const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
+  const args = ['-uc', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 };
   const { code, stderr } = await host(spec).exec.run(tool, ctx);
   if (code === 0) return undefined;

@@ -77,7 +77,7 @@ export async function unitObstacles(
 
 /** Evaluates a shell condition on the node's host, with `arg` as `$1`. */
 const testOnHost = async ({ host, ctx }: Joiner, test: string, arg: string): Promise<boolean> =>
-  (await runOnHost(host, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
+  (await runOnHost(host, ['sh', '-uc', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
 
 /**
  * Requires `data-dir` to be an absolute path that resolves to the declared directory. The directory must be

@@ -56,7 +56,7 @@ export async function readUnitConfig(host: NodeHost, ctx: EffectContext): Promis
       unitRemedy,
     );
   // A wrapper script might ignore its arguments and start the real member during the configuration check.
-  const head = await runOnHost(host, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
+  const head = await runOnHost(host, ['sh', '-uc', 'head -c 2 "$(command -v "$0")"', program], ctx);
   if (head === '#!') throw undetermined(`${program} is a script, not the etcd binary`, unitRemedy);
   const config = { args: normalizeFlags(args), env: etcdVariables(Object.entries(next.env)) };
   return { program, ...(await withConfigFile(host, config, ctx)) };

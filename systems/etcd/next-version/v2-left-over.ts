@@ -120,6 +120,6 @@ async function findEtcdutl(
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const { pid } = await requireProcess(host, cluster, ctx);
-  const path = (await runOnHost(host, ['sh', '-c', findScript, 'sh', String(pid), declared], ctx)).trim();
+  const path = (await runOnHost(host, ['sh', '-uc', findScript, 'sh', String(pid), declared], ctx)).trim();
   return path === '' ? undefined : dirname(path);
 }

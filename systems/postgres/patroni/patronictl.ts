@@ -41,7 +41,7 @@ export async function runScript(
   extraArgs: readonly string[],
   ctx: EffectContext,
 ): Promise<string> {
-  const args = ['-c', script, 'rollgate', dataDirOf(host.node), ...extraArgs];
+  const args = ['-uc', script, 'rollgate', dataDirOf(host.node), ...extraArgs];
   const tool = { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 };
   const { code, stdout, stderr } = await host.exec.run(tool, ctx);
   if (code === 0) return stdout;

@@ -10,7 +10,7 @@ bin=$1; shift
 . ./instance.sh
 create_work_dir "${TMPDIR:-/var/tmp}/rollgate-throwaway"
 connect_to_source "$bin"
-number=0
+number=0 database='' encoding=''
 for database; do
   number=$((number + 1))
   dump_schema "$bin" "$database" --no-publications --no-comments --no-security-labels --file "$number.dump" || exit

@@ -7,5 +7,6 @@ with_server_environment() (
   # The first substitution escapes single quotes, and the second selects valid variable names. `command` keeps
   # a failed `export` from terminating the shell. The function is a subshell, so the caller is unaffected.
   eval "$(tr '\0' '\n' 2>/dev/null <"/proc/$(sed 1q postmaster.pid)/environ" | sed -n "s/'/'\"'\"'/g; s/^[A-Za-z_][A-Za-z0-9_]*=.*/command export '&'/p")"
-  eval "$1" >/dev/null
+  # PostgreSQL lets the operator's command refer to unset variables.
+  set +u; eval "$1" >/dev/null
 )

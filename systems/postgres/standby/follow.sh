@@ -6,7 +6,7 @@
 #
 # The clone is a base backup on a target host, which is later promoted and upgraded with `pg_upgrade`. It runs
 # on the old version's binaries (`$old_bin`), and clients cannot reach it.
-data_dir=$1 target_lsn=$2 stop_afterward=$3
+data_dir=$1 target_lsn=$2 stop_afterward=${3-}
 . ./server.sh
 # Once a promotion has started, the clone cannot resume streaming.
 if has_state "$promotion_lsn_file" || [ ! -e "$clone_dir/standby.signal" ]; then fail_with_log "$exit_clone_unusable" 'the copied data directory is no longer in standby mode'; fi

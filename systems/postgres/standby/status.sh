@@ -3,7 +3,7 @@
 # Prints the progress of a major upgrade on this target host: the origin of its data, and a `name value` line
 # for each state file that exists. If NAME is given and the upgrade has reserved the host, that state file is
 # written first. work.ts parses the output.
-data_dir=$1 updated_name=$2 updated_value=$3
+data_dir=$1 updated_name=${2-} updated_value=${3-}
 . ./work.sh
 promotion_attempted_file=$work_dir/attempted deletion_allowed_file=$work_dir/condemned
 if [ -n "$updated_name" ] && has_state "$reserved_by_file"; then write_state "$work_dir/$updated_name" "$updated_value"; fi

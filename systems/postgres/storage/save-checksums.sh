@@ -6,7 +6,7 @@
 #
 # The inactive storage is a second copy of the data directory, which exists while the node moves to another
 # directory or changes its data checksums.
-data_dir=$1 batch_index=$2 lsn=$3
+data_dir=$1 batch_index=$2 lsn=${3-}
 . ./layout.sh
 if [ "$batch_index" = 0 ]; then rm -f "$checksums_lsn_file" "$node_checksums_file" || exit; fi
 cat >>"$node_checksums_file" && flush "$node_checksums_file" || exit

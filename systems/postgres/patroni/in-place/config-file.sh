@@ -3,7 +3,7 @@
 #
 # The directory usually belongs to root, so the file cannot be renamed into place. The new text is first saved next
 # to the data directory. If the write is interrupted, `recover` completes it.
-pending=$1.rollgate-patroni action=$2 file=$3 length=$4
+pending=$1.rollgate-patroni action=$2 file=$3 length=${4-}
 . ../../../../shell/flush.sh
 set -e
 if [ -d "$file" ]; then file=$(printf '%s\n' "$file"/* | grep -E '\.ya?ml$' | LC_ALL=C sort | tail -n 1); fi

@@ -12,6 +12,7 @@ const value = `it's "quoted" $HOME`;
 it.each([
   ['printf %s "$ARCHIVE" >fetched', { status: 0, stdout: value }],
   ['echo partial >fetched; exit 1', { status: 0, stdout: '' }],
+  ['printf %s "a${NOT_SET}b" >fetched', { status: 0, stdout: 'ab' }],
   ['echo no file', { status: 0, stdout: '' }],
   ['no-such-tool', { status: 127, stdout: '' }],
 ])("restore_command runs in the server's environment and leaves no file: %s", async (command, expected) => {

@@ -88,7 +88,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(run('inspect', at('new'))).toBe(`occupied ${at('data.rollgate-other')}\n`);
     rmSync(at('data.rollgate-other'), { recursive: true });
     stub.write('new/theirs', '');
-    expect(run('begin', at('new'))).toMatch(/is not empty/);
+    expect(run('begin', at('new'), 'wanted', 'run', '')).toMatch(/is not empty/);
     expect(run('drop', 'new')).toBe('');
     expect(readdirSync(at('new'))).toEqual(['theirs']);
     for (const name of ['mv', 'perl', 'python3']) stub.stand(name, 'exit 1');

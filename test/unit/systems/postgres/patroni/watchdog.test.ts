@@ -109,7 +109,7 @@ onLinux('R-PLAN-2: detects a REST API that rejects patronictl', async () => {
 onLinux('R-SAFE-2: does not execute a path injected into a process title', async () => {
   const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('orders')}\n`);
   await begin('cat', [], { argv0: `postgres: x\n${at('bin/patroni')}\n${config}` });
-  expect(await run(checkPatronictlScript, [at('orders')])).toBe(1);
+  expect(await run(checkPatronictlScript, [at('orders'), 'orders', 'p1'])).toBe(1);
 });
 
 onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
@@ -117,7 +117,7 @@ onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
   const env = { PATRONI_POSTGRESQL_DATA_DIR: at('data'), PATRONI_RESTAPI_PASSWORD: password };
   await begin(at('bin/patroni'), [stub.write('config.yml', 'scope: orders\n')], { env });
   stub.stand('patronictl', 'printenv PATRONI_RESTAPI_PASSWORD >"$desk/password"; echo "p1: Patroni 4.1.5"');
-  expect(await run(checkPatronictlScript, [at('data')])).toBe(0);
+  expect(await run(checkPatronictlScript, [at('data'), 'orders', 'p1'])).toBe(0);
   expect(stub.read('password')).toBe(`${password}\n`);
 });
 
