@@ -47,7 +47,10 @@ const standbyOf = (deps: ActivityDependencies, { source }: Pair): StandbyStart =
 /**
  * Selects the implementation of the operations that differ when the target is seeded from a physical standby.
  */
-const seedingOf = (deps: ActivityDependencies, { pair, start }: PairTarget): MigrationFacet | StandbyStart =>
+const seedingOf = (
+  deps: ActivityDependencies,
+  { pair, start }: PairTarget,
+): (MigrationFacet | StandbyStart) & Pick<StandbyStart, 'listKept'> =>
   start === 'standby' ? standbyOf(deps, pair) : facetOf(deps, pair);
 
 const verdict = (
@@ -165,7 +168,9 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       acceptMigration: async (input, ctx) => {
         const { pair, without, compared } = input;
         await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
-        return without ? undefined : facet(pair).followUps?.(pair, ctx);
+        const tasks = without ? undefined : await facet(pair).followUps?.(pair, ctx);
+        const kept = await seedingOf(deps, input).listKept?.(pair, ctx);
+        return kept ? [...(tasks ?? []), ...kept] : tasks;
       },
       // Removes rollgate's objects and the copy. Temporal retries an unreachable cluster until all attempts
       // together have used `patienceMs`.
@@ -173,6 +178,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {
           await seedingOf(deps, input).discard(input.pair, ctx);
+          return await seedingOf(deps, input).listKept?.(input.pair, ctx);
         } catch (error) {
           const isUnreachable = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
           const final = isUnreachable && performance.now() >= deadline;

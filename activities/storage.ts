@@ -73,8 +73,11 @@ export function createStorageActivities(deps: ActivityDependencies) {
       // `use` and `which` select the `old` or the `new` copy, so these two activities also serve a rollback.
       cutOverStorage: async ({ cluster, of, use }, ctx) =>
         (await claim(cluster, of, ctx)).cutOver(cluster, of, use, ctx),
-      dropStorage: async ({ cluster, of, which }, ctx) =>
-        (await claim(cluster, of, ctx)).drop(cluster, of, which, ctx),
+      dropStorage: async ({ cluster, of, which }, ctx) => {
+        const facet = await claim(cluster, of, ctx);
+        await facet.drop(cluster, of, which, ctx);
+        return facet.listKept?.(cluster, of.node, ctx);
+      },
     }),
   };
 }

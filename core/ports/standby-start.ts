@@ -2,6 +2,7 @@ import type { IndexCheck, Pair } from '../kinds/major-upgrade/migration.js';
 import type { NodeId, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 import type { MigrationFacet } from './migration.js';
+import type { FollowUp } from './consumers.js';
 
 /** The methods of `MigrationFacet` that behave differently if rollgate creates the target cluster. */
 type MigrationOverrides = Pick<MigrationFacet, 'inspect' | 'obstacles' | 'prepare' | 'accept' | 'discard'>;
@@ -12,6 +13,8 @@ type MigrationOverrides = Pick<MigrationFacet, 'inspect' | 'obstacles' | 'prepar
  * continues if the worker fails. Only files that rollgate created and marked are ever removed.
  */
 export interface StandbyStart extends MigrationOverrides {
+  /** Returns tasks for the operator's files that were found in removed data and kept. Read-only. */
+  listKept?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /**
    * Creates standbys of the source on the target hosts and checks that they can be upgraded. A standby that
    * an earlier attempt used up is removed. If a usable one remains, no new one is created.

@@ -2,6 +2,7 @@ import type { Verdict } from '../gates/gate.js';
 import type { ClusterSpec, WantedStorage } from '../spec.js';
 import type { NodeId, Obstacle, Position } from '../view.js';
 import type { EffectContext } from './context.js';
+import type { FollowUp } from './consumers.js';
 
 /*
  * The interface through which a system moves a node to new storage, such as another directory or storage
@@ -118,4 +119,6 @@ export interface StorageFacet {
    * @throws `SYSTEM_REFUSED` if the node is using that copy.
    */
   drop(cluster: ClusterSpec, target: ChangingNode, which: WhichStorage, ctx: EffectContext): Promise<void>;
+  /** Returns tasks for the operator's files that were found in a removed copy and kept. Read-only. */
+  listKept?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<readonly FollowUp[]>;
 }

@@ -674,7 +674,7 @@ export interface MigrationChangingActivities {
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;
   /** Removes the upgrade's objects. `patienceMs` limits the wait for an unreachable cluster. */
-  discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
+  discardMigration(input: PairTarget & { patienceMs: number }): Promise<readonly FollowUp[] | undefined>;
 
   // These activities build the target from a physical standby of the source, which is created, promoted,
   // upgraded and started. `checkIndexes` rebuilds indexes whose collation changed, first those that

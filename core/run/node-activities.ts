@@ -7,6 +7,7 @@ import type { ClusterGrowthSpec, ClusterSpec, MaintenanceSpec, StorageChangeSpec
 import type { NodeId, Position } from '../view.js';
 import type { PendingRestarts } from '../ports/restart.js';
 import type { SeedProgress } from '../ports/seed.js';
+import type { FollowUp } from '../ports/consumers.js';
 
 /*
  * The signatures of the Temporal activities for growth, storage changes and maintenance. The names are stored in workflow histories
@@ -120,5 +121,5 @@ export interface NodeChangingActivities {
   /** Persistently switches the node to the new storage, or to the old one in a rollback. */
   cutOverStorage(input: StorageTarget & { use: WhichStorage }): Promise<void>;
   /** Deletes the old or new storage. Fails if the node is using it. */
-  dropStorage(input: StorageTarget & { which: WhichStorage }): Promise<void>;
+  dropStorage(input: StorageTarget & { which: WhichStorage }): Promise<readonly FollowUp[] | undefined>;
 }

@@ -8,7 +8,7 @@ data_dir=$1; shift
 . ../clone/config-files.sh
 if has_state "$backup_complete_file"; then exit 0; fi
 # Remove what an interrupted attempt left. claim.sh has verified that the tablespaces had no other data.
-rm -rf "$clone_dir" "$source_config_dir" && clear_tablespaces '*' && mkdir "$source_config_dir" || exit
+rm -rf "$clone_dir" "$source_config_dir" && clear_tablespaces "$old_bin" && mkdir "$source_config_dir" || exit
 # This runs pg_basebackup with the remaining arguments, verifies the result, and exits if either fails.
 base_backup "$old_bin" "$clone_dir" "$@"
 chmod 700 "$clone_dir" && cd "$clone_dir" || exit

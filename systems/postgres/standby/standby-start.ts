@@ -11,7 +11,7 @@ import { createFollow } from './follow.js';
 import { createCheckIndexes } from './indexes.js';
 import { createInspect } from './inspect.js';
 import { createAccept, createAddReplicas } from './replicas.js';
-import type { StandbyDependencies } from './target-node.js';
+import { hostContextsFor, type StandbyDependencies } from './target-node.js';
 import { slotsFor } from './slots.js';
 import { createPromote, createStart, createUpgrade } from './upgrade.js';
 import { createDiscard } from './wipe.js';
@@ -23,6 +23,7 @@ import { pairsFor, slotNames } from '../major/databases/scope.js';
 import { qualifiedTable } from '../major/databases/findings.js';
 import { createBookkeeping } from '../major/bookkeeping.js';
 import { createJournal } from '../major/ddl/install.js';
+import { listKeptFiles } from '../clone/kept-files.js';
 
 /**
  * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
@@ -116,5 +117,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
     },
     accept: createAccept(deps),
     discard: createDiscard(deps),
+    listKept: async ({ destination }, ctx) =>
+      (await Promise.all(hostContextsFor(deps, destination, ctx).map(listKeptFiles))).flat(),
   };
 }

@@ -36,4 +36,4 @@ if [ -d "$upgraded_dir" ]; then
 fi
 
 # Remove the old version's files. The new cluster has its own hard links to the data.
-rm -rf "$clone_dir" && clear_tablespaces "$(tablespace_pattern "$old_bin")" && read_state "$unknown_settings_file"
+rm -rf "$clone_dir" && clear_tablespaces "$old_bin" && read_state "$unknown_settings_file"

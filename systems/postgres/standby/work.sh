@@ -20,7 +20,8 @@ unknown_settings_file=$work_dir/unknown target_complete_file=$work_dir/whole
 export LC_ALL=C
 old_bin=$(read_state "$old_bin_file") new_bin=$(read_state "$new_bin_file")
 
-is_empty() { [ -z "$(ls -A "$1" 2>/dev/null)" ]; }
+# A directory that cannot be read is not empty.
+is_empty() { [ ! -e "$1" ] || { entries=$(ls -A "$1") && [ -z "$entries" ]; }; }
 
 # `data_origin DIRECTORY` prints `none`, `this-upgrade` or `foreign`. The upgrade records the target's system
 # identifier before it creates any data. Its unfinished base backup has no control file yet.
@@ -32,9 +33,11 @@ data_origin() {
   else echo foreign; fi
 }
 
-# `clear_tablespaces PATTERN` removes the matching entries from each tablespace directory.
+# `clear_tablespaces BINDIR` removes that major version's subdirectory from each tablespace directory.
 clear_tablespaces() {
   read_state "$tablespaces_file" | while read -r directory; do
-    if [ -d "$directory" ]; then find "$directory/" -mindepth 1 -maxdepth 1 -name "$1" -exec rm -rf {} + || exit; fi
+    [ -d "$directory" ] || continue
+    major=$("$1/postgres" --version | sed 's/[^0-9]*//; s/[^0-9].*//')
+    find "$directory/" -mindepth 1 -maxdepth 1 -regex ".*/PG_${major}_[0-9]+" -exec rm -rf {} + || exit
   done
 }

@@ -9,7 +9,8 @@ data_dir=$1 conninfo=$2 slot=$3
 if ! is_change_started || is_cut_over; then fail 'no new storage is being prepared'; fi
 if has_state "$backup_complete_file"; then exit 0; fi
 # Remove a partial backup. Relative certificate paths in CONNINFO refer to the data directory.
-find "$inactive_copy/" -mindepth 1 -delete && cd "$data_dir" || exit
+keep_inactive_files new
+find "$inactive_copy/" -xdev -mindepth 1 -delete && cd "$data_dir" || exit
 export PGPASSFILE="$work_dir/password"
 base_backup "$bin_dir" "$inactive_copy/" --dbname="$conninfo" --wal-method=stream --slot="$slot"
 # This marker moves with the copy, so later scripts can tell which storage is active.

@@ -28,12 +28,15 @@ is_active_storage_intact() { checksum_version "$data_dir" && "$bin_dir/postgres"
 
 # Replaces a top-level entry of the inactive storage, or removes it if the active storage has none.
 mirror() {
-  rm -rf "${inactive_copy:?}/$1" || exit
+  rm -rf --one-file-system "${inactive_copy:?}/$1" || exit
   if [ -e "$data_dir/$1" ] || [ -L "$data_dir/$1" ]; then cp -a "$data_dir/$1" "$inactive_copy/$1" || exit; fi
 }
 
 # WAL does not contain configuration files, certificates or replication slots.
 copy_unreplicated_files() {
+  keep_inactive_files "$requested"
+  # Date the marker before the copy, so that a file that changes meanwhile does not count as copied.
+  touch "$data_dir/rollgate-$active" || exit
   skipped='base|global|pg_(commit_ts|dynshmem|logical|multixact|notify|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact)'
   skipped="$skipped|PG_VERSION|postmaster.pid|backup_label|standby.signal|rollgate-(old|new)"
   find "$data_dir/" "$inactive_copy/" -mindepth 1 -maxdepth 1 -printf '%f\n' | sort -u | grep -vxE "$skipped" |
@@ -53,10 +56,11 @@ stop_server "$inactive_copy"
 
 copy_wal "$bin_dir" "$data_dir" "$inactive_copy"
 copy_archive_status "$data_dir" "$inactive_copy"
-# A rollback must not copy files from a new storage on which the server cannot start.
+# A rollback must not copy files from a new storage on which the server cannot start. The old date of its marker shows that.
 # postmaster.opts is always copied, because the inactive storage has the temporary standby's command line.
-if [ "$requested" = new ] || is_active_storage_intact >/dev/null; then copy_unreplicated_files; else mirror postmaster.opts; fi
-cp -p "$data_dir/standby.signal" "$inactive_copy" && rm -f "$inactive_copy/postmaster.pid" && touch "$data_dir/rollgate-$active" || exit
+if [ "$requested" = new ] || is_active_storage_intact >/dev/null; then copy_unreplicated_files
+else mirror postmaster.opts; touch -d @0 "$data_dir/rollgate-$active" || exit; fi
+cp -p "$data_dir/standby.signal" "$inactive_copy" && rm -f "$inactive_copy/postmaster.pid" || exit
 sync -f "$inactive_copy/" && flush "$data_dir/" || exit
 
 require_node_stopped

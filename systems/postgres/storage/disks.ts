@@ -74,6 +74,7 @@ export function storageServerFor(
     spec: nodeSpec(cluster, node),
     data,
     ctx,
+    hostCtx,
     runUnchecked: run,
     runChecked,
     /** Checks the fencing token first. */

@@ -18,6 +18,7 @@ if [ "$active" = "$copy_to_remove" ] || [ "$real_inactive_copy" = "$real_data_di
 rm -f "$copies_complete_file" "$backup_complete_file" "$run_id_file" && touch "$data_dir/rollgate-$active" && flush "$work_dir" "$data_dir/" || exit
 # Stop the temporary standby that kept the copy current, with an immediate shutdown.
 stop_server "$inactive_copy" QUIT
+keep_inactive_files "$copy_to_remove"
 # Remove the control file first, so that no server can start on partially deleted data.
 if [ -d "$real_inactive_copy" ]; then rm -f "$real_inactive_copy/global/pg_control" && find "$real_inactive_copy" -xdev -mindepth 1 -delete || exit; fi
 if [ -d "$real_inactive_copy" ] && [ "$real_inactive_copy" != "$(readlink -m "$(read_state "$preexisting_dir_file")/")" ]; then

@@ -10,6 +10,7 @@
 # shellcheck disable=SC2034
 . ../clone/state.sh
 . ../clone/data-directory.sh
+. ../clone/keep-files.sh
 work_dir=${data_dir:?}.rollgate-storage
 real_data_dir=$(cd "$data_dir" && pwd -P) || exit
 
@@ -23,6 +24,9 @@ swap_path=$(read_state "$swap_path_file"); inactive_copy=${swap_path:-$data_dir}
 is_change_started() { [ -n "$swap_path" ]; }
 # Each copy has a marker file. Either one suffices, because the other copy may be broken or partially removed.
 is_cut_over() { is_change_started && { [ -e "$inactive_copy/rollgate-old" ] || [ -e "$data_dir/rollgate-new" ]; }; }
+
+# `keep_inactive_files old|new` takes the name of the inactive copy, whose marker dates from when the copies last matched.
+keep_inactive_files() { keep_unknown_files "$inactive_copy" "$real_data_dir" "$inactive_copy/rollgate-$1" || exit; }
 
 # `server_env NAME` prints an environment variable of the running server.
 server_env() { tr '\0' '\n' 2>/dev/null <"/proc/$(server_pid "$data_dir")/environ" | sed -n "s/^$1=//p"; }

@@ -25,6 +25,7 @@ import { queryServerFacts, findLocalConnection, type ServerFacts, shadowSettings
 import { compareChecksums, saveChecksums } from './sums.js';
 import { readWireFingerprint } from './wire.js';
 import { withBackupProgress } from '../clone/backup-progress.js';
+import { listKeptFiles } from '../clone/kept-files.js';
 
 /**
  * Moves a replica to another directory, changes its data checksums, or both, as `to` requests.
@@ -122,6 +123,7 @@ export function createStorage(
     compare: (cluster, { node }, lsn, ctx) => compareCopies(serverFor(cluster, node, ctx), lsn),
     feed: (cluster, { node, to }, ctx) => keepInactiveCopyCurrent(serverFor(cluster, node, ctx), to),
     cutOver: (cluster, { node, to }, use, ctx) => switchToCopy(serverFor(cluster, node, ctx), to, use),
+    listKept: (cluster, node, ctx) => listKeptFiles(serverFor(cluster, node, ctx).hostCtx),
     async drop(cluster, { node, to }, which, ctx) {
       const server = serverFor(cluster, node, ctx);
       const { serves, hasOther } = (await readDisks(server, to)).view;

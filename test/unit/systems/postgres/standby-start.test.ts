@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadScript } from '../../../../shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
+import { readKeptFiles } from '../../../support/kept-files.js';
 
 let stub: StubHost;
 const at = (path: string): string => join(stub.directory, path);
@@ -121,6 +122,25 @@ describe.runIf(process.platform === 'linux')(
       stub.write('data/global/pg_control', 'Database system identifier: 1\n');
       expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
       expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
+    });
+
+    it("keep and list the operator's files in the data and tablespace directories", async () => {
+      stub.write('source/server.crt', 'from the source');
+      promoted();
+      expect(run('upgrade', ['owner']).trim()).toBe('gone');
+      stub.write('data/dumps/roles.sql', 'roles');
+      stub.write('place/PG_12_1/1', 'another server');
+      expect([run('wipe', ['a to b']), run('copy'), run('wipe', ['a to b'])]).toEqual(['', '', '']);
+      expect([readdirSync(at('data')), readdirSync(at('place'))]).toEqual([[], ['PG_12_1']]);
+      expect(await readKeptFiles(at('data'))).toEqual({
+        'dumps/roles.sql': 'roles',
+        'PG_12_1/1': 'another server',
+      });
+    });
+
+    it('do not claim a directory that cannot be read', () => {
+      stub.stand('ls', 'exit 2');
+      expect(claim()).toMatch(/^failed/);
     });
 
     it('do not record a base backup that fails verification', () => {

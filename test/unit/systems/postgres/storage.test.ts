@@ -6,12 +6,14 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadScript } from '../../../../shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
+import { readKeptFiles } from '../../../support/kept-files.js';
 
 let stub: StubHost;
 const at = (path: string): string => join(stub.directory, path);
@@ -134,7 +136,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(run('stop-shadow')).toBe('0/4\n');
   });
 
-  it('cut over only with complete WAL, and copy nothing corrupt back in a rollback', () => {
+  it('cut over only with complete WAL, and copy nothing corrupt back in a rollback', async () => {
     buildStorage();
     segment('data', 1, 5);
     segment('data', 3, 2);
@@ -157,6 +159,49 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(run('cut-over', 'old')).toBe('');
     expect([records(1), records(3), stub.read('data/postgresql.conf')]).toEqual([5, 4, 'good']);
     expect([run('drop', 'new'), run('drop', 'new'), run('remove-state')]).toEqual(['', '', '']);
-    expect(readdirSync(stub.directory).sort()).toEqual(['bin', 'calls', 'data', 'home']);
+    expect(await readKeptFiles(at('data'))).toEqual({ 'postgresql.conf': 'broken' });
+  });
+
+  it('leave nothing behind if the old storage has only outdated copies of other files', () => {
+    stub.write('data/postgresql.auto.conf', 'first');
+    buildStorage();
+    stub.write('data/postgresql.auto.conf', 'second');
+    expect(run('cut-over', 'new')).toBe('');
+    stub.write('data/postgresql.auto.conf', 'third');
+    expect([run('drop', 'old'), run('remove-state')]).toEqual(['', '']);
+    expect(readdirSync(stub.directory).sort()).toEqual(['bin', 'calls', 'data', 'home', 'new']);
+  });
+
+  it.each([
+    ['a finalization', 'drop'],
+    ['a rollback', 'cut-over'],
+  ])("keep and list the operator's files in the old storage in %s", async (_, script) => {
+    for (const name of ['archive.sh', 'dumps/nightly', 'linked']) stub.write(`data/${name}`, 'copied');
+    buildStorage();
+    stub.write('data/pg_wal/notes', 'never copied');
+    expect(run('cut-over', 'new')).toBe('');
+    const later = { 'dumps/nightly': 'rewritten', 'dumps/a b': 'added' };
+    for (const [name, text] of Object.entries(later)) stub.write(`data.rollgate-other/${name}`, text);
+    rmSync(at('data/linked'));
+    symlinkSync(at('data.rollgate-other/linked'), at('data/linked'));
+    expect([run(script, 'old'), run(script, 'old')]).toEqual(['', '']);
+    expect(await readKeptFiles(at('data'))).toEqual({
+      ...later,
+      linked: 'copied',
+      'pg_wal/notes': 'never copied',
+    });
+    expect(stub.read('data/archive.sh')).toBe('copied');
+  });
+
+  it.each([
+    ['copy', ['host=here', 'slot']],
+    ['drop', ['new']],
+  ])("%s keeps the operator's file in an incomplete base backup", async (script, args) => {
+    expect(run('begin', at('new'), 'wanted', 'run', '')).toBe('');
+    stub.write('data/archive.sh', 'complete');
+    stub.write('new/archive.sh', 'comp');
+    stub.write('new/dump', 'rows');
+    expect(run(script, ...args)).toBe('');
+    expect(await readKeptFiles(at('data'))).toEqual({ dump: 'rows' });
   });
 });

@@ -14,6 +14,7 @@ import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js
 import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { query } from '../../../../random/client.js';
 import { createStandbyFixture, ctx, type StandbyFixture } from './standby-fixture.js';
+import { readKeptFiles } from '../../../../support/kept-files.js';
 
 /** A Unicode 16 emoji. The ICU in the lab's 17.5 build sorts it last, and the ICU in 18 before letters. */
 const face = "U&'\\+01FAE9'";
@@ -246,7 +247,9 @@ describe('R-MIG-8: building the target from a standby of an idle source', () => 
     expect(await stage.ask('new-1', 'SELECT count(*)::int FROM word')).toEqual([2000]);
     renameSync(`${control}.ours`, control);
 
+    writeFileSync(`${stage.dataOf('new-1')}/nightly.dump`, 'rows');
     await standby.discard(pair, ctx);
+    expect(await readKeptFiles(stage.dataOf('new-1'))).toEqual({ 'nightly.dump': 'rows' });
     for (const { id } of pair.destination.nodes)
       expect([readdirSync(stage.dataOf(id)), existsSync(stage.workOf(id))]).toEqual([[], false]);
     expect((await standby.inspect(pair, ctx)).residue).toEqual({ source: [], destination: [] });

@@ -17,6 +17,7 @@ import { expect, test } from 'vitest';
 import { checkPages, findStorageLeftovers } from '../../../../../lab/postgres/storage.js';
 import { codesOf, until } from '../fixture.js';
 import { storageSteps, node, startTwoNodes } from './storage-fixture.js';
+import { readKeptFiles } from '../../../../support/kept-files.js';
 
 test('R-MIG-6: reports corruption in the new copy, and the node keeps its storage', async () => {
   const { real, ask, disk, data } = await startTwoNodes();
@@ -102,7 +103,8 @@ test('R-MIG-6: detects partially deleted old storage and finishes deleting it', 
   const change = storageSteps(real, { checksums: true });
   await change.forward();
   expect(await change.look()).not.toHaveProperty('isOldPartial');
-  const closed = `${data}.rollgate-other/closed`;
+  const closed = `${data}.rollgate-other/base/closed`;
+  await writeFile(`${data}.rollgate-other/nightly.dump`, 'rows');
   await mkdir(closed);
   await writeFile(join(closed, 'file'), '');
   await chmod(closed, 0o555);
@@ -113,6 +115,7 @@ test('R-MIG-6: detects partially deleted old storage and finishes deleting it', 
   expect(await change.look()).toMatchObject({ serves: 'new', hasOther: true, isOldPartial: true });
   expect(await change.obstacles()).toEqual([]);
   await change.drop('old');
+  expect(await readKeptFiles(data)).toEqual({ 'nightly.dump': 'rows' });
   expect(await change.look()).toEqual({ serves: 'new', name: `${data}, with checksums`, hasOther: false });
   expect(await findStorageLeftovers(real.sample, node)).toEqual([]);
 });
