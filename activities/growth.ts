@@ -16,6 +16,7 @@ import { type ActivityDependencies, changing, reading, requireFacet } from './ef
 import { makeGrowthPlan, readModes } from './growth-plan.js';
 import { verifyStartup } from './verify-startup.js';
 import { requireNoBlockers } from './preflight.js';
+import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /**
  * Creates the activities that add or rebuild nodes. A joining node is cleared, filled with data, started,
@@ -42,12 +43,13 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
 
     // Repeats the preflight checks before each node. `begun` lists the partially joined nodes.
-    rehearseGrowth: async ({ cluster, wanted }, ctx) => {
+    rehearseGrowth: async ({ cluster, wanted, accept }, ctx) => {
       const modes = Object.entries(await readModes(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
       const started = modes.flatMap(([id, mode]) => (isPartiallyJoined(valueOf(mode)) ? [id] : []));
       const facet = requireFacet(deps.system(cluster), 'growth');
       await requireNoBlockers(
-        async () => (await facet.inspect(cluster, { ...wanted, begun: started }, ctx)).obstacles,
+        async () =>
+          enforceRisks((await facet.inspect(cluster, { ...wanted, begun: started }, ctx)).obstacles, accept),
         ctx,
       );
     },

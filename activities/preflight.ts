@@ -20,6 +20,7 @@ import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
 import { type ActivityDependencies, type CheckedActivities, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { checkRouting } from './routing-obstacles.js';
+import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /*
  * Preflight checks test what an activity will need without changing anything. They run during planning and
@@ -28,7 +29,11 @@ import { checkRouting } from './routing-obstacles.js';
 
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
 /** The nodes and versions to check. `staying` lists replicas that keep their upstream after a switchover. */
-type CheckScope = PreflightScope & { readonly staying?: readonly NodeId[] | undefined };
+type CheckScope = PreflightScope & {
+  readonly staying?: readonly NodeId[] | undefined;
+  /** The acknowledged risks. If set, any other risk of a host or of the switchover blocks the step. */
+  readonly accept?: readonly string[] | undefined;
+};
 type Check = (
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -39,13 +44,13 @@ type Check = (
 /** The available checks, by the component that performs them. */
 const checks = {
   /** Checks each node's host, service and package. */
-  host: async (deps, cluster, { nodes }, ctx) => {
+  host: async (deps, cluster, { nodes, accept }, ctx) => {
     const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
     const obstacles = touched.flatMap((node) => [
       checkHost(deps, cluster, node, ctx),
       checkModeFile(deps, node, ctx),
     ]);
-    return (await Promise.all(obstacles)).flat();
+    return enforceRisks((await Promise.all(obstacles)).flat(), accept);
   },
   routing: (deps, cluster, _, ctx) => checkRouting(deps, cluster, ctx),
   system: async ({ system }, cluster, scope, ctx) =>
@@ -239,7 +244,7 @@ export async function requirePreflight(
   deps: Dependencies,
   cluster: ClusterSpec,
   activities: readonly ActivityName[],
-  scope: CheckScope & { readonly accept?: readonly string[] },
+  scope: CheckScope,
   ctx: EffectContext,
 ): Promise<void> {
   const check = () => runChecks(deps, cluster, scope, checksFor(activities), ctx);
@@ -256,8 +261,8 @@ export async function requireNoBlockers(
   ctx: EffectContext,
   accept?: readonly string[],
 ): Promise<void> {
-  // A blocker without `acceptAs` always counts. A risk that can be acknowledged was settled by the plan,
-  // unless it affects the upcoming switchover and is missing from `accept`.
+  // A blocker without `acceptAs` always counts. A risk that has not passed through `enforceRisks` counts
+  // only if it affects the upcoming switchover and is missing from `accept`.
   const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
     acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
   const findBlockers = async (): Promise<readonly Obstacle[]> => {

@@ -81,13 +81,13 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const artifact = input.cluster.artifacts[input.version];
       const report = await deps.host(node).software.verify(input.version, artifact, ctx);
       // This activity runs immediately before the node is drained, so repeat its preflight checks here.
-      const scope = { nodes: [node.id], versions: [input.version] };
+      const scope = { nodes: [node.id], versions: [input.version], accept: input.accept };
       await requirePreflight(deps, input.cluster, nodeActivities, scope, ctx);
       return artifactVerdict(report, artifact?.sha256);
     },
 
     // A plain restart must not change the node's version.
-    rehearseRestart: async ({ cluster, node, version }, ctx) => {
+    rehearseRestart: async ({ cluster, node, version, accept }, ctx) => {
       const installed = await deps.host(nodeSpec(cluster, node)).software.installedVersion(ctx);
       if (installed !== version) {
         throw new RollgateError(
@@ -96,7 +96,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
           `The node was not restarted. Install version ${version} on its host, then retry the step.`,
         );
       }
-      await requirePreflight(deps, cluster, nodeActivities, { nodes: [node], versions: [] }, ctx);
+      await requirePreflight(deps, cluster, nodeActivities, { nodes: [node], versions: [], accept }, ctx);
     },
 
     readRouting: (input, ctx) =>

@@ -7,10 +7,11 @@ import {
 } from '../core/kinds/cluster-growth/seed.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { ModeRecord } from '../core/ports/node/data.js';
-import type { SeedTarget } from '../core/run/node-activities.js';
+import type { AcceptedRisks, SeedTarget } from '../core/run/node-activities.js';
 import { nodeSpec } from '../core/spec.js';
 import { type ActivityDependencies, changing, requireFacet } from './effect.js';
 import { requireNoBlockers } from './preflight.js';
+import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /**
  * Creates the activities that convert a standalone server into the first member of a growing cluster. The seed's
@@ -60,7 +61,7 @@ const unexpectedProgress = ({ seed }: SeedTarget, record: ModeRecord | undefined
 
 async function openSeed(
   deps: ActivityDependencies,
-  { cluster, runId, seed, stopMs, resumeHint }: SeedTarget,
+  { cluster, runId, seed, stopMs, resumeHint, accept = [] }: SeedTarget & AcceptedRisks,
   ctx: EffectContext,
 ) {
   const system = deps.system(cluster);
@@ -80,17 +81,20 @@ async function openSeed(
     const done = (fields?: Partial<ModeRecord>) => save(seedCheckpoints[checkpoint], checkpoint, fields);
     switch (checkpoint) {
       case 'mode-preparing-written':
-        await requireNoBlockers(() => facet.inspect(cluster, seed, ctx), ctx);
+        await requireNoBlockers(
+          async () => enforceRisks(await facet.inspect(cluster, seed, ctx), accept),
+          ctx,
+        );
         return done({ wasRunning: (await host.lifecycle.status(launch, ctx)).kind !== 'stopped' });
       case 'snapshot-saved':
         await stop();
         await facet.copy(cluster, seed, ctx);
         return done();
       case 'seed-restored':
-        await facet.convert(cluster, seed, ctx);
+        await facet.convert(cluster, seed, ctx, accept);
         return done();
       case 'seed-verified': {
-        const content = await facet.verify(cluster, seed, ctx);
+        const content = await facet.verify(cluster, seed, ctx, accept);
         return { ...(await done()), content };
       }
       case 'seeded-finalized':

@@ -10,6 +10,7 @@ import { observed } from './observed.js';
 import { gatherFacts } from './plan-facts.js';
 import { requireNoBlockers } from './preflight.js';
 import { systemForPlan } from './required-ports.js';
+import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /**
  * Creates the activities of a storage change. For each node, they build a copy of its data with new storage
@@ -53,8 +54,11 @@ export function createStorageActivities(deps: ActivityDependencies) {
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
       // Repeats the plan's preflight checks (`prospect`) before each node.
-      rehearseStorage: ({ cluster, of }, ctx) =>
-        requireNoBlockers(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
+      rehearseStorage: ({ cluster, of, accept }, ctx) =>
+        requireNoBlockers(
+          async () => enforceRisks((await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, accept),
+          ctx,
+        ),
       observeStorage: ({ cluster, nodes }, ctx) => observe(deps, cluster, nodes, ctx),
       // Returns the identity, protocols and formats that the node presents to its peers.
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),

@@ -1,12 +1,5 @@
 import { duration } from '../../core/format.js';
-import {
-  type EffectContext,
-  messageOf,
-  type NodeHost,
-  nodeSpec,
-  type Obstacle,
-  RollgateError,
-} from '../../core/index.js';
+import { type EffectContext, messageOf, type NodeHost, nodeSpec, RollgateError } from '../../core/index.js';
 import { dcsObstacles, locateMembers, relatedServices } from '../../core/kinds/maintenance/shared-host.js';
 import type { HostFacts } from '../../core/ports/node/tasks.js';
 import type {
@@ -20,6 +13,7 @@ import { awaitSafeToStop } from '../node-safety.js';
 import { requireNoBlockers } from '../preflight.js';
 import { inspectTask, observeDcs, taskOf } from './task-plan.js';
 import { awaitHost, awaitJob, describeOutput, NotYet, retryUntil } from './task-waits.js';
+import { enforceRisks } from '../../core/plan/enforce-risks.js';
 
 /** Creates the activities that run a maintenance task on one host. `workflows/maintenance/task.ts` has their order. */
 export const createTaskActivities = (
@@ -29,7 +23,8 @@ export const createTaskActivities = (
     async preflightTask(input, ctx) {
       const { cluster, task, node } = input;
       await requireNoBlockers(
-        async () => unacknowledged(input, (await inspectTask(deps, cluster, task, [node], ctx)).obstacles),
+        async () =>
+          enforceRisks((await inspectTask(deps, cluster, task, [node], ctx)).obstacles, input.accept),
         ctx,
       );
       return relatedServices(await hostOf(deps, input).tasks.inspect?.(ctx)).map(({ name }) => name);
@@ -143,12 +138,6 @@ const hostOf = (deps: ActivityDependencies, { cluster, node }: TaskTarget): Node
 const notInTask = ({ task }: TaskTarget, part: string): RollgateError =>
   new RollgateError('SPEC_INVALID', `task ${task} has no ${part}`, 'Start the run with `rollgate maintain`.');
 
-/** A risk that appears after the plan blocks the task too. */
-const unacknowledged = ({ accept }: TaskTarget, obstacles: readonly Obstacle[]): Obstacle[] =>
-  obstacles.flatMap(({ acceptAs, ...obstacle }) =>
-    acceptAs !== undefined && accept.includes(acceptAs) ? [] : obstacle,
-  );
-
 /** A package script or a boot may have started the node, or a supervisor that is about to start it. */
 async function ensureStopped(
   deps: ActivityDependencies,
@@ -174,7 +163,10 @@ async function vacateDcs(
   const { cluster, node, timeoutMs } = input;
   const observe = async () => {
     const dcs = await observeDcs(deps, input, ctx);
-    return { ...locateMembers(dcs, host), blocker: unacknowledged(input, dcsObstacles(node, host, dcs))[0] };
+    return {
+      ...locateMembers(dcs, host),
+      blocker: enforceRisks(dcsObstacles(node, host, dcs), input.accept)[0],
+    };
   };
   const { local, others, blocker } = await pollInActivity(
     observe,

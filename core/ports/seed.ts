@@ -4,6 +4,13 @@ import type { EffectContext } from './context.js';
 import type { ModeRecord } from './node/data.js';
 
 type Operation<T> = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) => Promise<T>;
+/** An operation that reads all of the data, and fails if it finds a risk that is not in `accept`. */
+type Inspecting<T> = (
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+  accept?: readonly string[],
+) => Promise<T>;
 
 /**
  * Converts the data of a stopped standalone server into the data of a cluster's first member (the seed). The
@@ -14,9 +21,9 @@ export interface SeedFacet {
   /** Returns the blockers for a conversion that has not started. The server may be running. Read-only. */
   readonly inspect: Operation<readonly Obstacle[]>;
   readonly copy: Operation<void>;
-  readonly convert: Operation<void>;
+  readonly convert: Inspecting<void>;
   /** Verifies that the conversion preserved the data, and returns a description of the data. */
-  readonly verify: Operation<string>;
+  readonly verify: Inspecting<string>;
   /** Moves the converted copy into place, and returns the path at which the original data is retained. */
   readonly swap: Operation<string>;
   /** Deletes the copy. Returns false, and changes nothing, if `swap` can no longer be reverted. */

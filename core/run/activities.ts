@@ -288,7 +288,9 @@ export interface ReadingActivities
   findAbandonedConsumers(
     input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
   ): Promise<readonly FollowUp[]>;
-  verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
+  verifyArtifact(
+    input: Target & { node: NodeId; version: string; accept?: readonly string[] },
+  ): Promise<GateVerdict>;
   /** Waits until the gate passes, and returns the blocker that remains after `timeoutMs`. */
   awaitOrchestrator(
     input: Target & { node: NodeId; name: OrchestratorGate | 'template-applied'; timeoutMs: number },

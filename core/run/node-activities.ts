@@ -61,9 +61,9 @@ export interface NodeReadingActivities {
    * The three `rehearse…` activities repeat the preflight checks immediately before a step, and throw on a
    * blocker.
    */
-  rehearseRestart(input: RunTarget & { node: NodeId; version: string }): Promise<void>;
-  rehearseGrowth(input: RunTarget & { wanted: Omit<GrowthRequest, 'begun'> }): Promise<void>;
-  rehearseStorage(input: StorageTarget): Promise<void>;
+  rehearseRestart(input: RunTarget & AcceptedRisks & { node: NodeId; version: string }): Promise<void>;
+  rehearseGrowth(input: RunTarget & AcceptedRisks & { wanted: Omit<GrowthRequest, 'begun'> }): Promise<void>;
+  rehearseStorage(input: StorageTarget & AcceptedRisks): Promise<void>;
   /** Returns which storage each node uses, and whether it also has an inactive one. */
   observeStorage(input: RunTarget & { nodes: readonly ChangingNode[] }): Promise<StorageViews>;
   /**
@@ -80,7 +80,7 @@ export interface NodeReadingActivities {
 export interface NodeChangingActivities {
   /** Does the work that leads to the checkpoint. `content` describes the data after its verification. */
   advanceSeed(
-    input: SeedTarget & { checkpoint: SeedCheckpoint },
+    input: SeedTarget & AcceptedRisks & { checkpoint: SeedCheckpoint },
   ): Promise<SeedProgress & { readonly content?: string }>;
   /** Discards an unfinished conversion, or completes a swap that can no longer be reverted. */
   revertSeed(input: SeedTarget): Promise<SeedProgress>;
@@ -122,4 +122,9 @@ export interface NodeChangingActivities {
   cutOverStorage(input: StorageTarget & { use: WhichStorage }): Promise<void>;
   /** Deletes the old or new storage. Fails if the node is using it. */
   dropStorage(input: StorageTarget & { which: WhichStorage }): Promise<readonly FollowUp[] | undefined>;
+}
+
+export interface AcceptedRisks {
+  /** The risks that the operator has acknowledged. See `enforceRisks`. */
+  readonly accept?: readonly string[] | undefined;
 }

@@ -18,6 +18,7 @@ import { withProgress } from '../engine/progress.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { type GrowthRun, resumeCommand } from './growth-run.js';
 import { recordExpansion } from './seed.js';
+import { acceptedRisks } from '../nodes/accepted-risks.js';
 
 /*
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
@@ -177,6 +178,7 @@ function repeatPreflight(run: GrowthRun, version: string): Promise<void> {
   );
   return act('rehearseGrowth', 'Repeat the preflight checks', {
     ...run.target,
+    ...acceptedRisks(run),
     cluster: spec.cluster,
     wanted: { members, rebuild, add, version, synchronous, maxRate },
   });

@@ -78,7 +78,7 @@ async function advance(
   checkpoint: SeedCheckpoint,
   limit?: NotAfter,
 ): Promise<void> {
-  const input = { ...seedInput(run, seed), ...limit, checkpoint };
+  const input = { ...seedInput(run, seed), ...limit, checkpoint, accept: run.settings.accept };
   const progress = await actLong('advanceSeed', `Advance ${seed} to checkpoint ${checkpoint}`, input);
   recordProgress(run, progress);
   if (progress.checkpoint !== checkpoint) return;

@@ -22,6 +22,7 @@ import {
 } from './upgrade-node.js';
 import { nodesOutOfService } from './reconcile.js';
 import { switchOver } from './switchover.js';
+import { acceptedRisks } from './accepted-risks.js';
 
 /*
  * The restart test at the end of a run verifies that each node can start from its on-disk state. It restarts
@@ -152,6 +153,7 @@ export function sameVersionStep(run: Run, node: NodeId): NodeStep {
 export const preflightRestart = (run: Run, node: NodeId): Promise<void> =>
   act('rehearseRestart', `Check that ${node} can be restarted`, {
     ...run.target,
+    ...acceptedRisks(run),
     node,
     version: progressOf(run, node).to,
   });

@@ -19,6 +19,7 @@ import { managesPrimary, switchesByElection } from './capabilities.js';
 import { forceElection, returnPreviousLeader } from './election.js';
 import { reconcilePrimary } from './reconcile-primary.js';
 import { hasTemplate, passOrchestratorGate } from './template.js';
+import { acceptedRisks } from './accepted-risks.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
@@ -144,7 +145,12 @@ async function prepareSwitchover(
   if (switchesByElection(run)) {
     if (hasTemplate(run, from)) await passOrchestratorGate(run, from, 'eviction-allowed');
     const version = reportedVersion(findNode(view, from)) ?? '';
-    await act('rehearseRestart', `Check that ${from} can be restarted`, { ...target, node: from, version });
+    await act('rehearseRestart', `Check that ${from} can be restarted`, {
+      ...target,
+      ...acceptedRisks(run),
+      node: from,
+      version,
+    });
   }
   if (managesPrimary(run)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {

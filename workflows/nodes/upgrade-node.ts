@@ -31,6 +31,7 @@ import { stopRiskOf } from '../../core/gates/node-traits.js';
 import { drainTransfersLeadership, replicasNeedAttaching } from './capabilities.js';
 import { ensureProbe } from '../engine/safeguards.js';
 import { hasTemplate, passOrchestratorGate, selectVersion } from './template.js';
+import { acceptedRisks } from './accepted-risks.js';
 
 /*
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
@@ -184,6 +185,7 @@ async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<DrainResu
 async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<void> {
   const artifact = await act('verifyArtifact', `Verify that version ${version} is available on ${node}`, {
     ...run.target,
+    ...acceptedRisks(run),
     node,
     version,
   });

@@ -5,6 +5,7 @@ import { taggedValues } from '../../../shell/output.js';
 import type { AdapterContext, AdapterDependencies } from '../adapter.js';
 import type { Describe } from '../describe.js';
 import { openWorkspace } from './workspace.js';
+import { enforceRisks } from '../../../core/plan/enforce-risks.js';
 
 type Workspace = ReturnType<typeof openWorkspace>;
 
@@ -30,20 +31,20 @@ export function createSeeding(deps: AdapterDependencies, describe: Describe): Se
     async copy(cluster, node, ctx) {
       await openWorkspace({ ...deps, cluster, ctx }, node).run('copy');
     },
-    async convert(cluster, node, ctx) {
+    async convert(cluster, node, ctx, accept = []) {
       const workspace = openWorkspace({ ...deps, cluster, ctx }, node);
       // This replaces a copy that an earlier attempt has used, so the adapter never sees half-converted data.
       await workspace.run('copy');
       await workspace.run('use');
       const work = await workspace.run('locate');
-      const { digest } = await readCopy(workspace, work, 'standalone');
+      const { digest } = await readCopy(workspace, work, 'standalone', accept);
       await workspace.call('seed', { directory: `${work}/copy` }, work);
       await workspace.run('save-digest', digest);
     },
-    async verify(cluster, node, ctx) {
+    async verify(cluster, node, ctx, accept = []) {
       const workspace = openWorkspace({ ...deps, cluster, ctx }, node);
       const expected = await workspace.run('read-digest');
-      const { digest, content } = await readCopy(workspace, await workspace.run('locate'), 'cluster');
+      const { digest, content } = await readCopy(workspace, await workspace.run('locate'), 'cluster', accept);
       if (digest !== expected)
         throw unverified(`the digest is ${digest} after the conversion, but was ${expected} before`);
       return content ?? `digest ${digest}`;
@@ -53,22 +54,33 @@ export function createSeeding(deps: AdapterDependencies, describe: Describe): Se
   };
 }
 
-const unverified = (reason: string): RollgateError =>
+const unverified = (reason: string, remedies: readonly string[] = []): RollgateError =>
   new RollgateError(
     'COPIES_DIFFER',
     `the copy of the standalone data failed verification: ${reason}`,
-    'The original data is unchanged. Fix the cause and retry the step, or roll back to restore the standalone server.',
+    [
+      'The original data is unchanged. Fix the cause and retry the step, or roll back to restore the standalone server.',
+      ...remedies,
+    ].join(' '),
   );
 
-async function readCopy(workspace: Workspace, work: string, expected: 'standalone' | 'cluster') {
+async function readCopy(
+  workspace: Workspace,
+  work: string,
+  expected: 'standalone' | 'cluster',
+  accept: readonly string[],
+) {
   const { format, digest, content, obstacles } = await workspace.call(
     'inspect',
     { directory: `${work}/copy`, quick: false },
     work,
   );
-  // The plan has settled the risks that can be acknowledged.
-  const blockers = obstacles.filter((o) => o.acceptAs === undefined);
-  if (blockers.length > 0) throw unverified(blockers.map((o) => o.message).join('; '));
+  const blockers = enforceRisks(obstacles, accept);
+  if (blockers.length > 0)
+    throw unverified(
+      blockers.map((o) => o.message).join('; '),
+      blockers.map((o) => o.remedy),
+    );
   if (format !== expected)
     throw unverified(`"inspect" reports the format "${format}", expected "${expected}"`);
   if (digest === undefined) throw unverified('"inspect" reports no digest');

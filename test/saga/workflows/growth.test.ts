@@ -217,6 +217,18 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     expect(plan?.refusals).toMatchObject([{ code: 'FORMAT_UNKNOWN', node: 'c' }]);
   });
 
+  it.each([
+    [[], 'rolled-back'],
+    [['late'], 'completed'],
+  ])('with a risk that appears after the plan and accept: %j, the run is %s', async (accept, outcome) => {
+    const model = single();
+    model.afterEffect = (effect) => {
+      if (effect === 'admit b')
+        model.disks.obstacles = [{ code: 'LATE', node: 'c', message: '', remedy: '', acceptAs: 'late' }];
+    };
+    expect(outcomeOf(await grown(model, { add, accept, onFailure: 'rollback' }))).toBe(outcome);
+  });
+
   it('does not touch data that appeared on a new node after planning', async () => {
     const model = single();
     model.afterEffect = (effect) => {

@@ -75,3 +75,18 @@ it('R-PLAN-4: reports a skipped check once for a busy node, and not for an unrea
   const [busy, gone] = [notTried('n-1', 'late'), notTried('n-2', 'refused')];
   expect(withoutRedundant(view, [busy, gone, busy])).toEqual([busy]);
 });
+
+it("a host's new risk blocks a step unless it is acknowledged or the run is rolling back", async () => {
+  const risk = { code: 'EPHEMERAL_DATA', message: '', remedy: '', acceptAs: 'ephemeral-data' };
+  const deps = {
+    system: () => ({ launch: () => ({}) }),
+    host: () => ({ has: () => false, lifecycle: { preflight: () => Promise.resolve([risk]) } }),
+  } as unknown as Parameters<typeof requirePreflight>[0];
+  const cluster = { nodes: [{ id: 'a' }] } as unknown as ClusterSpec;
+  const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+  const step = (accept?: string[]) =>
+    requirePreflight(deps, cluster, ['stopNode'], { nodes: ['a'], versions: [], accept }, ctx);
+  await expect(step(['other'])).rejects.toMatchObject({ code: 'REHEARSAL_FAILED' });
+  await step(['ephemeral-data']);
+  await step();
+});
