@@ -21,7 +21,8 @@ export const kubernetesCodes = {
     see: 'docs/helm-chart.md#permissions',
   },
   EPHEMERAL_DATA: {
-    means: "The server's container mounts no persistent volume, so each replaced pod starts without data.",
+    means:
+      "The server's data is not on a writable persistent volume, so each replaced pod starts without data. rollgate takes the data directory from `--data-dir`, `ETCD_DATA_DIR` or `VAULT_RAFT_PATH`, and otherwise infers it from the names and paths of the mounts.",
     help: 'Use a volume claim template. Acknowledge the risk only if the service can rejoin without its data, which etcd and Vault cannot.',
     accept: 'ephemeral-data',
   },

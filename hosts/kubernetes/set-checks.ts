@@ -1,5 +1,6 @@
 import type { Obstacle } from '../../core/index.js';
 import { kubectl, setName, type SetReference, type StatefulSet } from './objects.js';
+import { whyEphemeral } from './data-volume.js';
 
 /** Returns the reasons why the pods of a StatefulSet cannot be replaced safely, according to its definition. */
 export function setObstacles(reference: SetReference, set: StatefulSet): Obstacle[] {
@@ -19,10 +20,11 @@ export function setObstacles(reference: SetReference, set: StatefulSet): Obstacl
       remedy: `Set updateStrategy.type to OnDelete in its manifest or chart, or run: ${kubectl(reference, `patch statefulset ${reference.settings.statefulSet} -p '${patch}'`)}`,
     });
   }
-  if (!mountsPersistentVolume(set)) {
+  const reason = whyEphemeral(set);
+  if (reason !== undefined) {
     obstacles.push({
       code: 'EPHEMERAL_DATA',
-      message: `container ${set.container.name} of ${name} mounts no persistent volume, so a replaced pod loses its data`,
+      message: `container ${set.container.name} of ${name} ${reason}, so a replaced pod loses its data`,
       remedy: 'Store the data in a volume claim, unless the service can rejoin without its data.',
       acceptAs: 'ephemeral-data',
     });
@@ -39,14 +41,6 @@ export function setObstacles(reference: SetReference, set: StatefulSet): Obstacl
     });
   }
   return obstacles;
-}
-
-function mountsPersistentVolume({ object, template, container }: StatefulSet): boolean {
-  const persistent = [
-    ...(object.spec?.volumeClaimTemplates ?? []).map(({ metadata }) => metadata?.name),
-    ...(template.volumes ?? []).filter((v) => v.persistentVolumeClaim ?? v.hostPath).map(({ name }) => name),
-  ];
-  return container.volumeMounts?.some(({ name }) => persistent.includes(name)) === true;
 }
 
 const onlyDelaysShutdown = (command: string): boolean =>
