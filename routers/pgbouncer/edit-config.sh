@@ -18,10 +18,10 @@ describe_blockers() { awk -F '\t' '$1 == "blocker" { printf "%s%s%s", separator,
 # is first padded to its new size and is never emptied, so a full disk leaves the old content intact.
 overwrite_file() {
   path=$1 text=$2
-  old_size=$(wc -c <"$path") new_size=$(printf '%s\n' "$text" | wc -c)
+  old_size=$(wc -c <"$path") new_size=$(printf %s "$text" | wc -c)
   if [ "$new_size" -gt "$old_size" ] && ! printf "%$((new_size - old_size))s" '' >>"$path"; then truncate -s "$old_size" "$path"; return 1; fi
   # `1<>` opens the file without truncating it.
-  printf '%s\n' "$text" 1<>"$path" && truncate -s "$new_size" "$path"
+  printf %s "$text" 1<>"$path" && truncate -s "$new_size" "$path"
 }
 
 # Applies the edits, or prints the reason and fails.
@@ -40,5 +40,9 @@ edit_config() {
 edit_file() {
   exec 7<"$4"; flock -w 5 7 || return 1
   edited_text=$(parse_config "$1" print-edited "$2" "$3" "$4") || return 1
-  if [ "$edited_text" != "$(cat "$4")" ]; then overwrite_file "$4" "$edited_text"; fi
+  old_text=$(cat "$4") || return 1
+  if [ "$edited_text" = "$old_text" ]; then return 0; fi
+  # Command substitution strips the final line breaks, unless a character follows them.
+  ending=$(tail -c "+$(($(printf %s "$old_text" | wc -c) + 1))" "$4" && echo .) || return 1
+  overwrite_file "$4" "$edited_text${ending%.}"
 }

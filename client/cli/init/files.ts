@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { chmod, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf, RollgateError } from '../../../core/index.js';
@@ -45,7 +45,11 @@ export async function saveClusterFile(
     ))
       throw new RollgateError('USAGE', `${file} already exists and was not changed`, `Pass ${flags}.`);
   }
-  await writeAtomically(file, text, 0o666).catch(failedToWrite(file));
+  // An existing file keeps its permissions, and a link to it remains a link.
+  const mode = existsSync(file) ? statSync(file).mode : undefined;
+  await writeAtomically(mode === undefined ? file : realpathSync(file), text, mode).catch(
+    failedToWrite(file),
+  );
   questions.tell(`Wrote ${file}`);
 }
 
@@ -59,8 +63,9 @@ const failedToWrite =
     );
   };
 
-async function writeAtomically(path: string, text: string, mode: number): Promise<void> {
+async function writeAtomically(path: string, text: string, mode: number | undefined): Promise<void> {
   const temporary = `${path}.${randomUUID()}`;
   await writeFile(temporary, text, { mode, flag: 'wx' });
+  if (mode !== undefined) await chmod(temporary, mode);
   await rename(temporary, path);
 }

@@ -5,7 +5,7 @@ import { formatConninfo, parseConninfo, redirect, targetsOf } from '../server/co
 import { isPrimaryServer } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { autoConf, readSetting, writeSetting } from './auto-conf.js';
+import { autoConf, readSetting, withOriginalBytes, writeSetting } from './auto-conf.js';
 import {
   ensureSlot,
   failoverSlots,
@@ -108,7 +108,8 @@ export async function startAsReplica(
   ctx: EffectContext,
 ): Promise<void> {
   const host = deps.host(nodeSpec(cluster, node));
-  const text = (await host.files.read(autoConf, ctx))?.toString('utf8') ?? '';
+  const original = await host.files.read(autoConf, ctx);
+  const text = original?.toString('utf8') ?? '';
   const connected =
     upstream === undefined ? text : await withUpstream(deps, cluster, { node, upstream, text }, ctx);
   const changed = await withoutTargets(deps, cluster, node, connected, ctx);
@@ -116,7 +117,7 @@ export async function startAsReplica(
   if ((await host.files.read(standbySignal, ctx)) === undefined) {
     await host.files.write(standbySignal, '', ctx);
   }
-  if (changed !== text) await host.files.write(autoConf, changed, ctx);
+  if (changed !== text) await host.files.write(autoConf, withOriginalBytes(changed, original), ctx);
 }
 
 /**
@@ -132,10 +133,13 @@ export async function pauseSlotSync(
   if (!(await deps.sessions.withClient(cluster, upstream, (client) => yieldsRows(client, failoverSlots()))))
     return;
   const spec = nodeSpec(cluster, node);
-  const text = (await deps.host(spec).files.read(autoConf, ctx))?.toString('utf8') ?? '';
+  const original = await deps.host(spec).files.read(autoConf, ctx);
+  const text = original?.toString('utf8') ?? '';
   const settings = await readOfflineSettings(deps, cluster, node, { names: [slotSync], text }, ctx);
   if (settings.get(slotSync) !== 'on') return;
-  await deps.host(spec).files.write(autoConf, writeSetting(text, slotSync, pausedSync), ctx);
+  await deps
+    .host(spec)
+    .files.write(autoConf, withOriginalBytes(writeSetting(text, slotSync, pausedSync), original), ctx);
 }
 
 export interface ReplicaDependencies {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -29,7 +29,7 @@ function asPgbouncerReads(files: Files, ...question: readonly string[]): string 
     ...('named.ini' in files ? [`named\t/\t${directory}/named.ini`] : []),
   ];
   const args = question.map((word) => word.replaceAll('HERE', directory));
-  const script = `set -f; . ${inCheckout('routers/pgbouncer/entries.sh')}; parse_config "$@"`;
+  const script = `set -fu; . ${inCheckout('routers/pgbouncer/entries.sh')}; parse_config "$@"`;
   const said = execFileSync('/bin/sh', ['-c', script, 'sh', roots.join('\n'), ...args], { encoding: 'utf8' });
   return said.replaceAll(directory, 'HERE');
 }
@@ -214,4 +214,15 @@ test("R-ROUTE-2: changes only the entry's host and port in randomly formatted fi
     const [name, settings] = entryIn(lines[at + 1] ?? '') ?? [];
     expect(entryIn(after[at + 1] ?? ''), told).toEqual([name, { ...settings, host: 'db-2', port: '5433' }]);
   }
+});
+
+test.each(['', '\n', '\r\n', '\n\n\n'])('R-ROUTE-2: an edit keeps the file ending %j', (ending) => {
+  const file = join(root, 'ending.ini');
+  const text = (host: string): string => `[databases]\napp = host=${host} port=1\n; café${ending}`;
+  writeFileSync(file, text('a'));
+  const script = '. ./entries.sh; . ./edit-config.sh; edit_config "$1" app db-2:1';
+  execFileSync('/bin/sh', ['-uc', script, 'sh', `named\t/\t${file}`], {
+    cwd: inCheckout('routers/pgbouncer'),
+  });
+  expect(readFileSync(file, 'utf8')).toBe(text('db-2'));
 });

@@ -7,7 +7,11 @@ import {
   redirect,
   targetsOf,
 } from '../../../../systems/postgres/server/conninfo.js';
-import { readSetting, writeSetting } from '../../../../systems/postgres/upgrade/auto-conf.js';
+import {
+  readSetting,
+  withOriginalBytes,
+  writeSetting,
+} from '../../../../systems/postgres/upgrade/auto-conf.js';
 
 const node = (id: string, address: string): NodeSpec =>
   NodeSpec.parse({ id, address, host: { kind: 'local' } });
@@ -109,8 +113,24 @@ test('round-trips a setting with quotes and backslashes', () => {
   const value = String.raw`password='it\'s \\ here' host='a'`;
   const text = writeSetting("primary_conninfo = 'x'\nport = 1\n", 'primary_conninfo', value);
   expect(text).toBe(
-    `port = 1\nprimary_conninfo = '${String.raw`password=''it\\''s \\\\ here'' host=''a''`}'\n`,
+    `primary_conninfo = '${String.raw`password=''it\\''s \\\\ here'' host=''a''`}'\nport = 1\n`,
   );
   expect(readSetting(text, 'primary_conninfo')).toBe(value);
   expect(readSetting(writeSetting(text, 'primary_conninfo', 'y'), 'primary_conninfo')).toBe('y');
+});
+
+test.each([
+  ["a = '1'\n\n  a='2' # why\r\nab = 3", "a = '1'\n\n  a='$&' # why\r\nab = 3"],
+  ['a 1#why\n', "a '$&'#why\n"],
+  ["a = '1'\nA = 2", "a = '1'\nA = 2\na = '$&'\n"],
+  ["a = '1'\ninclude 'b'\n", "a = '1'\ninclude 'b'\na = '$&'\n"],
+])('changes only the effective value of a setting in %j', (before, after) => {
+  expect(writeSetting(before, 'a', '$&')).toBe(after);
+});
+
+test('keeps the bytes of other lines that are not UTF-8', () => {
+  const original = Buffer.from("search_path = 'café'\n", 'latin1');
+  expect(withOriginalBytes(writeSetting(original.toString(), 'a', 'é'), original)).toEqual(
+    Buffer.concat([original, Buffer.from("a = 'é'\n")]),
+  );
 });
