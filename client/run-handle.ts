@@ -105,8 +105,9 @@ export interface RunHandle {
    */
   rejoin(input?: ControlInput): Promise<ControlReply>;
   /**
-   * Stops the run at the next safe point and restores temporarily overridden settings. Each node keeps its
-   * current version.
+   * Stops the run at the next safe point and restores temporarily overridden settings. In a rolling upgrade,
+   * each node keeps its current version. Until the new version accepts writes, an in-place major upgrade is rolled
+   * back, and a blue/green upgrade deletes its copy of the data.
    */
   abort(input?: ControlInput): Promise<ControlReply>;
   /**

@@ -53,7 +53,7 @@ export async function checkPermissions(
   if (/\btty\b/.test(sudoError)) {
     return blocker(
       `sudo on the host of ${node} requires a terminal for ${login}, but rollgate connects without one: ${sudoError}`,
-      `Add the line "Defaults:${login} !requiretty" to /etc/sudoers.d/rollgate.`,
+      `Add the line "Defaults:${login} !requiretty" to a file in /etc/sudoers.d.`,
     );
   }
   const [home] = taggedValues(report.trim(), 'unwritable-home');

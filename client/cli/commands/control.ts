@@ -19,9 +19,9 @@ const descriptions: Readonly<Record<PlainControl, string>> = {
   retry: 'Retry the failed step of a blocked run.',
   skip: 'Skip the failed node and continue with the others.\n\nThe skipped node is left in its current state. If a major upgrade is blocked because the source or target cluster is unreachable, this command permanently abandons that cluster.',
   rollback:
-    'Roll back a run or a completed rolling upgrade.\n\nRolling back an upgrade returns the cluster to its previous version, with the same health checks as the upgrade.',
+    'Roll back a run or a completed rolling upgrade.\n\nRolling back an upgrade returns the cluster to its previous version, with the same health checks as the upgrade. A rollback is impossible after the point of no return that the plan shows.',
   abort:
-    'Stop a run without rolling it back.\n\nThe run stops at the next safe point between steps. Each node keeps its current version.',
+    'End a run early.\n\nThe run stops at the next safe point between steps. In a rolling upgrade, each node keeps its current version. An in-place major upgrade is rolled back unless the new version has accepted writes. A blue/green upgrade deletes the copied data from the target, and cannot be aborted during or after the cutover. A cluster growth removes the node that is joining.',
   proceed:
     'Start one step outside the maintenance window.\n\nThe step that is waiting for a maintenance window or for the end of a change freeze starts immediately. Later steps still follow the schedule.',
 };
