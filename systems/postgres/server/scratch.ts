@@ -219,8 +219,15 @@ export async function probeConfig(
   };
 }
 
+// stored text
+const probeRoleMarker = 'rollgate: the probe of a migration';
+
+/** The comment identifies the role as rollgate's, and is copied to the target with it. */
 const hasProbeRole = (client: ClientBase): Promise<boolean> =>
-  yieldsRows(client, 'SELECT FROM pg_roles WHERE rolname = $1', [probeRole]);
+  yieldsRows(client, "SELECT FROM pg_roles WHERE rolname = $1 AND shobj_description(oid, 'pg_authid') = $2", [
+    probeRole,
+    probeRoleMarker,
+  ]);
 
 /** Moves the unused scratch tables to `settings.database`, where a blue/green upgrade replicates them. */
 async function leaveScratchDatabase(primary: Server): Promise<void> {
@@ -244,7 +251,7 @@ export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec):
       `BEGIN;
        ${bypassDdlGuard};
        ${(await hasProbeRole(client)) ? 'ALTER' : 'CREATE'} ROLE ${probeRole} LOGIN PASSWORD ${nullableLiteral(password ?? null)};
-       COMMENT ON ROLE ${probeRole} IS 'rollgate: the probe of a migration';
+       COMMENT ON ROLE ${probeRole} IS '${probeRoleMarker}';
        GRANT USAGE ON SCHEMA ${schema} TO ${probeRole};
        GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA ${schema} TO ${probeRole};
        COMMIT`,

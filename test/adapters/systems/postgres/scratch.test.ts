@@ -39,6 +39,12 @@ it('the scratch tables work outside a FOR ALL TABLES publication, and their data
   expect(await databases()).toEqual(before);
 });
 
+it("the cleanup keeps an operator's role that has the name of the probe's role", async () => {
+  await real.sql('pg-1', 'CREATE ROLE rollgate_probe; CREATE SCHEMA theirs AUTHORIZATION rollgate_probe');
+  await real.system.scratch.drop(real.cluster, real.ctx);
+  expect(await real.sql('pg-1', "SELECT FROM pg_namespace WHERE nspname = 'theirs'")).toHaveLength(1);
+});
+
 it('a node that rejects the temporary database blocks the plan, and one that is down does not block a rollback', async () => {
   const { cluster, ctx, system } = real;
   const preflight = () => system.rehearse?.(cluster, { nodes: [], versions: [] }, ctx);
