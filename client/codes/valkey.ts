@@ -26,7 +26,7 @@ export const valkeyCodes: Codes = {
   },
   ROLE_NOT_SAVED: {
     means:
-      '`CONFIG REWRITE` cannot save the role of a node, so a restart after a switchover would leave two primaries or none.',
+      'rollgate cannot save the role of a node in its configuration file, so a restart after a switchover would leave two primaries or none.',
     help: 'Start the server with a configuration file that it can rewrite. Set `replicaof` only there, not in an included file or on the command line.',
   },
   REPLICA_WRITABLE: {

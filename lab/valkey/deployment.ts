@@ -30,7 +30,7 @@ export async function createDeployment(
     mode,
     adapter: [product],
     password: adminPassword,
-    config: [nodeUser, ...config],
+    config: [nodeUser, `include "${inCheckout('lab/valkey/users.conf')}"`, ...config],
   });
   const passwordFile = join(sample.directory, 'password');
   const login = { user: 'rollgate', password: `file:${passwordFile}` };

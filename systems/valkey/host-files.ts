@@ -46,8 +46,11 @@ export async function readDirective(v: Valkey, node: NodeId, glob: string, name:
 }
 
 /** The name is unique, because Debian's `redis-server@` instances share one data directory. */
-export const recordFile = ({ cluster }: Valkey, node: NodeId, kind: 'files' | 'priority'): string =>
-  `rollgate-${kind}.${cluster.name}.${node}.json`;
+export const recordFile = (
+  { cluster }: Valkey,
+  node: NodeId,
+  kind: 'files' | 'priority' | 'min-replicas',
+): string => `rollgate-${kind}.${cluster.name}.${node}.json`;
 
 export async function readRecord<T>(
   v: Valkey,

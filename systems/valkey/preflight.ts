@@ -23,7 +23,7 @@ const commonCommands = [
   'CONFIG SET x x',
 ];
 const clusterCommands = ['CLUSTER FAILOVER', 'READONLY'];
-const replicationCommands = ['FAILOVER', 'REPLICAOF NO ONE', 'REPLCONF', 'CONFIG REWRITE'];
+const replicationCommands = ['FAILOVER', 'REPLICAOF NO ONE', 'REPLCONF'];
 const sentinelCommands = ['SENTINEL FAILOVER x', 'SENTINEL GET-MASTER-ADDR-BY-NAME x'];
 /** The transaction with which a Sentinel reconfigures a node. */
 const commandsOfSentinel = ['MULTI', 'SLAVEOF NO ONE', 'CONFIG REWRITE', 'CLIENT KILL x', 'EXEC'];

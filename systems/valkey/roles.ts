@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import type { NodeId, Obstacle } from '../../core/index.js';
+import { restoreConfigFile, saveValue, withAlias } from './config-file.js';
 import { splitAddress } from './connection.js';
 import { announcedAddress, type Valkey } from './context.js';
 import { hostOf, readDirective, runOnHost } from './host-files.js';
@@ -7,16 +8,13 @@ import { isStreaming, readServer, type Server } from './server.js';
 
 /* Outside cluster mode, a node starts in the role that `replicaof` in its configuration file gives it. */
 
-const roleDirective = 'replicaof|slaveof';
+export const saveRole = (v: Valkey, server: Server): Promise<void> =>
+  saveValue(v, server, 'replicaof', server.upstream ? splitAddress(server.upstream.address).join(' ') : '');
 
-/**
- * Saves a node's current role. A file that already has this role is left alone, because an older version may
- * be unable to read what `CONFIG REWRITE` writes.
- */
-export async function saveRole(v: Valkey, { id, info, upstream }: Server): Promise<void> {
-  const saved = (await readDirective(v, id, info['config_file'] ?? '', roleDirective)).at(-1);
-  if (saved?.replace(/\s+/, ':') !== upstream?.address)
-    await v.onNode(id, (call) => call('CONFIG', 'REWRITE'));
+/** Makes the file ready for the node's next start, even if a switchover was interrupted. */
+export async function reconcileConfigFile(v: Valkey, server: Server): Promise<void> {
+  await saveRole(v, server);
+  await restoreConfigFile(v, server);
 }
 
 /** Points a node at the primary, preferably with the address that a working replica uses. */
@@ -48,7 +46,7 @@ export async function roleObstacles(v: Valkey, { id: node, info }: Server): Prom
 
 async function whyRoleNotSaved(v: Valkey, node: NodeId, file: string): Promise<string | undefined> {
   if (file === '') return 'it runs without a configuration file';
-  // The server writes a temporary file and renames it.
+  // The file is replaced by renaming a temporary file.
   const directory = posix.dirname(file);
   if ((await runOnHost(v, node, 'test', '-r', file, '-a', '-w', directory)) === undefined)
     return `it cannot rewrite ${file}, which requires write permission on ${directory}`;
@@ -56,7 +54,7 @@ async function whyRoleNotSaved(v: Valkey, node: NodeId, file: string): Promise<s
   if (start?.command.some((word) => /^--(replicaof|slaveof)\b/.test(word)))
     return 'its command line sets replicaof';
   for (const included of await readDirective(v, node, file, 'include')) {
-    if ((await readDirective(v, node, included, roleDirective)).length > 0)
+    if ((await readDirective(v, node, included, withAlias('replicaof'))).length > 0)
       return `the included file ${included} sets replicaof`;
   }
   return undefined;

@@ -78,6 +78,12 @@ export function whyDisagrees(
   return `Sentinel ${address} reports ${primary.node ?? primary.address} as the primary instead of ${node}`;
 }
 
+/** Whether every Sentinel that responds has settled on the primary. */
+export const sentinelsAgree = async (v: Valkey, group: GroupId, primary: NodeId): Promise<boolean> =>
+  (await readSentinels(v, group)).every(
+    (s) => s.kind === 'unknown' || whyDisagrees(s.value, primary) === undefined,
+  );
+
 /**
  * Returns the reason why a failover by this Sentinel might not select the node. Sentinel selects the lowest
  * `replica-priority` other than 0. See https://valkey.io/topics/sentinel/#replica-selection-and-priority.

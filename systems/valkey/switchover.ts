@@ -3,19 +3,21 @@ import { RollgateError, valueOf } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { claimHosts } from '../claim-hosts.js';
 import { isSuperseded } from '../failures.js';
+import { prepareConfigFile } from './config-file.js';
 import { type Call, parseInfo, splitAddress } from './connection.js';
 import type { Valkey } from './context.js';
-import { preferCandidate, restorePriorities } from './priorities.js';
-import { replicateFrom, saveRole } from './roles.js';
+import { preferCandidate, restorePriority } from './overrides.js';
+import { reconcileConfigFile, replicateFrom, saveRole } from './roles.js';
 import {
   monitoredName,
   readSentinel,
   readSentinels,
+  sentinelsAgree,
   type SentinelView,
   whyDisagrees,
   whyNotSelected,
 } from './sentinel.js';
-import { isStreaming, offsetOf, readReachable, type Server, solePrimary } from './server.js';
+import { isStreaming, offsetOf, readReachable, readServer, type Server, solePrimary } from './server.js';
 
 /*
  * The primary changes through one command, `FAILOVER` or `CLUSTER FAILOVER`. The servers then pause writes, wait
@@ -24,11 +26,12 @@ import { isStreaming, offsetOf, readReachable, type Server, solePrimary } from '
  * `SENTINEL FAILOVER` alone loses writes, because it promotes a replica while the primary still accepts them. With
  * Sentinel, the sequence is therefore:
  *
- * 1. Make the candidate the first choice of every Sentinel.
+ * 1. Copy the configuration files, and make the candidate the first choice of every Sentinel.
  * 2. Run `FAILOVER`. The previous primary now rejects writes.
  * 3. Run `SENTINEL FAILOVER`, which selects the node that is already the primary and announces it. If no worker
  *    gets this far, the Sentinels eventually start a failover themselves, and select the same node.
- * 4. Disconnect the clients of the previous primary, so that they query Sentinel again, and restore the priorities.
+ * 4. Disconnect the clients of the previous primary, so that they query Sentinel again.
+ * 5. Restore the configuration files, which Sentinel has made the nodes rewrite, and the priorities.
  *
  * Each round observes the servers and does what remains, so another worker can continue at any point.
  */
@@ -48,6 +51,8 @@ export async function switchOver(
   observe: () => Promise<GroupView | undefined>,
 ): Promise<Promotion> {
   const { from, group, candidates } = move;
+  // In cluster mode, the servers store their roles in nodes.conf.
+  let areFilesPrepared = v.settings.clusterMode;
   let promotedAt: string | undefined;
   let lastAttempt: { readonly at: number; readonly reason: string } | undefined;
 
@@ -63,6 +68,16 @@ export async function switchOver(
       const to = candidates.find((id) => servers.some((s) => s.id === id && isStreaming(s, primary)));
       if (to === undefined)
         return `no promotion candidate (${candidates.join(', ')}) is in sync with ${from}`;
+      if (!areFilesPrepared) {
+        if (!(await sentinelsAgree(v, group, from)))
+          return `not every Sentinel reports ${from} as the primary`;
+        for (const server of servers) {
+          await reconcileConfigFile(v, server);
+          await prepareConfigFile(v, server);
+        }
+        areFilesPrepared = true;
+        return advance();
+      }
       const reason = await promote(v, group, primary, to, servers);
       if (reason !== undefined) return reason;
       lastAttempt = { at: performance.now(), reason: `${to} did not take over from ${from}` };
@@ -139,11 +154,7 @@ async function promote(
     return undefined;
   }
   const address = primary.replicas.find(({ node }) => node === to)?.address ?? '';
-  await v.onNode(primary.id, async (call) => {
-    // Prove that the node can save its next role.
-    await call('CONFIG', 'REWRITE');
-    await call('FAILOVER', 'TO', ...splitAddress(address), 'TIMEOUT', pauseMs);
-  });
+  await v.onNode(primary.id, (call) => call('FAILOVER', 'TO', ...splitAddress(address), 'TIMEOUT', pauseMs));
   const hasEnded = async (): Promise<boolean> => {
     await requestAcknowledgment(v, to);
     return (await readInfo(primary.id))['master_failover_state'] === 'no-failover';
@@ -192,7 +203,12 @@ async function complete(
   await saveRole(v, primary);
   if (pending !== undefined || !v.settings.sentinel) return pending;
   await disconnectClients(v, move, servers);
-  await restorePriorities(v, servers);
+  v.ctx.heartbeat({ kind: 'restore-files' });
+  for (const { id } of servers) {
+    const server = await readServer(v, id);
+    await reconcileConfigFile(v, server);
+    await restorePriority(v, server);
+  }
   return undefined;
 }
 

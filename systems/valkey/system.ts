@@ -16,13 +16,13 @@ import type { VerifiedPids } from '../program/obstacles.js';
 import { createProbe } from '../program/probe.js';
 import { createScratch } from '../program/scratch.js';
 import { asProgram, describe } from './adapter.js';
+import { restoreConfigFile } from './config-file.js';
 import { bind, type Product, type Valkey } from './context.js';
-import { hostOf } from './host-files.js';
 import { minReplicasSetting, observe } from './observe.js';
+import { restorePriority, setMinReplicas } from './overrides.js';
 import { preflight } from './preflight.js';
-import { restorePriorities } from './priorities.js';
-import { replicateFrom, saveRole } from './roles.js';
-import { readSentinels, whyDisagrees } from './sentinel.js';
+import { reconcileConfigFile, replicateFrom, saveRole } from './roles.js';
+import { sentinelsAgree } from './sentinel.js';
 import { readReachable, readServer, solePrimary } from './server.js';
 import { switchOver } from './switchover.js';
 import { createTestKeys } from './test-keys.js';
@@ -66,7 +66,7 @@ export function createValkeySystem(product: Product, deps: SystemDependencies): 
       const v = open(cluster, ctx);
       const server = await readServer(v, node);
       await recordFiles(v, server);
-      if (!v.settings.clusterMode) await saveRole(v, server);
+      if (!v.settings.clusterMode) await reconcileConfigFile(v, server);
     },
     beforeInstall: (cluster, node, version, ctx) => prepareFiles(open(cluster, ctx), node, version),
     // `keepUpstream` has saved the role.
@@ -127,11 +127,6 @@ async function planNotes(v: Valkey, targets: readonly string[]): Promise<string[
   return notes;
 }
 
-const sentinelsAgree = async (v: Valkey, group: GroupId, primary: NodeId): Promise<boolean> =>
-  (await readSentinels(v, group)).every(
-    (s) => s.kind === 'unknown' || whyDisagrees(s.value, primary) === undefined,
-  );
-
 async function attach(v: Valkey, view: GroupView, started: readonly NodeId[]): Promise<NodeChange[]> {
   const detached = findDetached(view, started);
   if (!detached?.nodes.length || !(await sentinelsAgree(v, view.id, detached.primary))) return [];
@@ -141,15 +136,18 @@ async function attach(v: Valkey, view: GroupView, started: readonly NodeId[]): P
   return describeAttached(view, detached);
 }
 
-/** Saves the roles and restores the priorities, in case a switchover failed or an earlier run was terminated. */
+/** Saves the roles and restores the files and priorities, in case a switchover failed or an earlier run was terminated. */
 async function cleanUpSwitchover(v: Valkey, group: GroupId): Promise<void> {
   if (v.settings.clusterMode) return;
   const servers = await readReachable(v, group);
   const primary = solePrimary(servers);
   if (!primary) return;
   for (const server of [...servers.filter((s) => s !== primary), primary]) await saveRole(v, server);
-  if (v.settings.sentinel && (await sentinelsAgree(v, group, primary.id)))
-    await restorePriorities(v, servers);
+  if (!v.settings.sentinel || !(await sentinelsAgree(v, group, primary.id))) return;
+  for (const server of servers) {
+    await restoreConfigFile(v, server);
+    await restorePriority(v, server);
+  }
 }
 
 async function writeSetting(v: Valkey, node: NodeId, setting: string, value = '0'): Promise<void> {
@@ -159,10 +157,5 @@ async function writeSetting(v: Valkey, node: NodeId, setting: string, value = '0
       `rollgate does not override ${setting} on ${node}`,
       'Change the setting manually.',
     );
-  await hostOf(v, node).lock.claim(v.ctx);
-  await v.onNode(node, async (call) => {
-    await call('CONFIG', 'SET', setting, value);
-    // A role change in the meantime may have saved the override, so keep the file in step.
-    if (!v.settings.clusterMode) await call('CONFIG', 'REWRITE');
-  });
+  await setMinReplicas(v, await readServer(v, node), value);
 }

@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { appendFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { awaitedApproval, outcomeOf } from '../../../core/index.js';
@@ -7,6 +7,7 @@ import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { createDeployment, type Deployment } from '../../../lab/valkey/deployment.js';
 import { valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
 import { runLog } from '../../machines/upgrade.js';
+import { configFileOf, editConfigFiles } from '../../support/valkey-config.js';
 import { expectRolled } from '../../support/valkey.js';
 import { expectRolesSurviveRestart, startWriters } from '../../support/valkey-writer.js';
 
@@ -47,19 +48,24 @@ it('upgrades Redis 7.2 to 7.4 with Sentinel, passwords and min-replicas-to-write
 });
 
 it.each([
-  { product: 'redis', from: '7.2.11', to: '7.4.7', before: 'switchover', resyncs: true },
-  { product: 'valkey', from: '9.0.3', to: '9.1.0', before: 'finish', resyncs: false },
+  { product: 'redis', from: '7.2.11', to: '7.4.7', before: 'switchover', resyncs: true, sentinels: 0 },
+  { product: 'valkey', from: '9.0.3', to: '9.1.0', before: 'finish', resyncs: false, sentinels: 3 },
 ] as const)(
   'rolls back $product $to before the $before step',
-  async ({ product, from, to, before, resyncs }) => {
+  async ({ product, from, to, before, resyncs, sentinels }) => {
     let writers: ReturnType<typeof startWriters>;
+    let expectEditApplied: () => Promise<void>;
     const accept = ['asynchronous-replication', 'min-replicas-lowered'];
     await runOn(
       upgradeOf(
-        { product, config: ['min-replicas-to-write 2'] },
+        { product, sentinels, config: ['min-replicas-to-write 2'] },
         { to, accept, approvals: { before: [before] } },
       ),
       {
+        async before(sample) {
+          expectEditApplied = await editConfigFiles(sample);
+          return sample.cluster;
+        },
         async during({ sample, handle, until }) {
           writers = startWriters(sample);
           await until('the run waits for approval', (s) => awaitedApproval(s) !== undefined);
@@ -70,6 +76,7 @@ it.each([
           expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
           expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
           await expectRolesSurviveRestart(sample, 'n1');
+          await expectEditApplied();
           for (const { id } of sample.cluster.nodes) {
             expect(await sample.version(id)).toBe(from);
             expect(await sample.call(id, 'CONFIG', 'GET', 'min-replicas-to-write')).toMatch(/\n2$/);
@@ -84,9 +91,17 @@ it.each([
 );
 
 it('upgrades two shards in cluster mode', async () => {
+  let expectEditApplied: () => Promise<void>;
   const accept = ['asynchronous-replication', 'sole-replica-down'];
   await runOn(upgradeOf({ mode: 'cluster', shards: 2, nodesEach: 2 }, { accept }), {
-    after: (context, { state }) => expectRolled(context, state, '9.1.0'),
+    async before(sample) {
+      expectEditApplied = await editConfigFiles(sample);
+      return sample.cluster;
+    },
+    async after(context, { state }) {
+      await expectRolled(context, state, '9.1.0');
+      await expectEditApplied();
+    },
   });
 });
 
@@ -102,6 +117,7 @@ it('restarts a cache without persistence, and never promotes a replica with prio
     {
       async before(sample) {
         await sample.call('n2', 'CONFIG', 'SET', 'replica-priority', '0');
+        await appendFile(configFileOf(sample, 'n2'), 'replica-priority 0\n');
         writers = startWriters(sample);
         return sample.cluster;
       },

@@ -6,6 +6,7 @@ import { findNode, nodeSpec } from '../../../../core/index.js';
 import { discoverCluster } from '../../../../discovery/index.js';
 import { freePort } from '../../../../lab/free-port.js';
 import type { Deployment } from '../../../../lab/valkey/deployment.js';
+import { editConfigFiles } from '../../../support/valkey-config.js';
 import { startSystem } from '../../../support/valkey-system.js';
 import { expectRolesSurviveRestart, startWriters } from '../../../support/valkey-writer.js';
 
@@ -48,11 +49,13 @@ it('discovers and checks Sentinels, and switches over and back', async () => {
     'SENTINEL_NOT_READY',
   ]);
   const writers = startWriters(sample);
+  const expectEditApplied = await editConfigFiles(sample);
   await expect(switchOver('n1', 'n2', { dieAt: 'save-roles' })).rejects.toThrow('the worker died');
-  await switchOver('n1', 'n2');
+  await expect(switchOver('n1', 'n2', { dieAt: 'restore-files' })).rejects.toThrow('the worker died');
   await switchOver('n2', 'n1');
   await writers.expectSentinelClientWrites();
   await expectRolesSurviveRestart(sample, 'n1');
+  await expectEditApplied();
   await writers.expectNoneLost('n1');
   await sample.call('n2', 'ACL', 'SETUSER', 'default', '-slaveof');
   await expect.poll(() => blockers(), { timeout: 30_000 }).toEqual(['ACL_DENIED']);
