@@ -108,7 +108,7 @@ it.each(exchanges)(
       nodes: nodes.map((each) => ({ ...each, host: { kind: 'installed' } })),
     });
     const args = requests[request.verb].parse(request);
-    const result = await askAdapter(dependencies, cluster, node.id, request.verb, args, {
+    const result = askAdapter(dependencies, cluster, node.id, request.verb, args, {
       signal: new AbortController().signal,
       timeoutMs: withinMs,
       by({ input }) {
@@ -116,6 +116,7 @@ it.each(exchanges)(
         return Promise.resolve({ kind: 'answered', output: JSON.stringify(answer) });
       },
     });
-    expect(result).toMatchObject(answer);
+    if ('refused' in answer) await expect(result).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+    else expect(await result).toMatchObject(answer);
   },
 );

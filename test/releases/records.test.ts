@@ -19,7 +19,7 @@ import { computeLedger } from '../../probe/ledger.js';
 import { readRecord } from '../../probe/record.js';
 import { renderTrainHtml } from '../../report/html/train/page.js';
 import { Summary } from '../../report/summary-schema.js';
-import { ofRelease, readJson } from './release.js';
+import { extract, ofRelease, readJson } from './release.js';
 
 const recorded = [
   {
@@ -36,6 +36,13 @@ const recorded = [
     cluster: 's-9difolx8',
     token: 1798351501197,
   },
+  {
+    release: '1a2bcf69',
+    upgrade: ofRelease('1a2bcf69', 'records/upgrade'),
+    runId: '01a2d0a0-9b79-7dca-877a-578d8352e7fe',
+    cluster: 's-sl9bhorj',
+    token: 1798796559339,
+  },
 ];
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
@@ -44,7 +51,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 /** A node whose directory is a copy of the recorded one. */
 function nodeIn(records: string, id: string): NodeSpec {
   const copy = mkdtempSync(join(directory, 'node-'));
-  cpSync(join(records, 'nodes', id), copy, { recursive: true });
+  cpSync(join(records, 'nodes', id), copy, { recursive: true, verbatimSymlinks: true });
   return { id, group: 'default', address: '127.0.0.1:1', host: { kind: 'local', directory: copy } };
 }
 const context = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'reader' };
@@ -108,6 +115,25 @@ describe('R-KEEP-2: records that 7f9897c1 introduced', () => {
     const clusters = Object.keys(train.progress.clusters);
     expect(clusters.length).toBeGreaterThan(0);
     for (const name of clusters) expect(page).toContain(name);
+  });
+});
+
+describe('R-KEEP-2: records that 1a2bcf69 introduced', () => {
+  const records = (...path: string[]) => ofRelease('1a2bcf69', 'records', ...path);
+
+  it('the job of a maintenance task', async () => {
+    extract(records('maintenance/nodes.tar.gz'), directory);
+    const { tasks } = createLocalHost()(nodeIn(directory, 'pg-3'));
+    expect(await tasks.jobState('20270101T094538.325Z-c44ae280-pg-3-command', context)).toMatchObject({
+      kind: 'exited',
+      exitCode: 0,
+      output: 'patched',
+    });
+  });
+
+  it.each(['in-place', 'maintenance'])('the %s summary', (kind) => {
+    const summary = readJson(records(kind, 'summary.json')) as object;
+    expect(Summary.parse(summary)).toMatchObject(summary);
   });
 });
 

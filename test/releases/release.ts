@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { inCheckout } from '../../lab/checkout.js';
@@ -18,6 +19,11 @@ export const releasedVersions: Record<Release, string> = {
 
 export const ofRelease = (release: Release, ...path: string[]): string =>
   inCheckout('test/releases', release, ...path);
+
+/** Unpacks records that contain symbolic links or binary files. */
+export function extract(archive: string, directory: string): void {
+  execFileSync('tar', ['-xzf', archive, '-C', directory]);
+}
 
 export const readJson = (path: string): unknown => {
   const content = readFileSync(path);

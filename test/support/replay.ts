@@ -1,15 +1,18 @@
-import { Worker } from '@temporalio/worker';
+import { type ReplayWorkerOptions, Worker } from '@temporalio/worker';
 import { workerOptions } from './temporal-worker.js';
 
 /**
  * Replays named histories in one worker, because starting a worker takes longer than a replay.
  * @returns the name and the error of each history that failed
  */
-export async function replayErrors(named: readonly (readonly [string, unknown])[]): Promise<string[]> {
+export async function replayErrors(
+  named: readonly (readonly [string, unknown])[],
+  options: ReplayWorkerOptions = { workflowBundle: workerOptions.workflowBundle },
+): Promise<string[]> {
   const histories = named.map(([workflowId, history]) => ({ workflowId, history }));
   const errors: string[] = [];
   let count = 0;
-  const results = Worker.runReplayHistories({ workflowBundle: workerOptions.workflowBundle }, histories);
+  const results = Worker.runReplayHistories(options, histories);
   for await (const { workflowId, error } of results) {
     count++;
     if (error) errors.push(`${workflowId}: ${error.message}`);

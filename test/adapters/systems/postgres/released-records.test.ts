@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -6,12 +7,14 @@ import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createHostContext } from '../../../../systems/postgres/clone/host-context.js';
+import { type BoundNode, readRecord } from '../../../../systems/postgres/in-place/host/locate.js';
+import { readState } from '../../../../systems/postgres/in-place/state.js';
 import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { readHostState } from '../../../../systems/postgres/standby/work.js';
 import { readDisks, storageServerFor } from '../../../../systems/postgres/storage/disks.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { ofRelease } from '../../../releases/release.js';
+import { extract, ofRelease } from '../../../releases/release.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'reader' };
 const recorded = (path: string): string => ofRelease('7f9897c1', 'records', path);
@@ -64,5 +67,25 @@ describe('R-KEEP-2: PostgreSQL records of 7f9897c1', () => {
     const disks = await readDisks(site, { directory: '/srv/orders/disk/pg-2', checksums: true });
     expect(disks).toMatchObject({ isCutOver: true, view: { serves: 'new', hasOther: true } });
     expect(disks.view.isOldPartial).toBeUndefined();
+  });
+});
+
+it.each([
+  ['pg-1', { decision: 'open', verified: 'yes', resumed: 'yes' }],
+  ['pg-2', { exposed: 'yes', takeover: 'vetoed' }],
+  ['pg-3', { proven: 'yes' }],
+])('R-KEEP-2: the in-place records of 1a2bcf69 on %s before finalization', async (node, progress) => {
+  extract(ofRelease('1a2bcf69', 'records/in-place/nodes.tar.gz'), sample.directory);
+  // The scripts run as the server's user.
+  execFileSync('chmod', ['-R', 'a+rX', `${sample.directory}/nodes`]);
+  const dataDir = `${sample.directory}/nodes/${node}/data`;
+  const old = { ...createHostContext(createLocalHost()(nodeSpec(sample.cluster, 'pg-1')), ctx), dataDir };
+  expect(await readState(old)).toMatchObject({
+    ...progress,
+    record: { from: '17.10', layout: { primary: 'pg-1', mode: 'link', replicas: ['pg-2'], spare: 'pg-3' } },
+  });
+  expect(await readRecord({ old, stateDir: `${dataDir}.rollgate-host-18` } as BoundNode)).toMatchObject({
+    releases: { old: '17.10', new: '18.4' },
+    paths: { oldData: `/srv/orders/${node}/data` },
   });
 });

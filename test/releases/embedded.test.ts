@@ -1,0 +1,40 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { openRequestAuth } from '../../embedded/auth/index.js';
+import { whyWaiting } from '../../embedded/environment.js';
+import { readState, unfinishedWorkflows } from '../../embedded/state.js';
+import { replayErrors } from '../support/replay.js';
+import { workerOptions } from '../support/temporal-worker.js';
+import { extract, ofRelease, readJson } from './release.js';
+
+const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
+beforeAll(() => extract(ofRelease('1a2bcf69', 'records/embedded/state.tar.gz'), directory));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+describe('R-KEEP-2: the embedded service of 1a2bcf69', () => {
+  it('has an unfinished run, which resumes only with the same secret', async () => {
+    const state = await readState(directory);
+    expect(unfinishedWorkflows(state)).toEqual(['rollgate/orders']);
+    expect(whyWaiting({ DB_PASSWORD: 'example' }, state.claims)).toBeUndefined();
+    expect(whyWaiting({ DB_PASSWORD: 'other' }, state.claims)?.code).toBe('SECRET_UNRESOLVED');
+  });
+
+  it('signed a history that replays with its key', async () => {
+    const auth = await openRequestAuth(directory);
+    const history = readJson(ofRelease('1a2bcf69', 'records/embedded/history.json.gz'));
+    const payloadCodecs = auth.payloadCodecs().map((codec): typeof codec => ({
+      encode: (payloads) => codec.encode(payloads),
+      // A replay has another namespace, so each signature is verified against its stored scope.
+      decode: (payloads) => codec.decode(payloads),
+    }));
+    const workflowBundle = await auth.workflowBundle(workerOptions.workflowBundle.codePath);
+    expect(
+      await replayErrors([['rollgate/orders', history]], {
+        workflowBundle,
+        dataConverter: { payloadCodecs },
+      }),
+    ).toEqual([]);
+  });
+});
