@@ -1,8 +1,11 @@
 import { describe } from 'vitest';
 import { fullReleases } from '../releases/release.js';
-import { testTakeoverFrom } from './released-worker.js';
+import { testMajorTakeoverFrom, testTakeoverFrom } from './released-worker.js';
 
 describe.each(fullReleases.slice(-1))(
   'R-KEEP-2: the current worker finishes a run that %s started',
-  (release) => testTakeoverFrom(release, 'ci'),
+  (release) => {
+    testTakeoverFrom(release, 'ci');
+    testMajorTakeoverFrom(release, 'accept');
+  },
 );
