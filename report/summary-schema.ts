@@ -379,6 +379,16 @@ const Node = z.strictObject({
   ),
   startedAt: Time.optional(),
   endedAt: Time.optional(),
+  task: z
+    .strictObject({
+      services: z.array(z.string()).readonly(),
+      done: z.array(z.string()),
+      job: z.string().optional(),
+      failedJobs: z.array(z.string()),
+      bootId: z.string().optional(),
+    })
+    .optional()
+    .describe("The progress of the maintenance task on the node's host."),
 });
 
 const Switchover = z.strictObject({
