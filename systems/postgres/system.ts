@@ -33,6 +33,7 @@ import { createConsumers } from './upgrade/promotion/consumers.js';
 import { tuningNotes } from './upgrade/promotion/settings.js';
 import { foreignTimelines } from './upgrade/preflight/archived-timelines.js';
 import { connectionObstacles } from './upgrade/preflight/connections.js';
+import { controlFileObstacles } from './upgrade/preflight/control-format.js';
 import { pendingRestarts } from './upgrade/preflight/pending-restart.js';
 import { checkRestarts } from './upgrade/preflight/starts.js';
 import { startAsReplica } from './upgrade/replica.js';
@@ -76,6 +77,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       const shortages = await connectionObstacles(sessions, cluster, scope.nodes);
       const obstacles = await Promise.all([
         tryScratch(sessions, cluster),
+        ...scope.nodes.map((id) => controlFileObstacles(deps.host(nodeSpec(cluster, id)), ctx)),
         checkRestarts({ sessions, host: deps.host, launch }, cluster, scope, ctx),
         foreignTimelines({ sessions, host: deps.host }, cluster, scope.nodes, ctx),
         // Patroni reports pending restarts itself.

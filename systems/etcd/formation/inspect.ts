@@ -65,9 +65,11 @@ async function inspectContent(
   if (running.kind === 'unknown')
     return unknownContent(`could not determine whether the node is running: ${running.reason}`);
   try {
-    if (running.value) return await inspectRunning(workspace, workspace.node.id);
     if (facts === undefined || facts.empty) return unknownContent('the data directory is missing or empty');
-    return await inspectStopped(workspace, facts);
+    if (!running.value) return await inspectStopped(workspace, facts);
+    // The run parses these files after it has stopped the node. A read can overlap a commit, so it is tried twice.
+    await readStoredState(facts.path).catch(() => readStoredState(facts.path));
+    return await inspectRunning(workspace, workspace.node.id);
   } catch (error) {
     workspace.ctx.signal.throwIfAborted();
     return unknownContent(messageOf(error));

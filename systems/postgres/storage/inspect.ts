@@ -4,11 +4,13 @@ import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } fr
 import type { ChangingNode, StoragePreflight } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { acceptsAnyStandby, unmetMinimums } from '../clone/settings.js';
+import { createHostContext } from '../clone/host-context.js';
 import { endpointOf } from '../server/conninfo.js';
 import { shadowName } from '../server/objects.js';
 import { invalidAuthorization, scalar, sqlState } from '../server/query.js';
 import { causeMessageOf, isManaged } from '../server/sessions.js';
 import { slotLimitNote } from '../server/slot-limit.js';
+import { toolFormatObstacles } from '../clone/tool-formats.js';
 import {
   requestedDirectory,
   readDisks,
@@ -72,6 +74,7 @@ export async function inspect(
     return [
       ...(await checkDatabases(server)),
       ...(await checkDisks(server, to, facts)),
+      ...(await checkFormats(deps, server)),
       ...(await checkSettings(server, facts)),
       ...(await checkLogin(server, facts, serverFor)),
       ...(isStrict || acceptsAnyStandby(facts.settings) ? [wildcardRisk(node)] : []),
@@ -213,6 +216,12 @@ async function checkDisks(
     if (!finding) throw new Error(`unexpected output from the storage check on ${server.node}: ${line}`);
     return [finding(server.node, detail)];
   });
+}
+
+async function checkFormats({ host }: StorageDependencies, server: StorageServer): Promise<Obstacle[]> {
+  const query = "SELECT setting FROM pg_config WHERE name = 'BINDIR'";
+  const bin = (await server.withClient((client) => scalar<string>(client, query))) ?? '';
+  return toolFormatObstacles(createHostContext(host(server.spec), server.ctx), { bin, readsWal: true });
 }
 
 async function checkSettings(

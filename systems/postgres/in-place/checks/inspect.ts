@@ -20,6 +20,7 @@ import { matchingStandbys } from '../../server/standby-names.js';
 import { createIcuUse } from '../../upgrade/collations.js';
 import { observe } from '../../upgrade/observe.js';
 import { connectionObstacles } from '../../upgrade/preflight/connections.js';
+import { toolFormatObstacles } from '../../clone/tool-formats.js';
 import { pendingRestarts } from '../../upgrade/preflight/pending-restart.js';
 import { unloggedObstacles } from '../../upgrade/promotion/unlogged.js';
 import { checkHosts, locateNode, type UpgradeNode } from '../host/index.js';
@@ -108,6 +109,7 @@ export async function inspectInPlace(
       ...synchronousRisks(primary, layout),
       ...(rebuildsNodes ? await sourceObstacles(primary, primaryNode.old, { begun: [] }, {}) : []),
       ...(await slotObstacles(members, layout, primaryNode)),
+      ...(await formatObstacles(deps, members, ctx)),
       ...(await spareRisks(deps, primary, layout)),
     );
     const restore = obstacles.some(isBlocker)
@@ -139,6 +141,19 @@ function versionObstacles(from: string, to: string): Obstacle[] {
       remedy: 'Specify a newer major version. rollgate supports PostgreSQL 13 to 18.',
     },
   ];
+}
+
+/** The cutover reads WAL only on a primary with logical slots. */
+async function formatObstacles(
+  { host }: GrowthDependencies,
+  { primary, replicas }: Members,
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const checks = [primary, ...replicas].map(({ node, spec, bin, settings }) => {
+    const readsWal = node === primary.node && settings['wal_level'] === 'logical';
+    return toolFormatObstacles(createHostContext(host(spec), ctx), { bin, readsWal });
+  });
+  return (await Promise.all(checks)).flat();
 }
 
 async function describeNodes(

@@ -64,10 +64,15 @@ export interface ControlFile {
 }
 
 /**
- * `sizeof(CheckPoint)` by `pg_control_version`, for PostgreSQL 13 to 16, 17 and 18. Other versions are
- * rejected.
+ * `sizeof(CheckPoint)` and the offset of `xlog_blcksz` by `pg_control_version`, for PostgreSQL 13 to 16, 17, 18 and 19.
+ * Other versions are rejected.
  */
-const checkpointSizes: Readonly<Record<number, number>> = { 1300: 88, 1700: 88, 1800: 88 };
+const layouts: Readonly<Record<number, { checkpointSize: number; walSizesOffset: number }>> = {
+  1300: { checkpointSize: 88, walSizesOffset: 224 },
+  1700: { checkpointSize: 88, walSizesOffset: 224 },
+  1800: { checkpointSize: 88, walSizesOffset: 224 },
+  1905: { checkpointSize: 96, walSizesOffset: 236 },
+};
 /** The byte offset of `checkPointCopy`. */
 const checkpointOffset = 40;
 /** The distance from the end of `checkPointCopy` to `floatFormat`, a constant that verifies the layout. */
@@ -91,20 +96,21 @@ const walPageSize = 8192n;
 export function parseControlFile(bytes: Buffer): ControlFile {
   // A file shorter than `ControlFileData` is rejected below as version 0.
   const version = bytes.length >= 296 ? bytes.readUInt32LE(8) : 0;
-  const size = checkpointSizes[version];
-  if (size === undefined) {
+  const layout = layouts[version];
+  if (layout === undefined) {
     throw unknownFormat(
-      `unsupported pg_control version ${version} (supported: ${Object.keys(checkpointSizes).join(', ')})`,
+      `unsupported pg_control version ${version} (supported: ${Object.keys(layouts).join(', ')})`,
     );
   }
-  const checksumOffset = findChecksum(bytes);
+  const { checkpointSize: size, walSizesOffset } = layout;
+  verifyChecksum(bytes);
   // An incorrect structure size would silently produce an incorrect end of WAL.
   if (bytes.readDoubleLE(checkpointOffset + size + toFloatFormat) !== floatFormat) {
     throw unknownFormat(`pg_control version ${version} has an unrecognized layout on this platform`);
   }
   const state = bytes.readInt32LE(16);
   const start = bytes.readBigUInt64LE(32);
-  const segmentSize = findSegmentSize(bytes, checksumOffset);
+  const segmentSize = readSegmentSize(bytes, walSizesOffset);
   return {
     systemIdentifier: bytes.readBigUInt64LE(0).toString(),
     cleanPrimary: state === dbShutdowned,
@@ -135,32 +141,20 @@ function endOfRecord(start: bigint, length: bigint, segmentSize: bigint): bigint
   }
 }
 
-/**
- * Returns the offset of the checksum, which varies by version, by searching for a CRC-32C of all preceding
- * bytes.
- */
-function findChecksum(bytes: Buffer): number {
+/** Searches for a CRC-32C of all preceding bytes, because its offset varies by version. */
+function verifyChecksum(bytes: Buffer): void {
   for (let offset = 200; offset + 4 <= Math.min(bytes.length, 512); offset += 4) {
     if (bytes.readUInt32LE(offset) !== 0 && crc32c(bytes.subarray(0, offset)) === bytes.readUInt32LE(offset))
-      return offset;
+      return;
   }
   throw unknownFormat('incorrect checksum in pg_control');
 }
 
-/**
- * Finds `xlog_seg_size`, a power of two from 1 MiB to 1 GiB that follows `blcksz`, `relseg_size` and
- * `xlog_blcksz`.
- */
-function findSegmentSize(bytes: Buffer, end: number): bigint {
-  for (let offset = 128; offset + 16 <= end; offset += 4) {
-    const [block, segment, walBlock, walSegment] = [0, 4, 8, 12].map((o) => bytes.readUInt32LE(offset + o));
-    if (block === undefined || segment === undefined || walBlock === undefined || walSegment === undefined)
-      break;
-    const isValidSize =
-      walSegment >= 2 ** 20 && walSegment <= 2 ** 30 && (walSegment & (walSegment - 1)) === 0;
-    if (walBlock === Number(walPageSize) && block >= 1024 && block <= 32768 && isValidSize)
-      return BigInt(walSegment);
-  }
+/** Reads `xlog_seg_size`, a power of two from 1 MiB to 1 GiB that follows `xlog_blcksz`. */
+function readSegmentSize(bytes: Buffer, offset: number): bigint {
+  const size = bytes.readUInt32LE(offset + 4);
+  const isValidSize = size >= 2 ** 20 && size <= 2 ** 30 && (size & (size - 1)) === 0;
+  if (bytes.readUInt32LE(offset) === Number(walPageSize) && isValidSize) return BigInt(size);
   throw unknownFormat('pg_control does not specify the supported WAL page size of 8192 bytes');
 }
 

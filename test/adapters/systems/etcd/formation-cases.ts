@@ -100,6 +100,14 @@ export function formationCases(version: EtcdVersion): void {
       await rename(join(record, 'pid.away'), pid);
     });
 
+    it('reports a running node whose database file has an unknown format', async () => {
+      const database = join(dataDir, 'member/snap/db');
+      // The server keeps using the file that it has opened.
+      await rename(database, `${database}.open`);
+      await writeFile(database, Buffer.alloc(65_536, 1));
+      expect((await formation.inspect(cluster, seed, ctx)).coherent.kind).toBe('unknown');
+    });
+
     it('reads a killed node, including writes only in its WAL, without modifying it', async () => {
       // etcd commits its database file every 100 ms, so the last writes before the kill are only in the WAL.
       for (let i = 0; i < 20; i++) await sample.put(seed, `late-${i}`, 'x');

@@ -3,6 +3,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createPostgresSystem } from '../../../../systems/postgres/system.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 import { type RealCluster, realCluster } from './fixture.js';
 
 let real: RealCluster;
@@ -35,6 +38,19 @@ async function withAppended(
 describe('R-PLAN-4: preflight validates the startup configuration before any node is stopped', () => {
   it('servers that would restart have no blockers', async () => {
     for (const node of ['pg-1', 'pg-2']) expect(await preflight(node, ['17.10'])).toEqual([]);
+  });
+
+  it('rejects a control file of an unknown version', async () => {
+    const path = join(layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir, 'global/pg_control');
+    const bytes = await readFile(path);
+    bytes.writeUInt32LE(9900, 8);
+    const host = overrideHost(real.host, ({ files }) => ({
+      files: { read: (name, ctx) => (path.endsWith(name) ? Promise.resolve(bytes) : files.read(name, ctx)) },
+    }));
+    const system = createPostgresSystem({ host, secrets: createSecretResolver() });
+    expect(await system.rehearse?.(real.cluster, { nodes: ['pg-2'], versions: [] }, real.ctx)).toMatchObject([
+      { code: 'FORMAT_UNKNOWN', node: 'pg-2' },
+    ]);
   });
 
   it.each([

@@ -71,3 +71,15 @@ it('R-ROLL-7: parses a control file, computes the end of WAL and rejects corrupt
     expect(() => parseControlFile(bytes), `${told}, with another bit in byte ${at}`).toThrow();
   }
 });
+
+it('R-ROLL-7: agrees with pg_controldata and pg_waldump on a control file of PostgreSQL 19.0', () => {
+  const recorded =
+    'lli7c6NzN2txBwAAjZUTDAEAAAAAAAAApnM3awAAAAAo0XUBAAAAACjRdQEAAAAAAQAAAAEAAAABAAAAAQAAAAAAAAAAAAAAlgIAAAAAAADjNAAAAQAAAAEAAAAAAAAAjgIAAAEAAAABAAAAAQAAAKZzN2sAAAAAAAAAAAAAAAAAAAAAAAAAAOgDAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAQAAAAAAAABkAAAACAAAAAoAAAAAAAAAgAAAAAAAAAAIAAAAAAAAAIfWMkEAIAAAAAACACAAAAAAIAAAAAAAAUAAAAAgAAAAzAcAAAAIAAABAAAAAQAAAAEAAAABw9D61/Rk6qjVRvnq3AKkSjmOfgKcz3yUH1srWc2IsyEAAAAygMQl';
+  expect(parseControlFile(Buffer.from(recorded, 'base64'))).toMatchObject({
+    systemIdentifier: '7725770831635896470',
+    cleanPrimary: true,
+    timeline: 1,
+    checkpoint: { offset: 0x175d128 },
+    end: { offset: 0x175d1a8 },
+  });
+});
