@@ -80,6 +80,8 @@ export const errorCatalogue = {
   NODE_UNHEALTHY: { exit: 1, retryable: false },
   WRITES_WAIT: { exit: 1, retryable: false },
   WRITES_LOST: { exit: 1, retryable: false },
+  WRITES_UNVERIFIED: { exit: 1, retryable: false },
+  ARCHIVING_FAILED: { exit: 1, retryable: false },
   NOT_LINEARIZABLE: { exit: 1, retryable: false },
   COPIES_DIFFER: { exit: 1, retryable: false },
   RESTART_PENDING: { exit: 1, retryable: false },

@@ -8,6 +8,8 @@ export const createInPlaceActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {
     makeInPlacePlan: (input, ctx) => makeInPlacePlan(deps, input, ctx),
     checkInPlace: (input, ctx) => checkInPlace(deps, input, ctx),
+    verifyInPlaceArchiving: async (input, ctx) =>
+      (await facetOf(deps, input).verifyArchiving?.(jobOf(input), ctx)) ?? [],
   }),
   ...changing(deps, {
     installInPlace: (input, ctx) => facetOf(deps, input).install(jobOf(input), ctx),

@@ -318,6 +318,16 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
     help: 'Do not delete or rebuild any data directory. Check each node for the keys listed under `lostKeys` in `summary.json`.',
     see: 'docs/operate.md#writes-were-lost',
   },
+  WRITES_UNVERIFIED: {
+    means:
+      "The run kept data that it was about to delete, because it could not compare the probe's journal with the cluster.",
+    help: "Make sure that the primary and the worker on the probe's host are running, then run `rollgate retry CLUSTER`. If the journal is lost, verify the data yourself, then run `rollgate skip CLUSTER` to permit the deletion.",
+  },
+  ARCHIVING_FAILED: {
+    means:
+      'An in-place major upgrade kept the data of the previous version, because the new version did not archive a WAL segment.',
+    help: 'Fix archiving, take a base backup, and run `rollgate retry CLUSTER`. To finalize without point-in-time recovery, run `rollgate skip CLUSTER`.',
+  },
   NOT_LINEARIZABLE: {
     means:
       "The probe's reads and writes are not linearizable: at least one node returned a stale or incorrect value.",

@@ -92,6 +92,8 @@ export interface InPlaceFacet {
   restoreRedundancy(job: InPlaceJob, ctx: EffectContext): Promise<void>;
   /** Updates statistics and extensions, and verifies WAL archiving. Returns the tasks left to the operator. */
   refresh(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
+  /** Tests WAL archiving before finalization. Returns the tasks that would fix it, or none if it works or is not used. */
+  verifyArchiving?(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /** Rebuilds the spare and removes the old data. Like `discard`, it returns a task for the files that it keeps. */
   finalize(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /**

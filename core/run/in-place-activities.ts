@@ -15,6 +15,7 @@ export interface InPlaceReadingActivities {
   makeInPlacePlan(input: Omit<InPlaceTarget, 'layout'>): Promise<Plan>;
   /** Repeats the checks of the plan, which may be days old at the cutover. */
   checkInPlace(input: InPlaceTarget): Promise<void>;
+  verifyInPlaceArchiving(input: InPlaceTarget): Promise<readonly FollowUp[]>;
 }
 
 /** Unless noted otherwise, each activity calls one method of `InPlaceFacet`. */

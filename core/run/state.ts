@@ -392,6 +392,8 @@ export interface RunRecord extends HookState, PolicyState {
   approved: StepId[];
   /** The nodes that the operator has skipped. */
   skipped: NodeId[];
+  /** The failure codes despite which the operator has permitted the deletion of data. */
+  skippedDeletionChecks?: string[];
   /** The failure that triggered an automatic rollback. It remains set after the rollback succeeds. */
   cause?: RunFailure;
   /** The results of the probe, including downtime and lost writes. */

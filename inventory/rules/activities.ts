@@ -82,6 +82,7 @@ const runActivities = [
   'synchronousRequest',
   'tryWrites',
   'verifyArtifact',
+  'verifyInPlaceArchiving',
   'verifyRequest',
   'verifyTaskHost',
   'watchFence',

@@ -8,6 +8,7 @@ export class InPlaceModel extends Model {
   /** The progress that the hosts have recorded. */
   recorded: 'prepared' | 'opened' | undefined;
   outageMs = 10;
+  isArchiving = true;
   blockers: Obstacle[] = [];
   /** The node that a rollback makes the primary. */
   survivor = 'a';
@@ -57,6 +58,8 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
     }),
     restoreRedundancy: step('redundancy'),
     refresh: (job) => step('refresh')(job).then(() => [{ what: 'Take a base backup', command: 'backup' }]),
+    verifyArchiving: () =>
+      Promise.resolve(model.isArchiving ? [] : [{ what: 'no archive', command: 'fix it' }]),
     finalize: (job) =>
       step('finalize', () => {
         model.recorded = undefined;

@@ -104,6 +104,7 @@ export class Model {
   scratch = false;
   probing = false;
   lost = 0;
+  isJournalLost = false;
   obstacles: Obstacle[] = [];
   /** Returns the preflight blockers for a switchover to one of the candidates. */
   rehearsal: (candidates: readonly string[]) => PreflightObstacle[] = () => [];
@@ -518,21 +519,23 @@ function modelProbe(model: Model, ledger: Partial<WriteLedger>): ProbeRunner {
     stalled: () => nextTurn(model.probing ? model.unwritable : undefined),
     tryWrites: () => Promise.resolve(model.unwritable),
     ledger: () =>
-      Promise.resolve({
-        acknowledged: 10,
-        lost: model.lost,
-        unknown: 0,
-        resurrected: 0,
-        lostKeys: [],
-        writeGaps: [],
-        readGaps: [],
-        reads: 0,
-        writers: 1,
-        startedAt: at,
-        endedAt: at,
-        buckets: model.probeBuckets,
-        ...(model.linearizability ? { linearizability: model.linearizability } : {}),
-        ...ledger,
-      }),
+      model.isJournalLost
+        ? Promise.reject(new RollgateError('SYSTEM_REFUSED', 'no journal', 'Restore it.'))
+        : Promise.resolve({
+            acknowledged: 10,
+            lost: model.lost,
+            unknown: 0,
+            resurrected: 0,
+            lostKeys: [],
+            writeGaps: [],
+            readGaps: [],
+            reads: 0,
+            writers: 1,
+            startedAt: at,
+            endedAt: at,
+            buckets: model.probeBuckets,
+            ...(model.linearizability ? { linearizability: model.linearizability } : {}),
+            ...ledger,
+          }),
   };
 }

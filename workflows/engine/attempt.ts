@@ -1,3 +1,4 @@
+import { failedDeletionCheck } from '../../core/run/deletion-checks.js';
 import type { NodeStatus, RunState } from '../../core/run/state.js';
 import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
@@ -185,7 +186,9 @@ export async function awaitDecision(
 }
 
 const rollsBackAutomatically = (run: Run): boolean =>
-  run.settings.onFailure === 'rollback' && run.procedure.needsOperator?.(run) !== true;
+  run.settings.onFailure === 'rollback' &&
+  failedDeletionCheck(run.state) === undefined &&
+  run.procedure.needsOperator?.(run) !== true;
 
 function recordFailure(run: Run, failure: RunFailure): void {
   setFailure(run.state, failure);
@@ -207,7 +210,9 @@ function giveUp(run: Run): StepResult {
 
 function skipStep(run: Run, node: NodeId | undefined): void {
   if (skipFailedCheck(run.state)) return;
-  if (node !== undefined) run.state.skipped.push(node);
+  const check = failedDeletionCheck(run.state);
+  if (check !== undefined) (run.state.skippedDeletionChecks ??= []).push(check);
+  else if (node !== undefined) run.state.skipped.push(node);
   else run.procedure.skip?.apply?.(run);
 }
 

@@ -1,4 +1,5 @@
 import { patched } from '@temporalio/workflow';
+import { failedDeletionCheck } from '../../core/run/deletion-checks.js';
 import { isOver } from '../../core/pipeline/chapter.js';
 import { stepName } from '../../core/plan/step-name.js';
 import type { ControlInput } from '../../core/run/control.js';
@@ -106,7 +107,7 @@ function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signa
   if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
     return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
   }
-  if (isCheckStep(failed)) return undefined;
+  if (isCheckStep(failed) || failedDeletionCheck(state) !== undefined) return undefined;
   if (run.procedure.skip) return run.procedure.skip.whyRejected(run);
   const node = state.nodes.find((n) => failed === `replace/${n.id}`);
   if (!node) return 'only a check or a step that upgrades a node can be skipped';

@@ -12,6 +12,7 @@ import { type Ending, currentFailure, isPauseRequested } from '../../core/run/st
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actOnProbeHost } from './activities.js';
+import { readWriteLedger } from './before-deletion.js';
 import {
   hasConsumersToVerify,
   mayHaveAbandonedConsumers,
@@ -24,7 +25,7 @@ import { notifyOfEnd } from './notifications.js';
 import { tryFinalWrite } from './probe-stalls.js';
 import { publish } from './publish.js';
 import { addEvent, recordEvent } from './record.js';
-import { type Run, writableCluster } from './run.js';
+import type { Run } from './run.js';
 import { compareAtEnd } from './safeguards.js';
 import { compensate, forgetChange } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
@@ -102,11 +103,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
         const place = state.probePlace;
         await actOnProbeHost('stopProbe', 'Stop the write probe', { ...run.target, place });
         forgetChange(run, 'probe');
-        state.writes = await actOnProbeHost('readWriteLedger', "Verify the probe's acknowledged writes", {
-          ...run.target,
-          cluster: writableCluster(run),
-          place,
-        });
+        state.writes = await readWriteLedger(run);
         addEvent(
           run,
           'probe',

@@ -1,6 +1,8 @@
+import { countCutovers } from '../../core/kinds/major-upgrade/phases.js';
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
 import { currentFailure } from '../../core/run/status.js';
 import { actLong } from '../engine/activities.js';
+import { verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
 import { enterPhase, type MigrationRun, migrationParts, stopStream } from './migration-run.js';
@@ -50,6 +52,8 @@ export async function discard(run: MigrationRun): Promise<void> {
   const { spec, state, pairInput } = migrationParts(run);
   const failure = currentFailure(run.state);
   const wasUnreachable = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
+  // Before the first cutover, the target has only copies of the source's rows.
+  if (countCutovers(state) > 0) await verifyWritesBeforeDeleting(run, "the target's data");
   await actLong(
     'discardMigration',
     "Remove the copied data from the target and rollgate's objects from both clusters",

@@ -13,6 +13,7 @@ import {
   attemptApproved,
   attemptInWindow,
 } from '../engine/attempt.js';
+import { verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -217,6 +218,7 @@ function finalize(run: StorageRun, storages: StorageViews): Promise<StepResult> 
   if (nodes.length === 0 && !hasFailed) return undefined;
   return attemptApproved(run, 'accept', 'Remove the old storage', undefined, async () => {
     await verifyFinalState(run, {}, undefined);
+    await verifyWritesBeforeDeleting(run, 'the old storage');
     // This is the last chance to apply a pending rollback or abort request.
     checkInterrupt(run);
     state.acceptedAt ??= now();

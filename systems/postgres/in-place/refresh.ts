@@ -1,7 +1,7 @@
 import { type ClientBase, DatabaseError } from 'pg';
-import { type EffectContext, listed, messageOf } from '../../../core/index.js';
+import { listed, messageOf } from '../../../core/index.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
-import { type Member, queryPrimary } from '../clone/members.js';
+import { queryPrimary } from '../clone/members.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { hasSqlState, queryValues } from '../server/query.js';
@@ -90,12 +90,12 @@ async function runPass(
  * new version, so a statement that fails becomes a task for the operator instead of failing the run.
  */
 export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
-  const { deps, clusters, ctx } = upgrade;
+  const { deps, clusters } = upgrade;
   const primary = await queryPrimary(deps.sessions, clusters.new);
   return [
     ...(await runPass(upgrade, extensions)),
     ...(await runPass(upgrade, fullStatistics)),
-    ...(await verifyArchiving(primary, ctx)),
+    ...(await verifyArchiving(upgrade)),
     {
       what: `Backups from before the upgrade cannot recover later writes, because ${clusters.new.name} has a new system identifier (${primary.identity})`,
       command: 'take a new full base backup',
@@ -124,7 +124,8 @@ async function executeAll(client: ClientBase, query: string): Promise<Map<string
   return failed;
 }
 
-async function verifyArchiving(primary: Member, ctx: EffectContext): Promise<FollowUp[]> {
+export async function verifyArchiving({ deps, clusters, ctx }: Upgrade): Promise<FollowUp[]> {
+  const primary = await queryPrimary(deps.sessions, clusters.new);
   const archiver = archiverOf(primary);
   if (archiver === '') return [];
   const { segment, isArchived } = await testArchiving(primary, ctx);

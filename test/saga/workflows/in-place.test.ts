@@ -163,6 +163,22 @@ describe.concurrent('an in-place major upgrade', () => {
     expectRestored(model, await run.result());
   });
 
+  it('keeps the old data until each failed check has passed or was skipped', async () => {
+    const model = Object.assign(new InPlaceModel(), { isArchiving: false, isJournalLost: true, lost: 1 });
+    const run = await harness.upgradeInPlace(model);
+    for (const code of ['ARCHIVING_FAILED', 'WRITES_UNVERIFIED', 'WRITES_LOST']) {
+      await run.until(code, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
+      expect(model.effects).not.toContain('finalize');
+      if (code === 'WRITES_UNVERIFIED') model.isJournalLost = false;
+      await run.update('skip');
+    }
+    expect((await run.result()).status).toMatchObject({
+      outcome: 'failed',
+      failure: { code: 'WRITES_LOST' },
+    });
+    expect(model.effects).toContain('finalize');
+  });
+
   it('lets an operator skip a failed refresh', async () => {
     const model = new InPlaceModel();
     model.onEffect = failing(['refresh']);

@@ -45,6 +45,22 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
     expectDiscarded(model, state);
   });
 
+  it.each(['abort', 'skip'] as const)(
+    'blocks before discarding a target that may have lost writes, until %s',
+    async (decision) => {
+      const model = new MigrationModel();
+      const run = await observing(harness, model);
+      await run.update('rollback');
+      await run.until('it has failed back', (s) => awaitedApproval(s)?.step === 'cutover/2');
+      model.clusters.source.lost = 1;
+      await run.update('rollback');
+      expect(currentFailure(await blocked(run))?.code).toBe('WRITES_LOST');
+      await run.update(decision);
+      expect(outcomeOf(await run.result())).toBe('failed');
+      expect(model.effects.includes('discard')).toBe(decision === 'skip');
+    },
+  );
+
   const effects = [
     'prepare',
     'export',

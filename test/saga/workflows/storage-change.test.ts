@@ -53,6 +53,18 @@ function expectAsBefore(model: Model, state: RunState): void {
 }
 
 describe.concurrent('R-MIG-6: a rolling storage change', () => {
+  it.each([
+    ['WRITES_LOST', { lost: 1 }],
+    ['WRITES_UNVERIFIED', { isJournalLost: true }],
+  ])('keeps both storages after %s, even if failures roll back', async (code, fault) => {
+    const model = Object.assign(new Model(), fault);
+    const run = await harness.changeStorage(model, { onFailure: 'rollback' });
+    expect(currentFailure(await run.until('it is blocked', blocked))?.code).toBe(code);
+    await run.update('abort');
+    await run.result();
+    expect(storages(model)).toEqual(['new+fed', 'new+fed', 'new+fed']);
+  });
+
   it('R-PROOF-3: converts the primary last, and removes old storage after restarts and approval', async () => {
     const model = new Model();
     const run = await untilAcceptance(model);

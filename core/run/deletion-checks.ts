@@ -1,0 +1,13 @@
+import type { RunState } from './state.js';
+import { currentFailure } from './status.js';
+
+const deletionChecks = ['WRITES_LOST', 'WRITES_UNVERIFIED', 'ARCHIVING_FAILED'] as const;
+
+/**
+ * The failure codes of the checks that precede the deletion of data. Such a failure never starts a rollback, which
+ * would delete the other copy. An operator can skip the check.
+ */
+export type DeletionCheck = (typeof deletionChecks)[number];
+
+export const failedDeletionCheck = (state: RunState): DeletionCheck | undefined =>
+  deletionChecks.find((code) => code === currentFailure(state)?.code);
