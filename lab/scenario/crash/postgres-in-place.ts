@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@temporalio/client';
-import { awaitedApproval } from '../../../core/index.js';
+import type { RollgateClient, RunHandle } from '../../../client/index.js';
+import { awaitedApproval, type ClusterSpec } from '../../../core/index.js';
 import { InPlaceUpgradeSpec } from '../../../core/spec.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
@@ -86,6 +87,26 @@ const finalize: NonNullable<ScenarioSteps['during']> = async (context) => {
   await context.handle.approve({ by: 'the test', planHash: plan?.hash });
 };
 
+/** Plans and starts an upgrade to 18 whose cutover needs no approval. `fields` overrides the defaults. */
+export async function startInPlace(
+  client: RollgateClient,
+  cluster: ClusterSpec,
+  fields?: object,
+): Promise<RunHandle> {
+  const inPlace = InPlaceUpgradeSpec.parse({
+    name: 'u',
+    method: 'pg-upgrade',
+    cluster: cluster.name,
+    to: '18',
+    cutover: { approval: false, maxWritePause: '10m' },
+    probe: { writers: 2, interval: '100ms' },
+    ...fields,
+  });
+  await until('a worker is polling', async () => (await client.workers()).length > 0);
+  const { hash } = await client.planInPlaceUpgrade({ cluster, inPlace });
+  return client.startInPlaceUpgrade({ cluster, inPlace, expectPlan: hash });
+}
+
 const scenario = (end: CrashExpectation & { readonly proven?: false }, during = finalize): CrashScenario =>
   crashScenario<SampleCluster>(end, {
     proven: end.proven,
@@ -98,19 +119,7 @@ const scenario = (end: CrashExpectation & { readonly proven?: false }, during = 
             await newDisk(sample);
             return sample;
           },
-          async start(client, cluster) {
-            const inPlace = InPlaceUpgradeSpec.parse({
-              name: 'u',
-              method: 'pg-upgrade',
-              cluster: cluster.name,
-              to: '18',
-              cutover: { approval: false, maxWritePause: '10m' },
-              probe: { writers: 2, interval: '100ms' },
-            });
-            await until('a worker is polling', async () => (await client.workers()).length > 0);
-            const { hash } = await client.planInPlaceUpgrade({ cluster, inPlace });
-            return client.startInPlaceUpgrade({ cluster, inPlace, expectPlan: hash });
-          },
+          start: startInPlace,
         },
         { ...steps, during, inventory: true },
       ),

@@ -52,12 +52,11 @@ export async function convert(upgrade: Upgrade, limit?: AbortSignal): Promise<vo
     await convertReplicas(limited(primary), replicas.map(limited), systemId);
   }
   const major = parseInt(job.to, 10);
-  await allFinished(
-    nodes.map((node) => {
-      const args = [systemId, node === primary ? gateSettings(major, primary.record.hasWorkers) : ''];
-      return changeHost(node.hostCtx, 'move the new data into place', { script: exposeScript, args });
-    }),
-  );
+  const expose = ({ hostCtx }: NodeState, gate: string): Promise<string> =>
+    changeHost(hostCtx, 'move the new data into place', { script: exposeScript, args: [systemId, gate] });
+  // The primary is first, so that its state shows whether an unreachable replica can have been promoted.
+  await expose(primary, gateSettings(major, primary.record.hasWorkers));
+  await allFinished(replicas.map((node) => expose(node, '')));
 
   if (supervisor.logsInAtStart) {
     await changeHost(primary.hostCtx, 'start the new version', {

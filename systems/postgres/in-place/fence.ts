@@ -7,8 +7,9 @@ import { queryRow, scalar } from '../server/query.js';
 import { readControl } from '../upgrade/switchover/control-file.js';
 import { withUngatedClient } from './login-gate.js';
 import { requirePlannedPrimary } from './prepare.js';
-import { findPrimary, requireStreaming } from './replication.js';
-import { allFinished, nodeIds, type NodeState, recordOnce, scriptNamed, type Upgrade } from './state.js';
+import { findPromoted, observeReplicas } from './promotion.js';
+import { requireStreaming } from './replication.js';
+import { allFinished, type NodeState, recordOnce, replicaIds, scriptNamed, type Upgrade } from './state.js';
 
 /* Shuts down the old version, so that the spare and the converted replicas end at the primary's last checkpoint. */
 
@@ -58,7 +59,8 @@ async function requireCleanShutdownAhead(
     ),
   );
   if (hasSlots === undefined) {
-    requirePlannedPrimary(upgrade, (await findPrimary(upgrade, nodeIds(upgrade))) ?? id);
+    const others = await observeReplicas(upgrade, replicaIds(upgrade));
+    requirePlannedPrimary(upgrade, findPromoted(others, 'old') ?? id);
     // This finishes the shutdown of an interrupted attempt.
     await supervisor.stop(job, id, 'old', ctx);
     if ((await readControl(hostCtx.host, ctx)).cleanPrimary) return false;

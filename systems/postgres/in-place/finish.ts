@@ -131,7 +131,7 @@ async function retainedFiles(upgrade: Upgrade): Promise<FollowUp[]> {
     const hostCtx = hostOf(upgrade, id);
     const list = { script: retainedScript, args: [hostCtx.dataDir] };
     const paths = await runForLines(hostCtx, 'list the retained files', list);
-    const what = `Files from before the upgrade remain on ${id} in ${paths.join(', ')}`;
+    const what = `Files that the upgrade did not delete remain on ${id} in ${paths.join(', ')}`;
     return paths.length === 0
       ? []
       : [{ what, command: 'review them, and delete those that you do not need' }];

@@ -6,7 +6,8 @@ import { ifReachable, serverOf } from '../server/primary.js';
 import { yieldsRows } from '../server/query.js';
 import { convert, startNewVersion } from './convert.js';
 import { gateAdmitsReplicas, gateName, withUngatedClient } from './login-gate.js';
-import { findPrimary, requireStreaming } from './replication.js';
+import { findPromoted, observeReplicas, requireKnownRoles } from './promotion.js';
+import { requireStreaming } from './replication.js';
 import {
   isHostUnreachable,
   type NodeState,
@@ -29,8 +30,8 @@ export async function open(upgrade: Upgrade): Promise<void> {
   if (primary.decision === 'rollback') throw outOfOrder('the upgrade has been rolled back');
   if (primary.resumed) return;
   const isRepeated = primary.decision === 'open';
-  // An operator may have promoted a replica. The previous primary must then keep any login gate.
-  if (isRepeated && (await findPrimary(upgrade, layout.replicas)) !== undefined) return;
+  // The previous primary must keep any login gate.
+  if (await isReplaced(upgrade, primary)) return;
   if (!isRepeated && !primary.verified) {
     // A rollback may have found that the linked files are the only copy.
     if (!(primary.exposed && layout.mode === 'link')) throw outOfOrder('the conversion is incomplete');
@@ -60,6 +61,20 @@ export async function open(upgrade: Upgrade): Promise<void> {
   });
 }
 
+/** Returns whether a promoted replica is running in place of the primary. Throws if that is uncertain. */
+async function isReplaced(upgrade: Upgrade, primary: NodeState): Promise<boolean> {
+  const { deps, job, clusters } = upgrade;
+  const replicas = await observeReplicas(upgrade, job.layout.replicas);
+  const isDecided = primary.decision === 'open';
+  // Opening changes nothing on a primary that already accepts clients, so they need not wait for a failed replica.
+  if (isDecided && (await acceptsConnections(serverOf(deps.sessions, clusters.new, primary.id))))
+    return replicas.some(({ isPrimary }) => isPrimary);
+  const promoted = findPromoted(replicas, 'new');
+  if (promoted === undefined) requireKnownRoles(primary, replicas);
+  else if (!isDecided) throw outOfOrder(`${promoted} was promoted during the cutover`);
+  return promoted !== undefined;
+}
+
 /** Returns the primary's state, or `undefined` if its host is lost and a converted replica has taken over. */
 async function stateUnlessReplaced(upgrade: Upgrade): Promise<NodeState | undefined> {
   const { primary, replicas } = upgrade.job.layout;
@@ -67,9 +82,9 @@ async function stateUnlessReplaced(upgrade: Upgrade): Promise<NodeState | undefi
     return await requireState(upgrade, primary);
   } catch (error) {
     if (!isHostUnreachable(error)) throw error;
-    const states = await onAvailable(upgrade, replicas, (id) => requireState(upgrade, id));
-    if (states.some(mayHaveFailedOver) && (await findPrimary(upgrade, replicas)) !== undefined)
-      return undefined;
+    const observed = await observeReplicas(upgrade, replicas);
+    const hasFailedOver = observed.some(({ state }) => state && mayHaveFailedOver(state));
+    if (hasFailedOver && findPromoted(observed, 'new') !== undefined) return undefined;
     throw error;
   }
 }

@@ -15,6 +15,7 @@ import type { Version } from './supervisor.js';
 /* Rebuilds the nodes that have no usable data of the remaining version, without deleting their old data. */
 
 const stageScript = scriptNamed('stage-rebuild');
+const restoreScript = scriptNamed('restore-files');
 const emptyScript = `${scriptNamed('work')}
 lock_state; directory=$(readlink -m "$1")
 has emptied || { remove_placeholder "$directory"; mkdir -m 700 "$directory" && flush "\${directory%/*}/" && record emptied; }`;
@@ -67,7 +68,9 @@ async function rebuildNode(
     await changeHost(hostCtx, 'empty the data directory', { script: emptyScript, args: [target.dataDir] });
   }
   const { slot, rule } = record.nodes[id] ?? {};
-  await supervisor.rebuild(job, { node: id, members, slot }, version, ctx);
+  const restoreFiles = () =>
+    changeHost(hostCtx, "restore the node's own files", { script: restoreScript, args: [version] });
+  await supervisor.rebuild(job, { node: id, members, slot, restoreFiles }, version, ctx);
   await awaitCaughtUp(deps.sessions, withOnly(clusters[version], [...members, id]), id, ctx);
   await removeWorkDir(target);
   // The node may have inherited the primary's temporary setting.

@@ -1,8 +1,7 @@
 import { type ClusterSpec, type EffectContext, type NodeId, RollgateError } from '../../../core/index.js';
-import { withOnly } from '../../../core/with-only.js';
 import { waitUntil } from '../../../util/poll.js';
 import { formatRule } from '../growth/synchronous-standbys.js';
-import { filterNodes, ifReachable, isPrimaryServer } from '../server/primary.js';
+import { filterNodes, ifReachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { matchingStandbys, parseStandbyNames } from '../server/standby-names.js';
@@ -13,17 +12,6 @@ import { withUngatedClient } from './login-gate.js';
 import { allFinished, nodeIds, type Upgrade, type UpgradeRecord } from './state.js';
 
 /* Restores the replication between the nodes that an in-place upgrade has restarted. */
-
-/** Returns the first of the nodes that is running as a primary. */
-export async function findPrimary(
-  { deps, job }: Upgrade,
-  ids: readonly NodeId[],
-): Promise<NodeId | undefined> {
-  const [primary] = await filterNodes(withOnly(job.cluster, ids), ({ id }) =>
-    ifReachable(withUngatedClient({ deps, job }, { id }, isPrimaryServer)),
-  );
-  return primary;
-}
 
 /**
  * Creates the physical slots that `owner` had on a server, because pg_upgrade does not migrate them. The slots of

@@ -6,7 +6,8 @@ import { locatePrimary } from '../server/primary.js';
 import { majorVersion } from '../server/query.js';
 import { repoint } from '../upgrade/replica.js';
 import { locateNode, switchToOld } from './host/index.js';
-import { becomesStreaming, findPrimary, recreateSlots, relaxedRule, writeRule } from './replication.js';
+import { findPromoted, observeReplicas, promotedDuringRollback } from './promotion.js';
+import { becomesStreaming, recreateSlots, relaxedRule, writeRule } from './replication.js';
 import {
   hostOf,
   isHostUnreachable,
@@ -59,16 +60,16 @@ export async function rollBack(upgrade: Upgrade): Promise<Outcome> {
 
   // The replicas stop first. With `archive_mode = always`, they would archive the new primary's last WAL segment.
   const others = await onAvailable(upgrade, replicaIds(upgrade), (id) => withdraw(upgrade, id));
+  const diverged = others.find((node) => node['promoted-new']);
+  if (diverged) throw promotedDuringRollback(upgrade, diverged.id);
   const survivor = await selectSurvivor(
     upgrade,
     primary === 'lost' ? undefined : await withdraw(upgrade, layout.primary),
   );
   const intact = others.filter(({ id, withdrawn }) => id !== survivor.id && withdrawn === 'intact');
   // An operator or the supervisor may have promoted a node that is not fenced.
-  const promoted = await findPrimary(
-    upgrade,
-    intact.map(({ id }) => id),
-  );
+  const unfenced = intact.filter((node) => !node.moved).map(({ id }) => id);
+  const promoted = findPromoted(await observeReplicas(upgrade, unfenced), 'old');
   if (promoted !== undefined) return { kind: 'restored', primary: promoted };
 
   await unfence(survivor);
@@ -146,11 +147,14 @@ async function observeOutcome({ deps, job }: Upgrade): Promise<Outcome> {
   return isUpgraded ? { kind: 'opened' } : { kind: 'restored', primary: primary.node };
 }
 
-/** Takes the new version out of service on a node, and switches the service back. The old data remains fenced. */
+/**
+ * Takes the new version out of service on a node, and switches the service back. The old data remains fenced. A
+ * promoted replica is left as it is.
+ */
 export async function withdraw(upgrade: Upgrade, id: NodeId): Promise<NodeState> {
   const { deps, job, supervisor, ctx } = upgrade;
   const node = await recordOnce({ hostCtx: hostOf(upgrade, id) }, 'decision', 'rollback');
-  if (node.unfenced ?? node.emptied) return node;
+  if (node.unfenced ?? node.emptied ?? node['promoted-new']) return node;
   if (node.withdrawn === undefined) {
     if (node.exposed) await supervisor.stop(job, id, 'new', ctx);
     await runUpgradeJob(node, 'stop the conversion', withdrawScript);

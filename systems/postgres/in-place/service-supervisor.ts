@@ -64,11 +64,12 @@ export function createServiceSupervisor(deps: GrowthDependencies): Supervisor {
         await waitUntil(() => isPrimaryServer(client), { pollMs: 20 }, ctx);
       });
     },
-    async rebuild(job, { node, members, slot }, version, ctx) {
+    async rebuild(job, { node, members, slot, restoreFiles }, version, ctx) {
       const cluster = withOnly(clusterOf(job, version), [...members, node]);
       const slots = slot === undefined ? {} : { [node]: slot };
       const joining = { node, before: encodeBaseline({ added: [], becomesSynchronous: false, slots }) };
       await growth.fill(cluster, joining, ctx);
+      await restoreFiles();
       await growth.start(cluster, joining, ctx);
       await awaitCaughtUp(deps.sessions, cluster, node, ctx);
       await growth.admit(cluster, joining, ctx);

@@ -108,6 +108,11 @@ export interface NodeState extends Progress {
   readonly 'work-dir': string;
   /** The old data is at its fenced path. */
   readonly moved?: 'yes';
+  /** The files of a planned replica show a promotion on that version, whether or not its server is running. */
+  readonly 'promoted-old'?: 'yes';
+  readonly 'promoted-new'?: 'yes';
+  /** On the primary: an operator has confirmed that this unreachable replica was not promoted. */
+  readonly [confirmation: `not-promoted-${string}`]: string | undefined;
 }
 
 /** Loads a script from the `scripts` directory. */

@@ -44,11 +44,17 @@ export interface Supervisor {
   start(job: InPlaceJob, topology: Topology, version: Version, ctx: EffectContext): Promise<void>;
   /**
    * Clones the current primary into a node's empty data directory and starts the node, after `resumeFailover`.
-   * `members` are the running nodes, and `slot` is the node's previous `primary_slot_name`.
+   * `members` are the running nodes, and `slot` is the node's previous `primary_slot_name`. A supervisor that can
+   * act between the base backup and the first start calls `restoreFiles` there.
    */
   rebuild(
     job: InPlaceJob,
-    target: { readonly node: NodeId; readonly members: readonly NodeId[]; readonly slot: string | undefined },
+    target: {
+      readonly node: NodeId;
+      readonly members: readonly NodeId[];
+      readonly slot: string | undefined;
+      readonly restoreFiles: () => Promise<unknown>;
+    },
     version: Version,
     ctx: EffectContext,
   ): Promise<void>;

@@ -1,12 +1,9 @@
-import { RollgateError } from '../../../core/index.js';
-import { ifReachable, isPrimaryServer } from '../server/primary.js';
 import { exactReplicas } from './fence.js';
-import { withUngatedClient } from './login-gate.js';
+import { observeReplicas, promotedDuringRollback, type Replica, requireKnownRoles } from './promotion.js';
 import {
   allFinished,
   hostOf,
   type NodeState,
-  onAvailable,
   readState,
   readStates,
   recordOnce,
@@ -82,29 +79,26 @@ export async function abandonBeforeFence(upgrade: Upgrade): Promise<boolean> {
   return true;
 }
 
-/** Returns whether this node has recorded that the new version may accept writes without the planned primary. */
+/** Returns whether this node shows that the new version may accept writes without the planned primary. */
 export const mayHaveFailedOver = (node: NodeState): boolean =>
-  node.exposed !== undefined && node.resumed !== undefined && node.decision !== 'rollback';
+  node.exposed !== undefined &&
+  (node.resumed ?? node['promoted-new']) !== undefined &&
+  node.decision !== 'rollback';
 
 /**
  * Returns the reachable converted replicas through which clients may have written to the new version. A supervisor
  * that logs in starts them only after the decision or at an operator's request, so it is enough that one is running.
  */
-async function findOpenedReplicas(upgrade: Upgrade): Promise<NodeState[]> {
-  const opened = await onAvailable(upgrade, upgrade.job.layout.replicas, async (id) => {
-    const node = await readState(hostOf(upgrade, id));
-    if (!node?.exposed || node.decision === 'rollback') return [];
-    if (mayHaveFailedOver(node)) return [node];
-    const server = { id, systemId: node.converted ?? '' };
-    const isPrimary = await ifReachable(withUngatedClient(upgrade, server, isPrimaryServer));
-    return isPrimary === true || (isPrimary === false && upgrade.supervisor.logsInAtStart) ? [node] : [];
+const openedAmong = ({ supervisor }: Upgrade, replicas: readonly Replica[]): NodeState[] =>
+  replicas.flatMap(({ state, isPrimary }) => {
+    if (!state?.exposed || state.decision === 'rollback') return [];
+    const isServing = isPrimary === true || (isPrimary === false && supervisor.logsInAtStart);
+    return isServing || mayHaveFailedOver(state) ? [state] : [];
   });
-  return opened.flat();
-}
 
 /** Lets a converted replica replace the lost primary of the new version, and returns whether it did. */
 export async function permitFailover(upgrade: Upgrade): Promise<boolean> {
-  const opened = await findOpenedReplicas(upgrade);
+  const opened = openedAmong(upgrade, await observeReplicas(upgrade, upgrade.job.layout.replicas));
   if (opened.length > 0) await resumeFailover(upgrade, 'new', opened);
   return opened.length > 0;
 }
@@ -115,13 +109,13 @@ export async function permitFailover(upgrade: Upgrade): Promise<boolean> {
  */
 export async function adoptFailover(upgrade: Upgrade, primary: NodeState): Promise<NodeState> {
   if (primary.decision === 'open' || primary.converted === undefined) return primary;
-  const [opened] = await findOpenedReplicas(upgrade);
-  if (!opened) return primary;
+  const replicas = await observeReplicas(upgrade, upgrade.job.layout.replicas);
+  const [opened] = openedAmong(upgrade, replicas);
+  if (!opened) {
+    if (primary.decision === undefined) requireKnownRoles(primary, replicas);
+    return primary;
+  }
   const adopted = await recordOnce(primary, 'decision', 'open');
   if (adopted.decision === 'open') return adopted;
-  throw new RollgateError(
-    'SYSTEM_REFUSED',
-    `${primary.id} has started a rollback, but ${opened.id} may have accepted writes on the new version`,
-    `Keep the server on ${primary.id} stopped, and back up ${opened.id}. rollgate cannot continue this upgrade, so rebuild the other nodes from ${opened.id} manually.`,
-  );
+  throw promotedDuringRollback(upgrade, opened.id);
 }

@@ -181,6 +181,7 @@ export async function copyConfiguration(node: UpgradeNode): Promise<void> {
       ...configDirs(node),
       logDirectory(node, lines),
       pathEdits.join('\n'),
+      node.stateDir,
     ],
     input: [...new Set(edits)].join('\n'),
   });

@@ -45,3 +45,6 @@ mkdir -p "$new_config" && flush "${new_config%/*/*}" || exit
 start_conf=$(read_state "$old_config/start.conf" | sed 's/^[[:space:]]*auto/manual/')
 write_state "$new_config/start.conf" "${start_conf:-manual}"
 copy_directory "$old_config" "$new_config"
+# discard.sh recognizes the unchanged files by this second copy.
+state_dir=$8
+(umask 077; mkdir -p "$state_dir/config") && copy_directory "$old_config" "$state_dir/config"

@@ -1,6 +1,7 @@
 # Defines the functions that create and remove the new version's data in `$build_dir`.
 # shellcheck disable=SC2154
 . ./work.sh
+. ./database-files.sh
 . ../../clone/private-server.sh
 new_wal=$(read_state "$state/new-wal")
 
@@ -11,7 +12,18 @@ stop_private_servers() {
   until flock -w 0.1 5; do stop_server "$build_dir" QUIT; stop_server "$fenced_dir"; done
 }
 
-remove_build() { rm -rf "$build_dir" ${new_wal:+"$new_wal"} "$work_dir"/links/pg_tblspc/*/"PG_${to}_"* || exit; }
+remove_build() {
+  if was_new_data_promoted; then fail "$converted_dir was promoted, so it may contain writes that no other node has"; fi
+  for link in "$work_dir"/links/pg_tblspc/*; do remove_tablespace_files "$link" "$to"; done
+  if [ -n "$new_wal" ]; then remove_wal_files "$new_wal"; vacate "$new_wal"; fi
+  # Until the data has been at the service's path, only the upgrade has written to it.
+  if ! has exposed; then rm -rf "$build_dir" || exit; fi
+  [ -d "$build_dir" ] || return 0
+  remove_wal_files "$build_dir/pg_wal"
+  for directory in "$build_dir"/pg_tblspc/*; do remove_tablespace_files "$directory" "$to"; done
+  remove_data_files "$build_dir" || exit
+  remove_copies "$build_dir" "$work_dir/config"; vacate "$build_dir"
+}
 
 # shellcheck disable=SC2120 # The function sets its own arguments.
 run_initdb() {

@@ -1,12 +1,16 @@
 # Usage: release.sh DATA_DIRECTORY old|new SUFFIX
 #
 # Removes the state of a finished upgrade, given the version that remains. Old data that a rollback could not use is
-# kept with SUFFIX, because only it has the contents of unlogged tables. It is disabled as pg_upgrade does.
+# kept with SUFFIX, because only it has the contents of unlogged tables. It is disabled as pg_upgrade does. After
+# finalization, the same name is given to the operator's files of which the new data directory has no identical copy.
 # shellcheck disable=SC2154
 data_dir=$1
 . ./work.sh
 if has record; then
-  if [ "$1" = new ]; then remove_placeholder "$retired_data"; rm -rf "$host_state_dir"; else remove_placeholder "$staged_data"; fi
+  if [ "$1" = new ]; then
+    remove_placeholder "$retired_data"; remove_copies "$fenced_dir" "$new_data"; remove_empty_directories "$fenced_dir"
+    rm -rf "$host_state_dir"
+  else remove_placeholder "$staged_data"; fi
   # No script can run for a node whose data directory is a dangling link.
   if [ -L "$data_dir" ] && [ ! -e "$data_dir" ]; then leave_placeholder "$old_data" "$new_data"; fi
   if [ -e "$fenced_dir/global/pg_control" ]; then mv "$fenced_dir/global/pg_control" "$fenced_dir/global/pg_control.old" || exit; fi

@@ -8,6 +8,7 @@ eval "$VARIABLES"
 . ./work.sh
 lock_state
 if has record; then exit 0; fi
+new_wal=''
 if [ -L "$old_data/pg_wal" ]; then
   old_wal=$(readlink -m "$old_data/pg_wal"); new_wal=${old_wal%"_$from"}_$to
   # If the directory cannot be renamed, the new WAL goes into a subdirectory, which the old version ignores.
@@ -17,6 +18,6 @@ for path in "$fenced_dir" "$build_dir" ${new_wal:+"$new_wal"} "$old_data"/pg_tbl
   if [ -e "$path" ]; then rm -r "$work_dir"; fail "$path already exists"; fi
 done
 if [ -n "$new_wal" ]; then record new-wal "$new_wal"; fi
-write_state "$work_dir/old.conf" "$OLD_SETTINGS"; write_state "$work_dir/new.conf" "$NEW_SETTINGS"
+write_state "$work_dir/old.conf" "${OLD_SETTINGS:-}"; write_state "$work_dir/new.conf" "${NEW_SETTINGS:-}"
 write_state "$work_dir/hba.conf" 'local all all trust'; write_state "$work_dir/variables" "$VARIABLES"
 flush "${work_dir%/*}/" && record record "$RECORD"

@@ -1,6 +1,7 @@
 # Defines the functions that move logical replication slots. consumers.ts supplies their variables, and the including
 # script provides build.sh.
 # shellcheck disable=SC2154
+known_slots='' slot_databases='' drained_lsn='' slot_statements='' spare_slot_statements=''
 eval "$(read_state "$work_dir/slot-variables")"
 
 # Prints the reason if a consumer would miss a change in the stopped old data. `$1` is the shutdown checkpoint.

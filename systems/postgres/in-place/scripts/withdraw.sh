@@ -11,7 +11,7 @@ while server_pid "$old_data" >/dev/null && grep -qs '^stopping' "$old_data/postm
   if [ "$(control_value "$old_bin" "$old_data" 'Database cluster state')" = 'shut down' ]; then stop_server "$old_data" QUIT; else sleep 0.1; fi
 done
 if has exposed; then
-  [ -d "$build_dir" ] || move_directory "$new_data" "$build_dir"
+  [ -d "$build_dir" ] || [ ! -d "$new_data" ] || move_directory "$new_data" "$build_dir"
   leave_placeholder "$new_data" "$build_dir"; stop_server "$build_dir" QUIT
 fi
 stop_private_servers

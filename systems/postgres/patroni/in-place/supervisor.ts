@@ -2,11 +2,11 @@ import { type ClusterSpec, type EffectContext, RollgateError } from '../../../..
 import type { InPlaceJob } from '../../../../core/ports/in-place.js';
 import { withOnly } from '../../../../core/with-only.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { runUnchecked } from '../../clone/host-context.js';
+import { changeHost, runUnchecked } from '../../clone/host-context.js';
 import { dropSlot, reserveSlot } from '../../clone/slot.js';
 import { inspectDiskLayout, killBaseBackups } from '../../growth/directory.js';
 import { locateNode, upgradedCluster } from '../../in-place/host/index.js';
-import { allFinished } from '../../in-place/state.js';
+import { allFinished, scriptNamed } from '../../in-place/state.js';
 import type { Supervisor, Version } from '../../in-place/supervisor.js';
 import { ifReachable, locatePrimary } from '../../server/primary.js';
 import { readDynamicConfig } from '../dynamic-config.js';
@@ -17,6 +17,8 @@ import { resumeFailover, suspendFailover } from './failover.js';
 import { controlMember, type Dependencies, type MemberControl } from './member.js';
 import { startMembers } from './start.js';
 import { setSystemIdentifier } from './system-identifier.js';
+
+const saveScript = scriptNamed('save-from-clone');
 
 /**
  * Controls the servers of a Patroni cluster during an in-place upgrade. Maintenance mode is on for the whole outage, so
@@ -68,6 +70,14 @@ export function createPatroniSupervisor(deps: Dependencies): Supervisor {
         await killBaseBackups(member);
         const primary = await locatePrimary(deps.sessions, cluster);
         if (slot) await reserveSlot(primary, slot, () => dropSlot(primary, slot, node, ctx));
+        if (await hasPartialClone(member)) {
+          const { old } = await locateNode(deps, job, node, ctx);
+          await changeHost(old, 'save the files in the incomplete base backup', {
+            script: saveScript,
+            args: [member.dataDir],
+          });
+        }
+        // The directory is now empty unless a base backup had started.
         if (await hasPartialClone(member)) {
           await member.startPatroni();
           await member.post('/reinitialize');

@@ -1,5 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { scriptNamed } from '../../../../systems/postgres/in-place/state.js';
@@ -17,9 +26,10 @@ function attempt(role: Role, script: string, args: readonly string[] = [], input
     PATH: `${at('bin')}:${process.env['PATH'] ?? ''}`,
     RECORD: '{}',
     VARIABLES: `from=14 to=18 mode=${mode} role=${role} compressor=gzip archives_wal=true old_bin=${at('bin')} new_bin=${at('bin')}
-      old_data=${old} retired_data=${old} staged_data=${next} new_data=${next}`,
+      old_data=${old} retired_data=${old} staged_data=${next} new_data=${next} host_state_dir=${old}.host
+      superuser=postgres initdb_options= new_config_file=${next}/postgresql.conf`,
   };
-  return spawnSync('sh', ['-c', script, 'sh', old, ...args], { env, input, encoding: 'utf8' });
+  return spawnSync('sh', ['-uc', script, 'sh', old, ...args], { env, input, encoding: 'utf8' });
 }
 
 function run(role: Role, name: string, args: readonly string[] = [], input = ''): string {
@@ -37,8 +47,8 @@ function prepare(role: Role): void {
   );
   for (const file of ['100', '101', '102', '103', '103_fsm', '104'])
     stub.write(`${role}/14/base/5/${file}`, 'rows');
-  for (const file of ['14/pg_tblspc/.keep', 'wal/archive_status/1.done', 'space/PG_14_1/5/200'])
-    stub.write(`${role}/${file}`, '');
+  for (const file of ['wal/archive_status/1.done', 'space/PG_14_1/5/200']) stub.write(`${role}/${file}`, '');
+  mkdirSync(at(`${role}/14/pg_tblspc`));
   symlinkSync(at(`${role}/wal`), at(`${role}/14/pg_wal`));
   symlinkSync(at(`${role}/space`), at(`${role}/14/pg_tblspc/9`));
   stub.write(`${role}/18/postgresql.auto.conf`, 'own');
@@ -192,7 +202,7 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(run('primary', 'decide-rollback', ['false'])).toBe('open');
     expect(run('primary', 'status', ['decision', 'rollback'])).toContain('decision open');
     for (const name of ['withdraw', 'unfence', 'stage-rebuild'])
-      expect(fails('primary', name), name).toBe(true);
+      expect(fails('primary', name, 'new'), name).toBe(true);
 
     run('primary', 'remove-old', ['kept']);
     run('primary', 'release', ['new', 'rollgate-20260101T000000Z']);
@@ -205,12 +215,53 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     stub.stand('mountpoint');
     prepare('replica');
     run('replica', 'fence');
-    expect(fails('replica', 'remove-old')).toBe(true);
+    expect(fails('replica', 'remove-old', 'kept')).toBe(true);
     stub.write('replica/14.rollgate-fenced/standby.signal', '');
-    run('replica', 'remove-old');
+    run('replica', 'remove-old', ['kept']);
     run('replica', 'stage-rebuild', ['new']);
     expect(readdirSync(at('replica/wal'))).toEqual([]);
     expect(readlinkSync(at('replica/18/pg_wal'))).toBe(at('replica/wal/wal_18'));
+  });
+
+  it("lists foreign files in the placeholder and in linked directories, and restores the spare's own", () => {
+    for (const version of [14, 18]) stub.write(`replica/${version}/bin/archive.sh`, 'own');
+    prepare('replica');
+    stub.write('replica/14/standby.signal', '');
+    run('replica', 'fence');
+    for (const file of ['14/nightly.dump', 'wal/20270101.dump', 'space/PG_14_1.saved/file'])
+      stub.write(`replica/${file}`, 'foreign');
+    run('replica', 'remove-old', ['kept']);
+    run('replica', 'stage-rebuild', ['new']);
+    for (const file of ['backup_label', 'bin/archive.sh']) stub.write(`replica/18/${file}`, 'of the primary');
+    run('replica', 'restore-files', ['new']);
+    run('replica', 'release', ['new', 'rollgate-20260101T000000Z']);
+    const kept = run('replica', 'retained').split('\n');
+    expect(kept.map((path) => readdirSync(path))).toEqual([['nightly.dump'], ['20270101.dump']]);
+    expect(readdirSync(at('replica/space'))).toEqual(['PG_14_1.saved']);
+    expect(stub.read('replica/18/bin/archive.sh')).toBe('own');
+  });
+
+  it('removes the new data only of a replica that was not promoted, and keeps foreign files', () => {
+    prepare('replica');
+    run('replica', 'fence');
+    stub.write('replica/18.rollgate-build/global/pg_control', 'Database system identifier: 2\n');
+    run('replica', 'expose', ['2']);
+    stub.write('replica/18/nightly.dump', 'foreign');
+    expect(run('replica', 'status', ['decision', 'rollback'])).toContain('promoted-new');
+    run('replica', 'withdraw');
+    const remove = () => attempt('replica', `${scriptNamed('build')}\nremove_build`).status;
+    expect(remove()).toBe(1);
+    stub.write('replica/18.rollgate-build/standby.signal', '');
+    expect([remove(), remove()]).toEqual([0, 0]);
+    expect(readdirSync(run('replica', 'retained'))).toEqual(['nightly.dump']);
+  });
+
+  it('saves and lists the foreign files in an incomplete base backup', () => {
+    for (const file of ['backup_label', 'base/5/100', 'dumps/roles.sql'])
+      stub.write(`replica/18/${file}`, '');
+    run('replica', 'save-from-clone', [at('replica/18')]);
+    expect(readdirSync(at('replica/18'))).toEqual(['backup_label', 'base']);
+    expect(readdirSync(`${run('replica', 'retained')}/dumps`)).toEqual(['roles.sql']);
   });
 
   it('restores linked files if the new version could not start, and then rejects the conversion', () => {

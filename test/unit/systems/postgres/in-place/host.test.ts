@@ -134,7 +134,9 @@ it("migrates Debian's configuration, starts one version at boot, and reverts bot
   expect(modes()).toEqual(['manual', 'auto']);
   expect(existsSync(at(`${oldEtc}/postgresql.conf`))).toBe(false);
 
+  stub.write(`${newEtc}/added.conf`, 'foreign');
   await discardHost(node);
+  expect(readdirSync(at(`${newEtc}.rollgate-kept-1`))).toEqual(['added.conf']);
   expect(stub.read(`${oldEtc}/start.conf`)).toBe('# auto or manual\nauto\n');
   expect(stub.read(`${oldEtc}/postgresql.conf`)).toBe(config(17));
   expect(existsSync(at(newEtc))).toBe(false);

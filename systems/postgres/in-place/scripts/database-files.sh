@@ -1,0 +1,21 @@
+# Defines the functions that delete the files of a stopped cluster by the names that PostgreSQL gives them.
+# https://www.postgresql.org/docs/18/storage-file-layout.html
+remove_matching() { [ ! -d "$1" ] || find "$1/" -mindepth 1 -maxdepth 1 -regextype posix-extended -regex ".*/($2)" -exec rm -rf {} + || exit; }
+
+remove_wal_files() {
+  remove_matching "$1" '[0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history|archive_status|summaries|RECOVERY(XLOG|HISTORY)|xlogtemp\.[0-9]+'
+}
+
+# `remove_tablespace_files DIRECTORY MAJOR`
+remove_tablespace_files() { remove_matching "$1" "PG_$2_[0-9]+"; }
+
+# Also removes the WAL and tablespace links. The control file goes first, or a standby would appear to be promoted.
+remove_data_files() (
+  cd "$1" && rm -rf global && flush . || exit
+  for link in pg_wal pg_tblspc/*; do
+    if [ -L "$link" ]; then rm "$link" && flush "$(dirname "$link")" || exit; fi
+  done
+  rm -rf base pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
+    pg_subtrans pg_twophase pg_upgrade_output.d pg_xact PG_VERSION postgresql.auto.conf postmaster.opts postmaster.pid standby.signal \
+    backup_label.old backup_manifest tablespace_map.old current_logfiles autoprewarm.blocks
+)
