@@ -11,7 +11,7 @@ import { type ScriptResult, ConnectionLost, openShell, type Shell } from './shel
  */
 
 /**
- * Runs a POSIX shell script on a host, with `args` as its positional parameters.
+ * Runs a POSIX shell script on a host, with `set -u` and with `args` as its positional parameters.
  * @throws Error if the connection is lost or times out. A nonzero exit code is not an error.
  */
 export type RunScript = (

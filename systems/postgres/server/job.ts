@@ -66,7 +66,7 @@ export const runScript = (
   ctx: EffectContext,
 ): Promise<ToolResult> =>
   host.exec.run(
-    { artifact: '/bin', executable: 'sh', args: ['-c', script, 'rollgate', ...args], env, input, timeoutMs },
+    { artifact: '/bin', executable: 'sh', args: ['-uc', script, 'rollgate', ...args], env, input, timeoutMs },
     ctx,
   );
 

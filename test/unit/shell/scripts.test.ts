@@ -123,3 +123,16 @@ test.each([
   const { code, stdout } = await asRoot('echo "$1"', ['two words'], ctx);
   expect([code, stdout.toString()]).toEqual([0, 'two words\n']);
 });
+
+test("an unset variable ends a script, but not an operator's command that the script runs", async () => {
+  stub.login('root', 0);
+  const scripts = createScripts()(stub.machine);
+  const admin = adminScripts(scripts.asLogin(), '');
+  const script = 'printf %s "$not_set/data"';
+  for (const run of [scripts.asLogin(), scripts.as('db'), admin.asLogin(), admin.as('db')]) {
+    const { code, stdout } = await run(script, [], ctx);
+    expect(code).not.toBe(0);
+    expect(stdout.toString()).toBe('');
+    expect((await run('"$@"', ['sh', '-c', script], ctx)).stdout.toString()).toBe('/data');
+  }
+});
