@@ -35,8 +35,10 @@ describe.each([
 
   /** Passes a call through the guard of a worker whose inventory is empty, so that only the pin can admit it. */
   function guard(name: string, input: object): Promise<unknown> {
-    const { [name]: activity = expect.unreachable() } = guardActivities(
-      { [name]: (_: object) => Promise.resolve({ isAdmitted: true, directory: '/probe' }) },
+    const { [name]: activity = expect.unreachable() } = guardActivities<
+      Record<string, (input: object) => Promise<object>>
+    >(
+      { [name]: () => Promise.resolve({ isAdmitted: true, directory: '/probe' }) },
       {
         read: () => Promise.resolve(nothingPinned),
         sealer: createSealer('the inventory key of the release fixtures'),
