@@ -29,6 +29,7 @@ set_directive() {
   mv -f "$temporary" "$target"; flush "${target%/*}/"
 }
 replace_lines='function put() { if (ENVIRON["line"] != "" && !count++) print ENVIRON["line"] }'
+# shellcheck disable=SC2016
 replace_lines="$replace_lines"' tolower($0) ~ directive { put(); next } { print } END { put() }'
 
 restore() {
