@@ -3,11 +3,12 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { Argument, program } from 'commander';
 import { inCheckout } from '../checkout.js';
-import { filesOf, needsLinux, type Part, parts, type Tier, tiers } from './parts.js';
+import { filesOf, needsLinux, type Part, parts, type Tier } from './parts.js';
 import { type FileResult, latestResults, pendingFiles, printList, readResults } from './results.js';
+import { canRunHere, vitestCommand } from './vitest-command.js';
 
 /*
- * The test runner behind `npm test`, `test:ci` and `test:full`. It runs each part (see `parts.ts`) in its own
+ * The test runner behind `npm test` and `test:ci`. It runs each part (see `parts.ts`) in its own
  * Vitest process and stores results per file, so that `--resume` can skip files that have passed.
  */
 
@@ -24,14 +25,11 @@ interface PartResult {
   readonly leftOut: readonly string[];
 }
 
-/** The exit code of an environment's script on a host that cannot run containers. */
-const unsupportedHost = 69;
-
 process.chdir(inCheckout());
 program
   .name('tests')
   .description('Run a tier of the tests, or the named parts.')
-  .addArgument(new Argument('<tier>').choices(tiers))
+  .addArgument(new Argument('<tier>').choices(['default', 'ci']))
   .addArgument(new Argument('[parts...]').choices(parts.map(({ name }) => name)))
   .option('--resume', 'skip the files that have already passed on the same sources')
   .option('--list', 'print the parts and their files')
@@ -70,12 +68,9 @@ function sourceDigest(): string {
 }
 
 function runPart(part: Part, path: string): PartResult {
-  const { name, environment } = part;
+  const { name } = part;
   const all = filesOf(part);
-  if (
-    environment &&
-    spawnSync(inCheckout(environment[0]), ['--check'], { stdio: 'inherit' }).status === unsupportedHost
-  ) {
+  if (!canRunHere(part)) {
     return { name, status: 'NOT RUN', results: [], pending: all, leftOut: [] };
   }
   const leftOut = process.platform === 'linux' ? [] : all.filter(needsLinux);
@@ -94,21 +89,10 @@ function runPart(part: Part, path: string): PartResult {
   };
 }
 
-function runVitest({ tier, environment, repeatIn }: Part, files: readonly string[], path: string): boolean {
-  const args = [
-    inCheckout('node_modules/vitest/vitest.mjs'),
-    'run',
-    `--project=${repeatIn ?? '!full-saga'}`,
-    ...files,
-  ];
-  // Each long run keeps a cluster under write load, so more of them at once only slow each other down. Projects ignore
-  // `--maxWorkers`. The variable overrides all projects, so it is not set for the machine tests, which must run serially.
-  const workers = tier === 'full' && !environment ? { VITEST_MAX_WORKERS: '2' } : {};
-  const env = { ...process.env, ...workers, ROLLGATE_TEST_RESULTS: path };
-  const options = { stdio: 'inherit', env } as const;
-  const { error, status } = environment
-    ? spawnSync(inCheckout(environment[0]), [...environment.slice(1), process.execPath, ...args], options)
-    : spawnSync(process.execPath, args, options);
+function runVitest(part: Part, files: readonly string[], path: string): boolean {
+  const [command, ...args] = vitestCommand(part, files, inCheckout());
+  const env = { ...process.env, ROLLGATE_TEST_RESULTS: path };
+  const { error, status } = spawnSync(command, args, { stdio: 'inherit', env });
   if (error) throw error;
   return status === 0;
 }

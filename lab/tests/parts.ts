@@ -1,11 +1,11 @@
 import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
 
 /** `npm test`, `npm run test:ci` and `npm run test:full`. */
-export const tiers = ['default', 'ci', 'full'] as const;
-export type Tier = (typeof tiers)[number];
+export type Tier = 'default' | 'ci' | 'full';
 
-/** A set of test files that run in one Vitest process. */
+/** A set of test files with the same requirements. */
 export interface Part {
   readonly name: string;
   readonly tier: Tier;
@@ -21,7 +21,14 @@ const machines = ['lab/machines/with-machines.sh', '3'] as const;
 const kubernetes = ['lab/kubernetes/lab.sh', 'run'] as const;
 
 export const parts: readonly Part[] = [
-  { name: 'default', tier: 'default', files: /^(unit|saga|releases|smoke)\/(?!.*\.long\.)/ },
+  // These files need no database, but spend their time in other processes: Temporal, the compiler or host scripts.
+  {
+    name: 'processes',
+    tier: 'ci',
+    files:
+      /^(?!.*\.long\.)(saga\/(?!workflows\/(?!uncached))|releases\/|unit\/(probe\/process|routers\/pgbouncer|hosts\/installed|lab\/))/,
+  },
+  { name: 'default', tier: 'default', files: /^(unit|saga|smoke)\/(?!.*\.long\.)/ },
   // A backup worker must act before Temporal retries the switchover, which it may not do while other tests run.
   { name: 'takeover', tier: 'ci', files: /^runs\/killed\./ },
   { name: 'servers', tier: 'ci', files: /^(adapters|runs|random)\/(?!.*\.long\.)/ },
@@ -78,8 +85,8 @@ export function partOf(file: string): Part {
   return part;
 }
 
-export const filesOf = (part: Part): string[] =>
-  readdirSync(inCheckout('test'), { recursive: true, encoding: 'utf8' })
+export const filesOf = (part: Part, root = inCheckout()): string[] =>
+  readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.test.ts'))
     .filter((file) => (part.repeatIn === undefined ? partOf(file) === part : part.files.test(file)))
     .map((file) => `test/${file}`)

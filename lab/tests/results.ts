@@ -21,9 +21,11 @@ export const latestResults = (results: readonly FileResult[]): FileResult[] => [
   ...new Map(results.map((result) => [result.file, result])).values(),
 ];
 
+export const hasPassed = ({ failures, skipped }: FileResult): boolean => failures.length + skipped === 0;
+
 /** The files that have failed, have skipped a test, or have not run. */
 export function pendingFiles(files: readonly string[], results: readonly FileResult[]): string[] {
-  const passed = latestResults(results).filter(({ failures, skipped }) => failures.length + skipped === 0);
+  const passed = latestResults(results).filter(hasPassed);
   return files.filter((file) => !passed.some((result) => result.file === file));
 }
 
