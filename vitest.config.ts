@@ -43,6 +43,8 @@ export default defineConfig({
     // One more than the two cores of a CI host, because tests often wait for servers.
     maxWorkers: 3,
     maxConcurrency: 4,
+    // `test:full` starts a process for each file, which would otherwise compile the sources again.
+    experimental: { fsModuleCache: true },
     retry,
     reporters: ['default', createReporter(process.env['ROLLGATE_TEST_RESULTS'])],
     // Print one line for each file, and the output of failed tests only.
@@ -60,11 +62,11 @@ export default defineConfig({
       project('saga', ['temporal'], minutes(10), { ...sharing, ...inProcess, maxConcurrency: 16 }),
       // These tests fetch the few binaries that they need while other tests run.
       project('smoke', ['temporal'], minutes(20)),
-      project('random', [], minutes(60), { ...inProcess, include: ['test/random/model.test.ts'] }),
-      project('trains', [], minutes(240), { include: ['test/random/train*.test.ts'] }),
+      project('random', [], minutes(30), { ...inProcess, include: ['test/random/model.test.ts'] }),
+      project('trains', [], minutes(30), { include: ['test/random/train*.test.ts'] }),
       project('adapters', ['programs'], minutes(20)),
       project('runs', ['programs', 'temporal'], minutes(20)),
-      project('full', ['programs', 'temporal'], minutes(40), { maxConcurrency: 2 }),
+      project('full', ['programs', 'temporal'], minutes(30), { maxConcurrency: 2 }),
       project('full-random', [], minutes(20), {
         include: ['test/random/cluster.long.test.ts'],
       }),

@@ -13,7 +13,7 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { digestDirectory } from '../hosts/artifact-digest.js';
+import { digestDirectory, fingerprintDirectory } from '../hosts/artifact-digest.js';
 import { ifExists } from '../util/errors.js';
 
 export interface CachedArtifact {
@@ -24,8 +24,8 @@ export interface CachedArtifact {
 const prepared = new Map<string, Promise<CachedArtifact>>();
 
 /**
- * Returns a cached artifact, building it on first use. Each process verifies the digest before using the
- * artifact. Concurrent builds in different processes are safe.
+ * Returns a cached artifact, building it on first use. The digest is verified again whenever a file's
+ * metadata has changed. Concurrent builds in different processes are safe.
  * @param name the cache key, which must change whenever an input changes
  * @param make creates the artifact as a new directory at its first argument. The second argument is the
  * artifact's final path.
@@ -82,7 +82,13 @@ async function readVerified(cached: string): Promise<CachedArtifact | undefined>
   const sha256 = await ifExists(readFile(join(cached, 'sha256'), 'utf8'));
   const directory = join(cached, 'artifact');
   if (sha256 === undefined || !(await exists(directory))) return undefined;
-  return (await digestDirectory(directory)) === sha256 ? { directory, sha256 } : undefined;
+  const stamp = join(cached, 'verified');
+  const fingerprint = `${sha256} ${await fingerprintDirectory(directory)}`;
+  if ((await ifExists(readFile(stamp, 'utf8'))) !== fingerprint) {
+    if ((await digestDirectory(directory)) !== sha256) return undefined;
+    await writeFile(stamp, fingerprint);
+  }
+  return { directory, sha256 };
 }
 
 async function exists(path: string): Promise<boolean> {

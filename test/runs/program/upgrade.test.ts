@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { outcomeOf } from '../../core/index.js';
-import { runShelfScenario } from '../../lab/scenario/shelf.js';
-import { runLog } from '../machines/upgrade.js';
+import { outcomeOf } from '../../../core/index.js';
+import { runShelfScenario } from '../../../lab/scenario/shelf.js';
+import { runLog } from '../../machines/upgrade.js';
 
 describe('a third-party service with a custom adapter', () => {
   it('R-OWN-1: is upgraded from 1.0.0 to 2.0.0 with one switchover and no lost writes', async () => {
