@@ -9,6 +9,7 @@ import { machineAddress, onMachine, resetMachines, sshConfig } from '../../lab/m
 import { createMachineCluster, etc, unit } from '../../lab/machines/postgres-cluster.js';
 import { createPatroniCluster, dataDir, versionsOf } from '../../lab/patroni/cluster.js';
 import { spawnCli } from '../support/client/cli-process.js';
+import { onHosts, onlyAdmin, requirePassword, setPassword } from './before-init.js';
 
 let directory: string;
 let worker: ReturnType<typeof spawnCli>;
@@ -25,8 +26,6 @@ const init = (...args: string[]) =>
   ).ended;
 const upgrade = (...args: string[]) => start('upgrade', path('cluster.yaml'), '--yes', ...args).ended;
 const answers = (): string[] => ['--accept-host-keys', `--sudo-password-file=${path('sudo')}`, '--yes'];
-const onHosts = (script: string, numbers = [1, 2, 3]) =>
-  Promise.all(numbers.map((n) => onMachine(n, script)));
 
 async function exits(code: number, command: typeof worker.ended): Promise<string> {
   const result = await command;
@@ -34,15 +33,6 @@ async function exits(code: number, command: typeof worker.ended): Promise<string
   expect(result.code, output).toBe(code);
   return output;
 }
-
-/** Replaces the lab's account with an administrator whose sudo rule requires a password. */
-const onlyAdmin = `
-  userdel -rf rollgate; rm /etc/sudoers.d/rollgate
-  useradd -m admin; echo "admin:it's me" | chpasswd; cp -r /root/.ssh ~admin; chown -R admin ~admin
-  echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/team`;
-const setPassword = `psql -h ${machineAddress(1)} -U postgres -c "ALTER ROLE postgres PASSWORD 's3cret'"`;
-const requirePassword = (hbaDirectory: string, network: string): string =>
-  `sed -i '1i host all postgres ${network} scram-sha-256' ${hbaDirectory}/pg_hba.conf`;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'rollgate-init-'));
@@ -123,16 +113,6 @@ it('sets up Patroni and its proxies with a new account, given a PostgreSQL addre
   });
   await exits(0, upgrade('--to=latest'));
   expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
-});
-
-it('adds the rules of a new task to the file that init installed', async () => {
-  await createMachineCluster({ name: 'plain', directory });
-  await onHosts(onlyAdmin);
-  await exits(0, init(`postgres://postgres@${machineAddress(1)}`, '--login=upgrader', ...answers()));
-  const [file, before] = [path('cluster.yaml'), await onHosts('ls /etc/sudoers.d')];
-  await writeFile(file, '  tasks: { patch: { update: all, reboot: always } }\n', { flag: 'a' });
-  await exits(0, start('host-access', '-f', file, '--admin-user=admin', ...answers().slice(1)).ended);
-  expect(await onHosts('sudo -l -U upgrader systemctl reboot >/dev/null; ls /etc/sudoers.d')).toEqual(before);
 });
 
 it('sets up standalone etcd binaries from the directory of a release', async () => {

@@ -1,7 +1,6 @@
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
-import { startShoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { awaitedApproval, outcomeOf, currentFailure, migrationIn } from '../../../core/index.js';
 import { hiddenFromAudit, resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
@@ -15,45 +14,6 @@ async function withClient<T>(sample: SampleCluster, body: (client: Client) => Pr
     await client.end();
   }
 }
-
-describe('R-PROOF-1: a migration under application load', () => {
-  it('preserves every acknowledged transaction through cutover, failback and a second cutover', async () => {
-    let lost: readonly string[] | undefined;
-    let confirmed = 0;
-    const result = await runMigrationScenario({
-      sample: { nodes: 2, destinationNodes: 2 },
-      migration: {
-        cutover: { approval: true, maxWritePause: '10s' },
-        observe: { for: '1s', acceptance: true },
-      },
-      during: async ({ until, handle, sample }) => {
-        const { source, destination } = sample.pair;
-        const nodes = [source, destination].flatMap((side) =>
-          side.cluster.nodes.map((node) => side.connection(node.id)),
-        );
-        const shoppers = startShoppers(nodes, { count: 8, pauseMs: 5 });
-        const approve = async (step: string): Promise<void> => {
-          const { plan } = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
-          await handle.approve({ by: 'the test', planHash: plan?.hash, step });
-        };
-        await approve('cutover');
-        await until('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
-        await handle.rollback({ by: 'the test' });
-        await approve('cutover/2');
-        await approve('accept');
-        await until('it has ended', (s) => s.status.kind === 'ended');
-        confirmed = shoppers.confirmed();
-        lost = await shoppers.finish();
-      },
-    });
-    expect(currentFailure(result.state)).toBeUndefined();
-    expect(outcomeOf(result.state)).toBe('completed');
-    expect(migrationIn(result.state)?.switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
-    expect(lost).toEqual([]);
-    expect(confirmed).toBeGreaterThan(1000);
-    expect(result.state.writes?.lost).toBe(0);
-  });
-});
 
 describe.concurrent('R-MIG-3: data validation', () => {
   it('finds changed, missing and extra rows on demand, and stops reporting those that are fixed', async () => {

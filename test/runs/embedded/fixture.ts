@@ -11,7 +11,7 @@ import { inCheckout } from '../../../lab/checkout.js';
 export const main = inCheckout('dist/client/cli/main.js');
 
 /** Creates a home directory for a user with no Temporal configuration. Its service is stopped after the test. */
-export async function newUser() {
+export async function newUser(cli = main) {
   const home = await mkdtemp(join(tmpdir(), 'rollgate-embedded-'));
   // The path is too long for a socket address.
   const directory = join(home, 'state directory '.repeat(7).trim());
@@ -24,7 +24,7 @@ export async function newUser() {
   const rollgate = (command: string, variables: Environment = {}) =>
     new Promise<{ code: unknown; stdout: string; stderr: string }>((resolve) => {
       const options = { cwd: home, env: { ...env, ...variables } };
-      execFile(process.execPath, [main, ...command.split(' ')], options, (error, stdout, stderr) =>
+      execFile(process.execPath, [cli, ...command.split(' ')], options, (error, stdout, stderr) =>
         resolve({ code: error ? error.code : 0, stdout, stderr }),
       );
     });

@@ -3,20 +3,23 @@ import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
 import { expect, onTestFinished } from 'vitest';
 import { createRollgateClient } from '../../../client/index.js';
-import { type ClusterSpec } from '../../../core/index.js';
+import { ClusterSpec } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { spawnCli } from '../../support/client/cli-process.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 import { writeInventory } from '../../../lab/scenario/run.js';
 
 /** Starts a PostgreSQL cluster, and a worker process that has the cluster in its inventory. */
-export async function startWithInventory() {
+export async function startWithInventory(create = (name: string) => createSampleCluster({ name })) {
   const taskQueue = `inventory-${randomUUID().slice(0, 8)}`;
-  const sample = await createSampleCluster({ name: taskQueue });
+  const sample = await create(taskQueue);
   onTestFinished(() => sample.destroy());
   const { cluster, directory } = sample;
   const clusters = join(directory, 'clusters');
-  const publish = (definition: ClusterSpec) => writeInventory(clusters, definition);
+  const publish = (definition: object): ClusterSpec => {
+    writeInventory(clusters, definition as ClusterSpec);
+    return ClusterSpec.parse(definition);
+  };
   publish(cluster);
 
   const cli = (...argv: string[]) => spawnCli([...argv, '--task-queue', taskQueue], {});
@@ -39,5 +42,5 @@ export async function startWithInventory() {
     .toMatchObject({ name: 'inventory', ok: true });
   const start = (type: string, input: object) =>
     new Client({ connection }).workflow.start(type, { taskQueue, workflowId: randomUUID(), args: [input] });
-  return { cluster, directory, client, cli, start, publish, startWorker, stopWorker };
+  return { sample, cluster, directory, client, cli, start, publish, startWorker, stopWorker };
 }

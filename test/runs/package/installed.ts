@@ -44,14 +44,14 @@ export const install = (packageSpec: string, folder: string, ...options: string[
   return succeed('npm', ['install', packageSpec, '--prefix', folder, ...flags, ...options], folder);
 };
 
-export async function installPackageFile(project: string): Promise<void> {
+export async function installPackageFile(project: string, ...options: string[]): Promise<void> {
   writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }');
   // `dist` is already built. Rebuilding it here would delete it while other tests are using it.
   await succeed('npm', ['pack', inCheckout(), '--ignore-scripts', '--pack-destination', project], project);
   const [file] = readdirSync(project).filter((name) => name.endsWith('.tgz'));
   if (file === undefined) throw new Error('npm pack has left no package file');
   // Neither the package nor its dependencies may need install scripts.
-  await install(join(project, file), project, '--ignore-scripts');
+  await install(join(project, file), project, '--ignore-scripts', ...options);
 }
 
 /** Registers tests that run the package installed in `folder` against a real cluster. */

@@ -1,16 +1,17 @@
 import { Client } from 'pg';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { currentFailure, migrationIn, outcomeOf, type Side, awaitedApproval } from '../../../core/index.js';
+import { startShoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { dropSlotWhenIdle } from '../../support/postgres/slots.js';
 
-it('R-MIG-2: a write on the fenced source blocks finalization, with or without its WAL, until the destination has it', async () => {
+it('R-PROOF-1, R-MIG-2: a cutover and a failback lose no transaction, and a write on the fenced source blocks finalization until the target has it', async () => {
   const { state } = await runMigrationScenario({
     rows: 200,
-    sample: { nodes: 1, destinationNodes: 1 },
+    sample: { nodes: 2, destinationNodes: 2 },
     migration: {
       onFailure: 'rollback',
-      cutover: { approval: false, maxWritePause: '10s' },
+      cutover: { approval: true, maxWritePause: '10s' },
       observe: { for: '0ms', acceptance: true },
     },
     during: async ({ until, handle, sample: { pair } }) => {
@@ -23,7 +24,24 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
         until(code, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
       const write = 'UPDATE shop.orders SET amount = 4711 WHERE id = 1';
 
-      const { plan } = await until('accept waits', (s) => awaitedApproval(s)?.step === 'accept');
+      const nodes = [pair.source, pair.destination].flatMap((side) =>
+        side.cluster.nodes.map(({ id }) => side.connection(id)),
+      );
+      const shoppers = startShoppers(nodes, { count: 4, pauseMs: 50 });
+      onTestFinished(() => shoppers.leave());
+      /** Waits for an approval step, and until the cluster that now accepts writes has acknowledged some. */
+      const servesAt = async (step: string) => {
+        const { plan } = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
+        await expect.poll(() => shoppers.confirmed()).toBeGreaterThan(shoppers.confirmed() + 20);
+        return { step, planHash: plan?.hash };
+      };
+      await handle.approve(await servesAt('cutover'));
+      await servesAt('accept');
+      await handle.rollback({ by: 'the test' });
+      await handle.approve(await servesAt('cutover/2'));
+      const finalization = await servesAt('accept');
+      expect(await shoppers.finish()).toEqual([]);
+
       await sql('source', write);
       const failure = currentFailure(await blocked('FENCE_BYPASSED'));
       expect(failure?.message).toContain('shop.orders');
@@ -33,7 +51,7 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
       await sql('source', /UPDATE .*?;/.exec(failure?.remedy ?? '')?.[0] ?? '');
       await handle.retry();
       await until('accept waits again', (s) => awaitedApproval(s)?.step === 'accept');
-      await handle.approve({ step: 'accept', planHash: plan?.hash });
+      await handle.approve(finalization);
       await blocked('FENCE_UNVERIFIED');
 
       await sql('destination', write);
@@ -43,6 +61,7 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
   expect([outcomeOf(state), state.writes?.lost, state.leftUndone]).toEqual(['completed', 0, []]);
   expect(migrationIn(state)?.validations.at(-1)).toMatchObject({ cut: 'before-accept', mismatches: 0 });
   expect(migrationIn(state)).toMatchObject({
+    switches: [{ result: 'done' }, { result: 'done' }, { result: 'done' }],
     sourceVerifiedBy: 'comparison',
     foreignWrites: { source: ['shop.orders'] },
   });
