@@ -27,6 +27,8 @@ export interface ModelDisks {
   readonly joining: Set<string>;
   readonly storages: Map<string, Storage>;
   obstacles: Obstacle[];
+  /** The tasks for the files that the removal of a storage keeps. */
+  kept: { what: string; command: string }[];
   stopsNode: boolean;
   /** The nodes that fail to start on their new storage. */
   readonly unusable: Set<string>;
@@ -42,6 +44,7 @@ export const newDisks = (): ModelDisks => ({
   joining: new Set(),
   storages: new Map(),
   obstacles: [],
+  kept: [],
   stopsNode: true,
   unusable: new Set(),
   wire: () => 'protocol 1',
@@ -155,6 +158,7 @@ export function modelStorageFacet(model: Model): StorageFacet {
   return {
     inspect: () =>
       Promise.resolve({ obstacles: disks.obstacles, cures: [], notes: [], stopsNode: disks.stopsNode }),
+    listKept: () => Promise.resolve(disks.kept),
     look(_cluster, { node }) {
       const { serves, other } = storageAt(model, node);
       const isOldPartial = serves === 'new' && other === 'half-removed';

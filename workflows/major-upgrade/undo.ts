@@ -7,6 +7,7 @@ import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
 import { enterPhase, type MigrationRun, migrationParts, stopStream } from './migration-run.js';
 import { unfenceSender } from './move-writes.js';
+import { addFollowUps } from '../engine/follow-ups.js';
 
 /*
  * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
@@ -54,7 +55,7 @@ export async function discard(run: MigrationRun): Promise<void> {
   const wasUnreachable = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
   // Before the first cutover, the target has only copies of the source's rows.
   if (countCutovers(state) > 0) await verifyWritesBeforeDeleting(run, "the target's data");
-  await actLong(
+  const kept = await actLong(
     'discardMigration',
     "Remove the copied data from the target and rollgate's objects from both clusters",
     {
@@ -63,6 +64,7 @@ export async function discard(run: MigrationRun): Promise<void> {
       patienceMs: wasUnreachable ? 0 : spec.timeouts.gate,
     },
   );
+  addFollowUps(run, kept);
   // Discarding also released the snapshots taken at the fence.
   state.fenceCut = undefined;
   forgetMigration(run);

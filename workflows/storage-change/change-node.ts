@@ -23,6 +23,8 @@ import {
 import { sameVersionStep, preflightRestart } from '../nodes/restarts.js';
 import { nodesOutOfService } from '../nodes/reconcile.js';
 import { withProgress } from '../engine/progress.js';
+import { addFollowUps } from '../engine/follow-ups.js';
+import { acceptedRisks } from '../nodes/accepted-risks.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
@@ -62,7 +64,10 @@ export async function changeNode(
   if (cutsOver && !nodesOutOfService(run.state).includes(node)) {
     await takeOutOfService(run, step, view, async () => {
       await preflightRestart(run, node);
-      await act('rehearseStorage', 'Repeat the preflight checks', storageInput(run, node));
+      await act('rehearseStorage', 'Repeat the preflight checks', {
+        ...storageInput(run, node),
+        ...acceptedRisks(run),
+      });
     });
     await buildAndCompare(run, node);
   }
@@ -206,13 +211,14 @@ export const trackSecondCopy = (run: StorageRun, node: NodeId, value: OtherStora
   });
 
 export async function dropStorage(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {
-  await actLong('dropStorage', `Remove the ${which} storage on ${node}`, {
+  const kept = await actLong('dropStorage', `Remove the ${which} storage on ${node}`, {
     ...storageInput(run, node),
     which,
   });
   forgetChange(run, `new-storage/${node}`);
   forgetChange(run, `second-storage/${node}`);
   addEvent(run, 'step', `Removed the ${which} storage on ${node}`, node);
+  addFollowUps(run, kept);
 }
 
 const readProtocol = (run: StorageRun, node: NodeId): Promise<string> =>

@@ -231,3 +231,21 @@ describe.concurrent('R-MIG-6: a rolling storage change', () => {
     expect(model.effects).toEqual([]);
   });
 });
+
+it('lists kept files once', async () => {
+  const model = new Model();
+  model.disks.kept = [{ what: 'Review /kept', command: 'ls /kept' }];
+  expect((await changed(model)).followUps).toEqual(model.disks.kept);
+});
+
+it('does not convert another node after a new risk has appeared', async () => {
+  const model = new Model();
+  model.afterEffect = (effect) => {
+    if (effect === 'make b')
+      model.disks.obstacles = [{ code: 'LATE', message: '', remedy: '', acceptAs: 'late' }];
+  };
+  expect((await changed(model, { onFailure: 'rollback' })).cause).toMatchObject({
+    code: 'REHEARSAL_FAILED',
+    node: 'c',
+  });
+});
