@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   ci:
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:

@@ -10,7 +10,7 @@ permissions:
 
 jobs:
   full:
-    timeout-minutes: 180
+    timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
@@ -48,9 +48,17 @@ jobs:
           go-version: '1.26'
           cache-dependency-path: lab/programs/*/go.sum
       - run: git config --system --add safe.directory "$PWD"
-      - run: apt-get update && apt-get install -y --no-install-recommends fish iproute2 mmdebstrap socat sudo zsh
+      - run: >-
+          apt-get update && apt-get install -y --no-install-recommends
+          default-jdk-headless fish iproute2 maven mmdebstrap nftables openssl python3-venv socat sudo zsh
       - run: npm ci --no-audit --no-fund
       - run: npm run test:full -- ${{ matrix.part }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.part }}-node-${{ matrix.node }}
+          path: ~/.cache/rollgate/tests
+          include-hidden-files: true
 
   macos:
     runs-on: macos-15

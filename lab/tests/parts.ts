@@ -70,6 +70,7 @@ export const hostScriptTests: readonly string[] = [
   'systems/etcd/from-package',
   'systems/postgres',
   'systems/program/seed-workspace',
+  'systems/valkey',
 ].map((path) => `test/unit/${path}`);
 
 export const needsLinux = (file: string): boolean =>
