@@ -62,13 +62,14 @@ export default defineConfig({
       project('saga', ['temporal'], minutes(10), { ...sharing, ...inProcess, maxConcurrency: 16 }),
       // These tests fetch the few binaries that they need while other tests run.
       project('smoke', ['temporal'], minutes(20)),
-      project('random', [], minutes(30), { ...inProcess, include: ['test/random/model.test.ts'] }),
+      project('random', [], minutes(30), { ...inProcess, include: ['test/random/model*.test.ts'] }),
       project('trains', [], minutes(30), { include: ['test/random/train*.test.ts'] }),
       project('adapters', ['programs'], minutes(20)),
       project('runs', ['programs', 'temporal'], minutes(20)),
       project('full', ['programs', 'temporal'], minutes(30), { maxConcurrency: 2 }),
       project('full-random', [], minutes(20), {
-        include: ['test/random/cluster.long.test.ts'],
+        include: ['test/random/clusters/*.test.ts'],
+        fileParallelism: false,
       }),
       project('full-saga', ['temporal'], minutes(10), {
         ...sharing,

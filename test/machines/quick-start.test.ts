@@ -59,7 +59,5 @@ it('the installed package sets up a cluster, upgrades it on the embedded service
   const before = await Promise.all(machines.map(bootIdOf));
   await completes(`maintain cluster.yaml --task patch --nodes ${upgraded.primary}`);
   const after = await Promise.all(machines.map(bootIdOf));
-  expect(machines.filter((_, i) => after[i] !== before[i]).map((n) => `n${n}`)).toEqual([
-    upgraded.primary,
-  ]);
+  expect(machines.filter((_, i) => after[i] !== before[i]).map((n) => `n${n}`)).toEqual([upgraded.primary]);
 });

@@ -24,6 +24,8 @@ const env = {
   ROLLGATE_KIND: values.kind,
   ROLLGATE_SHAPE: values.shards ? 'shards' : values['no-shards'] ? 'one group' : undefined,
 };
-const project = values.model ? 'random' : 'full-random';
-const vitest = spawn('npx', ['vitest', 'run', `--project=${project}`], { stdio: 'inherit', env });
+const files = values.model ? 'test/random/model.test' : `test/random/clusters/${values.kind ?? ''}`;
+// Major upgrades have no sharded clusters.
+const excluded = values.shards ? ['--exclude=**/major.long.test.ts'] : [];
+const vitest = spawn('npx', ['vitest', 'run', files, ...excluded], { stdio: 'inherit', env });
 vitest.on('exit', (code) => process.exit(code ?? 1));

@@ -12,24 +12,15 @@ export async function survives(crash: CrashScenario, faults: readonly PlannedFau
   expect(named(result.fired)).toEqual(named(faults));
 }
 
-/**
- * Defines one test per scenario in which the first reply of each mutating activity is lost. Scenarios whose
- * activities are all covered by others are omitted; the kill tests in test/full run them.
- */
+/** Defines one test per scenario in which the first reply of each mutating activity is lost. */
 export const losesReplies = (scenarios: Readonly<Record<string, CrashScenario>>): void =>
-  it.each(coveringScenarios(Object.values(scenarios)))('$title', (crash) =>
-    survives(crash, everyReply(crash)),
-  );
+  it.each(Object.values(scenarios))('$title', (crash) => survives(crash, everyReply(crash)));
 
-function coveringScenarios(scenarios: readonly CrashScenario[]): CrashScenario[] {
-  const needed = [...scenarios];
-  for (const scenario of scenarios) {
-    const elsewhere = needed.filter((s) => s !== scenario).flatMap((s) => s.activities);
-    if (scenario.activities.every((a) => elsewhere.includes(a))) needed.splice(needed.indexOf(scenario), 1);
-  }
-  return needed;
-}
-
-/** Defines one test per scenario in which the worker is killed before and after each mutating activity. */
+/**
+ * Defines one test per scenario in which the worker is killed before and after each mutating activity. The
+ * next attempt then loses its reply, so that the activity is also repeated in the same process.
+ */
 export const survivesKills = (scenarios: Readonly<Record<string, CrashScenario>>): void =>
-  it.each(Object.values(scenarios))('$title', (crash) => survives(crash, everyBoundary(crash)));
+  it.each(Object.values(scenarios))('$title', (crash) =>
+    survives(crash, [...everyBoundary(crash), ...everyReply(crash)]),
+  );

@@ -34,7 +34,6 @@ async function peakMemory(pid: number): Promise<number> {
   return Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1]) / 1024;
 }
 
-// The run takes a quarter of an hour on an idle host, and several times as long on a busy one.
 it(`R-MIG-1: migrates ${count} tables with bounded worker memory and run state`, async () => {
   let memory = 0;
   let state = 0;
@@ -68,4 +67,4 @@ it(`R-MIG-1: migrates ${count} tables with bounded worker memory and run state`,
   expect(end.writes?.lost).toBe(0);
   expect(memory).toBeLessThan(1024);
   expect(state).toBeLessThan(200 * 1024);
-}, 7_200_000);
+});
