@@ -43,8 +43,6 @@ export default defineConfig({
     // One more than the two cores of a CI host, because tests often wait for servers.
     maxWorkers: 3,
     maxConcurrency: 4,
-    // `test:full` starts a process for each file, which would otherwise compile the sources again.
-    experimental: { fsModuleCache: true },
     retry,
     reporters: ['default', createReporter(process.env['ROLLGATE_TEST_RESULTS'])],
     // Print one line for each file, and the output of failed tests only.
