@@ -39,7 +39,7 @@ it('the installed package sets up a cluster, upgrades it on the embedded service
   await writeFile(join(home, 'password'), `${login.password}\n`);
   const asAdmin = '--admin-user admin --sudo-password-file sudo --yes';
   await succeed(
-    `init postgres://postgres@${machineAddress(1)} --password-file password --ssh-config ${sshConfig()} --accept-host-keys --proxy-hosts none ${asAdmin}`,
+    `init postgres://postgres@${machineAddress(1)} --password-file password --ssh-config ${sshConfig()} --accept-host-keys --proxy-hosts none --embedded ${asAdmin}`,
   );
   const completes = async (command: string) => {
     expect(JSON.parse((await succeed(`${command} --embedded --yes -o json`)).stdout)).toMatchObject({

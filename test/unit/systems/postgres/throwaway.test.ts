@@ -11,7 +11,8 @@ const load = (name: string): string => loadScript(import.meta.url, `../../../../
 const workDirs = (): string[] => readdirSync(stub.directory).filter((name) => name.includes('throwaway'));
 
 /** The worker always sets these variables, but the stubs ignore their values. */
-const unused = `TCP_CONNINFO SOCKET_CONNINFO SOURCE_DATABASE SUPERUSER INSTANCE_SETTINGS RESTORED_DIGEST RESTORE_ROLE
+const unused =
+  `TCP_CONNINFO SOCKET_CONNINFO SOURCE_DATABASE SUPERUSER INSTANCE_SETTINGS RESTORED_DIGEST RESTORE_ROLE
   CREATE_DATABASE_SQL GRANT_SQL OLD_INITDB_OPTIONS NEW_INITDB_OPTIONS PORT`.split(/\s+/);
 
 function run(name: string, args: readonly string[], more: Readonly<Record<string, string>> = {}) {
