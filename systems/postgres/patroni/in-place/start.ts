@@ -3,13 +3,13 @@ import { waitUntil } from '../../../../util/poll.js';
 import type { Topology } from '../../in-place/supervisor.js';
 import { ifReachable, isPrimaryServer } from '../../server/primary.js';
 import { yieldsRows } from '../../server/query.js';
+import { autoConf } from '../../upgrade/auto-conf.js';
 import { logFailure } from '../../../../util/log-failure.js';
 import { DynamicConfig, hasTag, isSynchronous } from '../status.js';
 import { controlMember, type Dependencies, type MemberControl } from './member.js';
 
 /** If no replica streams after this time, Patroni's own rules decide whether commits wait. */
 const replicaTimeoutMs = 15_000;
-const autoConf = 'postgresql.auto.conf';
 
 /**
  * Starts a cluster that is in maintenance mode. Patroni starts the servers, so that they inherit its environment and
@@ -119,11 +119,12 @@ async function awaitReplication(
 
 /** Makes commits wait for any `count` standbys, or removes that override if it is 0. Returns whether the file changed. */
 async function overrideStandbyCount({ host, ctx }: MemberControl, count: number): Promise<boolean> {
-  const current = (await host.files.read(autoConf, ctx))?.toString() ?? '';
+  // Latin-1 preserves every byte of a file in any encoding.
+  const current = (await host.files.read(autoConf, ctx))?.toString('latin1') ?? '';
   const original = current.replace(/^synchronous_standby_names = '\d+ \(rollgate_upgrade, \*\)'\n/m, '');
   // The first name identifies the override. `ALTER SYSTEM` would remove a comment.
   const text =
     count === 0 ? original : `synchronous_standby_names = '${count} (rollgate_upgrade, *)'\n${original}`;
-  if (text !== current) await host.files.write(autoConf, text, ctx);
+  if (text !== current) await host.files.write(autoConf, Buffer.from(text, 'latin1'), ctx);
   return text !== current;
 }
