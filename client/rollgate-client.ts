@@ -21,6 +21,7 @@ import {
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
+import type { FollowUp } from '../core/ports/consumers.js';
 import type { RunMark } from '../core/train/state.js';
 import { rethrowFor } from '../temporal/errors.js';
 import { describeIfExists, describeRun, firstRunIdOf, isOpen } from '../temporal/executions.js';
@@ -221,12 +222,15 @@ export interface RollgateClient {
    * Removes the objects that an abandoned major upgrade left on the source and target clusters. If the
    * upgrade was finalized while the source was unreachable, the source remains fenced.
    *
-   * @returns Whether each cluster accepts client connections after the cleanup.
+   * @returns Whether each cluster accepts client connections after the cleanup. `followUps` is present if
+   * unrecognized files were kept.
    * @throws A {@link RollgateError} with code
    * `RUN_ALREADY_RUNNING` if a run is in progress, or `PRIMARY_MOVED` if writes have been cut over to the
    * target.
    */
-  discardMigration(input: StartMigrationInput): Promise<Readonly<Record<Side, Observed<boolean>>>>;
+  discardMigration(
+    input: StartMigrationInput,
+  ): Promise<Readonly<Record<Side, Observed<boolean>> & { followUps?: readonly FollowUp[] }>>;
   /**
    * Takes a node out of service and resolves when the node can be stopped. If the node is the primary,
    * rollgate first performs a switchover. rollgate then removes the node from client routing and waits for

@@ -1,4 +1,5 @@
 import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { Side, Validation } from '../../core/kinds/major-upgrade/migration.js';
 import { validationOf } from '../../core/kinds/major-upgrade/phases.js';
 import {
@@ -185,16 +186,21 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
 /**
  * Removes the objects of an abandoned major upgrade. The system rejects this between cutover and
  * finalization.
- * @returns Whether each cluster accepts clients afterward.
+ * @returns Whether each cluster accepts clients afterward, and any kept files to review.
  */
 export async function discardMigration(
   input: MigrationInput,
-): Promise<Readonly<Record<Side, Observed<boolean>>>> {
+): Promise<Readonly<Record<Side, Observed<boolean>> & { followUps?: readonly FollowUp[] }>> {
   const pairInput = pairTarget(input, workflowInfo().runId);
-  await actLong('discardMigration', `Discard the major upgrade to ${input.destination.name}`, {
-    ...pairInput,
-    // An operator is waiting, so fail immediately if a cluster is unreachable.
-    patienceMs: 0,
-  });
-  return act('observeSides', 'Check which cluster is accepting writes', pairInput);
+  const followUps = await actLong(
+    'discardMigration',
+    `Discard the major upgrade to ${input.destination.name}`,
+    {
+      ...pairInput,
+      // An operator is waiting, so fail immediately if a cluster is unreachable.
+      patienceMs: 0,
+    },
+  );
+  const open = await act('observeSides', 'Check which cluster is accepting writes', pairInput);
+  return followUps?.length ? { ...open, followUps } : open;
 }

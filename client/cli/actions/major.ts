@@ -45,15 +45,18 @@ export async function discard(
   const input = checkMigration(specs, selectedMajorUpgrade(options));
   // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
   // fenced if the upgrade was finalized while the source was unreachable.
-  const open = await invocation.client.discardMigration(input);
+  const { followUps, ...open } = await invocation.client.discardMigration(input);
   const { cluster, destination } = input;
   const isFenced = open.source.kind === 'known' && !open.source.value;
   const note = isFenced
     ? ` Cluster ${cluster.name} remains fenced: only the role that rollgate uses can log in.`
     : '';
   invocation.data(
-    { cluster: cluster.name, destination: destination.name, discarded: true, open },
-    `Cleaned up the major upgrade on ${cluster.name} and ${destination.name}.${note}`,
+    { cluster: cluster.name, destination: destination.name, discarded: true, open, followUps },
+    [
+      `Cleaned up the major upgrade on ${cluster.name} and ${destination.name}.${note}`,
+      ...(followUps ?? []).map(({ what, command }) => `${what}: ${command}`),
+    ].join('\n'),
   );
   return exitCodes.done;
 }

@@ -49,6 +49,16 @@ describe('major upgrade', () => {
     expect(client.startMigration).toHaveBeenCalledTimes(starts);
   });
 
+  it('discard lists the files that it kept', async () => {
+    const open = { source: known(true), destination: known(true) };
+    const followUps = [{ what: 'Review the files', command: 'ls /data.rollgate-kept-1' }];
+    const client = { discardMigration: () => Promise.resolve({ ...open, followUps }) };
+    const argv = ['major', 'discard', ...fileFlags];
+    expect((await rollgate(argv, { client })).stdout).toContain('ls /data.rollgate-kept-1');
+    const json = JSON.parse((await rollgate([...argv, '-o', 'json'], { client })).stdout);
+    expect([json.open, json.followUps]).toEqual([open, followUps]);
+  });
+
   it('does not start a refused plan or a second run', async () => {
     const client = createClient();
     const argv = ['major', 'upgrade', ...files, '--yes'];
