@@ -172,7 +172,7 @@ it('R-PLAN-2: the plan names a new dependency, and the version can be installed 
   const artifact = packagesOf('17.11');
   expect((await host(node).software.verify('17.11', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
-    remedy: expect.stringContaining('dnf install openssl-libs-3.5-1.') as unknown,
+    remedy: expect.stringContaining('dnf install openssl-libs-3.5-1"') as unknown,
   });
   await runOnHost('dnf', 'install', '-y', 'openssl-libs-3.5-1');
   await host(node).software.install('17.11', artifact, launch, ctx);

@@ -39,6 +39,8 @@ test('R-OWN-2: fails an adapter that promotes without pausing writes, and gives 
     there = address_of(question, question['to'])
     if upstream(connect(there).info('replication')):
         connect(there).pipeline([['REPLICAOF', 'NO', 'ONE'], ['HINCRBY', GROUP, 'epoch', 1]])
+        # The check detects only writes that arrive in this interval, of which a busy host may send none.
+        time.sleep(0.2)
         follow(connect(question['node']['address']), there)
     return {}
 verbs['transfer'] = careless`,

@@ -238,7 +238,8 @@ describe('R-MIG-2: accepting a migration', () => {
     const source = await listing('source');
     const closed = (list: readonly string[] | undefined): string[] =>
       (list ?? []).map((role) =>
-        role.includes('"rolname": "rollgate"')
+        // Standbys must still be able to log in.
+        /"rolname": "(rollgate|replicator)"/.test(role)
           ? role
           : role.replace('"rolcanlogin": true', '"rolcanlogin": false'),
       );
