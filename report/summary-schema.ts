@@ -649,7 +649,7 @@ export const Summary = z.strictObject({
     .optional()
     .describe('In-place major upgrade only. The allowed, predicted and measured write pause at the cutover.'),
   followUps: z
-    .array(z.strictObject({ what: z.string(), command: z.string() }))
+    .array(z.strictObject({ what: z.string(), command: z.string(), code: z.string().optional() }))
     .readonly()
     .optional()
     .describe('Tasks that remain for the operator, each with its command.'),

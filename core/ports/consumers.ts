@@ -14,6 +14,8 @@ export type Consumer =
 export interface FollowUp {
   readonly what: string;
   readonly command: string;
+  /** The check that reported the task. If it passes later in the run, the task is removed. */
+  readonly code?: string;
 }
 
 /** The part of a `DataSystem` that verifies that consumers survive a switchover. */

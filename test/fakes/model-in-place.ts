@@ -57,9 +57,12 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
       ['a', 'b'].forEach(startNew);
     }),
     restoreRedundancy: step('redundancy'),
-    refresh: (job) => step('refresh')(job).then(() => [{ what: 'Take a base backup', command: 'backup' }]),
-    verifyArchiving: () =>
-      Promise.resolve(model.isArchiving ? [] : [{ what: 'no archive', command: 'fix it' }]),
+    refresh: (job) =>
+      step('refresh')(job).then(() => [
+        { what: 'Take a base backup', command: 'backup' },
+        ...archivingTasks(model),
+      ]),
+    verifyArchiving: () => Promise.resolve(archivingTasks(model)),
     finalize: (job) =>
       step('finalize', () => {
         model.recorded = undefined;
@@ -83,4 +86,8 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
         for (const n of model.nodes) n.running = true;
       })(job).then(() => []),
   };
+}
+
+function archivingTasks({ isArchiving }: InPlaceModel) {
+  return isArchiving ? [] : [{ code: 'ARCHIVING_FAILED', what: 'no archive', command: 'fix it' }];
 }

@@ -71,6 +71,7 @@ async function requireArchiving(run: InPlaceRun): Promise<void> {
   );
   if (task)
     blockDeletion(run, 'ARCHIVING_FAILED', task.what, `${capitalized(task.command)}. Then retry the step.`);
+  else run.state.followUps &&= run.state.followUps.filter(({ code }) => code !== 'ARCHIVING_FAILED');
 }
 
 export async function finalize(run: InPlaceRun): Promise<void> {

@@ -132,6 +132,7 @@ export async function verifyArchiving({ deps, clusters, ctx }: Upgrade): Promise
   if (isArchived) return [];
   return [
     {
+      code: 'ARCHIVING_FAILED',
       what: `${primary.node} has not archived WAL segment ${segment} of the new version. WAL accumulates on its disk until archiving works`,
       command: isPgBackRest(archiver)
         ? `set pg1-path to ${primary.settings['data_directory'] ?? ''}, then run pgbackrest stanza-upgrade and pgbackrest check`

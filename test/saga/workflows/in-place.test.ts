@@ -179,6 +179,16 @@ describe.concurrent('an in-place major upgrade', () => {
     expect(model.effects).toContain('finalize');
   });
 
+  it('no longer reports failed archiving after it was fixed', async () => {
+    const model = Object.assign(new InPlaceModel(), { isArchiving: false });
+    const run = await harness.upgradeInPlace(model);
+    const task = expect.objectContaining({ code: 'ARCHIVING_FAILED' });
+    expect((await blocked(run)).followUps).toContainEqual(task);
+    model.isArchiving = true;
+    await run.update('retry');
+    expect((await run.result()).followUps).not.toContainEqual(task);
+  });
+
   it('lets an operator skip a failed refresh', async () => {
     const model = new InPlaceModel();
     model.onEffect = failing(['refresh']);
