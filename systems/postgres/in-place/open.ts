@@ -17,7 +17,7 @@ import {
   scriptNamed,
   type Upgrade,
 } from './state.js';
-import { mayHaveFailedOver, vetoTakeover } from './takeover.js';
+import { adoptFailover, mayHaveFailedOver, vetoTakeover } from './takeover.js';
 
 const openScript = scriptNamed('open');
 
@@ -71,7 +71,12 @@ async function isReplaced(upgrade: Upgrade, primary: NodeState): Promise<boolean
     return replicas.some(({ isPrimary }) => isPrimary);
   const promoted = findPromoted(replicas, 'new');
   if (promoted === undefined) requireKnownRoles(primary, replicas);
-  else if (!isDecided) throw outOfOrder(`${promoted} was promoted during the cutover`);
+  else if (!isDecided) {
+    // The primary's host may have returned after a rollback attempt permitted the failover.
+    const wasPermitted = replicas.some(({ state }) => state?.resumed);
+    if (!wasPermitted || (await adoptFailover(upgrade, primary)).decision !== 'open')
+      throw outOfOrder(`${promoted} was promoted during the cutover`);
+  }
   return promoted !== undefined;
 }
 
