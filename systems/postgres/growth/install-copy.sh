@@ -21,5 +21,6 @@ for link in pg_wal pg_tblspc/*; do
   if [ -e "$staged" ]; then mv -T "$staged" "$directory" || exit; fi
   flush "${directory%/*}/" && ln -sfn "$directory" "$link" || exit
 done
+[ ! -d "$data_dir" ] || [ -z "$(ls -A "$data_dir")" ] || { echo "$data_dir is not empty, because files were written to it during the base backup. Move them away" >&2; exit 1; }
 # Rename last, so that the node's service can never start on a partial copy.
 flush_listed find_config_files -type f -print && flush standby.signal pg_tblspc . && mv -T "$backup_dir" "$data_dir" && flush "${data_dir%/*}/"

@@ -11,11 +11,16 @@ remove_tablespace_files() { remove_matching "$1" "PG_$2_[0-9]+"; }
 
 # Also removes the WAL and tablespace links. The control file goes first, or a standby would appear to be promoted.
 remove_data_files() (
-  cd "$1" && rm -rf global && flush . || exit
+  cd "$1" || exit
+  if [ -d global ]; then rm -f global/pg_control global/pg_control.old && flush global || exit; fi
+  for directory in global base/[0-9]*; do
+    remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]+)?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
+  done
   for link in pg_wal pg_tblspc/*; do
     if [ -L "$link" ]; then rm "$link" && flush "$(dirname "$link")" || exit; fi
   done
-  rm -rf base pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
+  rm -rf base/pgsql_tmp pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
     pg_subtrans pg_twophase pg_upgrade_output.d pg_xact PG_VERSION postgresql.auto.conf postmaster.opts postmaster.pid standby.signal \
-    backup_label.old backup_manifest tablespace_map.old current_logfiles autoprewarm.blocks
+    backup_label.old backup_manifest tablespace_map.old current_logfiles autoprewarm.blocks || exit
+  for directory in global base; do [ ! -d "$directory" ] || find "$directory" -type d -empty -delete || exit; done
 )

@@ -241,6 +241,20 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(stub.read('replica/18/bin/archive.sh')).toBe('own');
   });
 
+  it('keeps a certificate that was renewed on the spare, and a foreign file among the relation files', () => {
+    stub.write('replica/18/server.crt', 'expired');
+    prepare('replica');
+    for (const file of ['standby.signal', 'base/5/100.bak']) stub.write(`replica/14/${file}`, '');
+    run('replica', 'fence');
+    stub.write('replica/18/server.crt', 'renewed');
+    run('replica', 'remove-old', ['kept']);
+    run('replica', 'stage-rebuild', ['new']);
+    stub.write('replica/18/backup_label', '');
+    run('replica', 'restore-files', ['new']);
+    expect(stub.read('replica/18/server.crt')).toBe('renewed');
+    expect(readdirSync(at('replica/14.rollgate-fenced/base/5'))).toEqual(['100.bak']);
+  });
+
   it('removes the new data only of a replica that was not promoted, and keeps foreign files', () => {
     prepare('replica');
     run('replica', 'fence');

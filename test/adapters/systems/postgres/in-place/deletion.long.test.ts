@@ -13,15 +13,16 @@ test("finalization restores the spare's files, and lists all files without an id
   await f.real.streaming('pg-1', ['pg-2']);
   for (const id of ['pg-1', 'pg-2']) await f.shell(id, `echo ${id} | tee data/server.cer data/${id}.sql`);
   await f.run('prepare');
-  await f.shell('pg-1', 'echo edited after the copy >>data/pg-1.sql');
+  await f.shell('pg-1', 'echo edited after the copy >>data/pg-1.sql; touch data/global/pg_control.bak');
   await f.run('convert', 'open', 'restoreRedundancy');
+  await f.shell('pg-2', '. ./data.rollgate-upgrade/variables; echo renewed >"$staged_data/server.cer"');
   await f.shell('pg-2', 'echo rows | tee data/nightly.dump wal/20270101.dump');
 
   await f.run('finalize');
   expect
     .soft(listedFiles(await f.facet.finalize(f.job, f.ctx)))
-    .toEqual(['20270101.dump', 'nightly.dump', 'pg-1.sql']);
-  expect(await f.shell('pg-2', 'cat data/server.cer data/pg-2.sql')).toBe('pg-2\npg-2');
+    .toEqual(['20270101.dump', 'global/pg_control.bak', 'nightly.dump', 'pg-1.sql', 'server.cer']);
+  expect(await f.shell('pg-2', 'cat data/server.cer data/pg-2.sql')).toBe('renewed\npg-2');
   await f.expectServing(18);
 }, 400_000);
 
@@ -57,6 +58,18 @@ test('a replica that was promoted and then stopped rules out a rollback', async 
   await real.ready('pg-2');
   await f.run('open');
   expect((await real.status('pg-1')).kind).toBe('stopped');
+  await f.expectServing(18, 'pg-2', ['pg-2']);
+}, 400_000);
+
+test("a failover is adopted if the primary's host returns just before the new version opens", async () => {
+  const f = await pair();
+  await f.run('prepare', 'convert');
+  await f.real.stop('pg-1');
+  await f.real.sql('pg-2', 'SELECT pg_promote()');
+  expect(await f.without('pg-1').rollBack(f.job, f.ctx)).toEqual({ kind: 'opened' });
+
+  await f.run('open');
+  expect((await f.real.status('pg-1')).kind).toBe('stopped');
   await f.expectServing(18, 'pg-2', ['pg-2']);
 }, 400_000);
 
