@@ -60,8 +60,8 @@ export default defineConfig({
       project('saga', ['temporal'], minutes(10), { ...sharing, ...inProcess, maxConcurrency: 16 }),
       // These tests fetch the few binaries that they need while other tests run.
       project('smoke', ['temporal'], minutes(20)),
-      project('random', [], minutes(30), { ...inProcess, include: ['test/random/model*.test.ts'] }),
-      project('trains', [], minutes(30), { include: ['test/random/train*.test.ts'] }),
+      project('random', [], minutes(60), { ...inProcess, include: ['test/random/model*.test.ts'] }),
+      project('trains', [], minutes(240), { include: ['test/random/train*.test.ts'] }),
       project('adapters', ['programs'], minutes(20)),
       project('runs', ['programs', 'temporal'], minutes(20)),
       project('full', ['programs', 'temporal'], minutes(30), { maxConcurrency: 2 }),

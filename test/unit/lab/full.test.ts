@@ -69,7 +69,7 @@ describe('a file', () => {
 
   it('passes, and its temporary directory is removed', async () => {
     const result = await run(`${report} console.log(process.env.TMPDIR)`);
-    expect(result).toMatchObject({ passed: 1, failures: [], output: /rollgate-/ });
+    expect(result).toMatchObject({ passed: 1, failures: [], output: expect.stringContaining('rollgate-') });
     expect(existsSync(result.output)).toBe(false);
   });
 

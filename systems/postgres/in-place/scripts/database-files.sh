@@ -14,6 +14,9 @@ remove_data_files() (
   cd "$1" || exit
   if [ -d global ]; then rm -f global/pg_control global/pg_control.old && flush global || exit; fi
   for directory in global base/[0-9]*; do
+    # A name such as `5.bak` is not a database, and the target of a link may be shared.
+    case $directory in base/*[!0-9]*) continue ;; esac
+    if [ -L "$directory" ]; then continue; fi
     remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]+)?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
   done
   for link in pg_wal pg_tblspc/*; do

@@ -244,7 +244,8 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
   it('keeps a certificate that was renewed on the spare, and a foreign file among the relation files', () => {
     stub.write('replica/18/server.crt', 'expired');
     prepare('replica');
-    for (const file of ['standby.signal', 'base/5/100.bak']) stub.write(`replica/14/${file}`, '');
+    for (const file of ['standby.signal', 'base/5/100.bak', 'base/5.bak/100'])
+      stub.write(`replica/14/${file}`, '');
     run('replica', 'fence');
     stub.write('replica/18/server.crt', 'renewed');
     run('replica', 'remove-old', ['kept']);
@@ -253,6 +254,7 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     run('replica', 'restore-files', ['new']);
     expect(stub.read('replica/18/server.crt')).toBe('renewed');
     expect(readdirSync(at('replica/14.rollgate-fenced/base/5'))).toEqual(['100.bak']);
+    expect(readdirSync(at('replica/14.rollgate-fenced/base/5.bak'))).toEqual(['100']);
   });
 
   it('removes the new data only of a replica that was not promoted, and keeps foreign files', () => {
