@@ -62,7 +62,13 @@ export interface Peer {
   readonly node: NodeId | undefined;
 }
 
-export async function findPeer(v: Valkey, host = '', port = ''): Promise<Peer> {
+/** @param resolveOnHost Resolves `host` where it was reported, for a name that only the servers' hosts know. */
+export async function findPeer(
+  v: Valkey,
+  host = '',
+  port = '',
+  resolveOnHost?: (name: string) => Promise<string[]>,
+): Promise<Peer> {
   const address = `${host}:${port}`;
   const hosts = v.cluster.nodes.flatMap(({ id }) => {
     const [name, itsPort] = splitAddress(announcedAddress(v, id));
@@ -74,5 +80,7 @@ export async function findPeer(v: Valkey, host = '', port = ''): Promise<Peer> {
   const resolve = async (name: string): Promise<string[]> =>
     (valueOf(await orUnknown(lookup(name, { all: true }), v.ctx)) ?? []).map((found) => found.address);
   const [wanted, ...resolved] = await Promise.all([resolve(host), ...hosts.map(({ name }) => resolve(name))]);
+  if (wanted.length === 0 && resolveOnHost)
+    wanted.push(...(valueOf(await orUnknown(resolveOnHost(host), v.ctx)) ?? []));
   return { address, node: hosts.find((_, i) => resolved[i]?.some((ip) => wanted.includes(ip)))?.id };
 }

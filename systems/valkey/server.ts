@@ -4,6 +4,7 @@ import { orUnknown } from '../failures.js';
 import { nodesIn } from '../program/groups.js';
 import { type Call, type Fields, parseInfo, parsePairs } from './connection.js';
 import { findPeer, type Peer, type Valkey } from './context.js';
+import { runOnHost } from './host-files.js';
 
 /** The state of one running node. */
 export interface Server {
@@ -45,8 +46,10 @@ export async function readServer(v: Valkey, id: NodeId): Promise<Server> {
   const [info, config] = await v.onNode(id, (call) =>
     Promise.all([call('INFO').then(parseInfo), readConfig(call, ...settingNames)]),
   );
+  const resolveOnHost = async (name: string): Promise<string[]> =>
+    (await runOnHost(v, id, 'getent', 'ahosts', '--', name))?.match(/^\S+/gm) ?? [];
   const replicas = listedReplicas(info).map(async ({ ip, port, state }) => ({
-    ...(await findPeer(v, ip, port)),
+    ...(await findPeer(v, ip, port, resolveOnHost)),
     isOnline: state === 'online',
   }));
   return {
@@ -56,7 +59,9 @@ export async function readServer(v: Valkey, id: NodeId): Promise<Server> {
     config,
     replicas: await Promise.all(replicas),
     upstream:
-      info['role'] === 'master' ? undefined : await findPeer(v, info['master_host'], info['master_port']),
+      info['role'] === 'master'
+        ? undefined
+        : await findPeer(v, info['master_host'], info['master_port'], resolveOnHost),
   };
 }
 

@@ -1,9 +1,9 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { awaitedApproval, ClusterSpec, isOver, outcomeOf } from '../../core/index.js';
-import { machineAddress, onMachine, sshConfig } from '../../lab/machines/machine.js';
+import { machineAddress, onMachine, resetMachines, sshConfig } from '../../lab/machines/machine.js';
 import { runOn } from '../../lab/scenario/run.js';
 import { valkeyUpgrade } from '../../lab/valkey/upgrade.js';
 import { spawnCli } from '../support/client/cli-process.js';
@@ -13,18 +13,27 @@ const to = '7.2.15';
 const onAll = (script: (machine: number) => string) =>
   Promise.all([1, 2, 3].map((n) => onMachine(n, script(n))));
 
-async function installAndInit(name: string, directory: string): Promise<ClusterSpec> {
+const startSentinel = `
+  printf '%s\\n' 'dir /var/lib/redis' 'requirepass other' 'sentinel monitor mymaster ${machineAddress(1)} 6379 2' \\
+    'sentinel auth-pass mymaster secret' >/etc/redis/sentinel.conf
+  systemctl start redis-sentinel
+  timeout 90 sh -c 'until redis-cli -p 26379 -a other info | grep -q slaves=2,sentinels=3; do sleep 1; done'`;
+
+afterEach(() => resetMachines());
+
+/** Without Sentinel, the third node uses a name for the primary that the worker cannot resolve. */
+async function installAndInit(name: string, directory: string, hasSentinel = true): Promise<ClusterSpec> {
   await onAll(
     (n) => `
     echo 'deb [trusted=yes] file:/srv/repo/redis ./' >/etc/apt/sources.list
     apt-get update; apt-get install -y /srv/repo/redis/redis-*_7.0.deb </dev/null
     systemctl stop redis-server redis-sentinel
     printf '%s\\n' 'bind *' 'requirepass secret' 'masterauth secret' 'min-replicas-to-write 1' 'repl-diskless-sync-delay 0' \\
-      '${n === 1 ? '' : `replicaof ${machineAddress(1)} 6379`}' >>/etc/redis/redis.conf
-    printf '%s\\n' 'dir /var/lib/redis' 'requirepass other' 'sentinel monitor mymaster ${machineAddress(1)} 6379 2' \\
-      'sentinel auth-pass mymaster secret' >/etc/redis/sentinel.conf
-    systemctl start redis-server redis-sentinel
-    timeout 90 sh -c 'until redis-cli -p 26379 -a other info | grep -q slaves=2,sentinels=3; do sleep 1; done'`,
+      '${n === 1 ? '' : `replicaof ${n === 2 || hasSentinel ? machineAddress(1) : 'first.invalid'} 6379`}' >>/etc/redis/redis.conf
+    echo '${machineAddress(1)} first.invalid' >>/etc/hosts
+    systemctl start redis-server
+    timeout 90 sh -c 'until redis-cli -a secret info | grep -qE "slave1:.*online|link_status:up"; do sleep 1; done'
+    ${hasSentinel ? startSentinel : 'dpkg --purge redis-sentinel'}`,
   );
   await mkdir(directory);
   const config = join(directory, 'ssh_config');
@@ -98,6 +107,26 @@ it("rolls back and upgrades Debian's Redis packages, with a Sentinel on every ho
         expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
         for (const info of await onAll(() => 'redis-cli -p 26379 -a other info'))
           expect(info).toContain(`redis_version:${to}`);
+      },
+    },
+  );
+});
+
+it('upgrades a replica whose name for the primary resolves only on its own host', async () => {
+  await runOn(
+    {
+      make: async ({ name, directory }) => ({
+        directory,
+        cluster: await installAndInit(name, directory, false),
+        destroy: () => Promise.resolve(),
+      }),
+      start: (client, cluster) => client.start({ cluster, upgrade: valkeyUpgrade(cluster, { to }) }),
+    },
+    {
+      async after(_, { state }) {
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
+        expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
+        expect(await onMachine(3, 'redis-cli -a secret info')).not.toContain('first.invalid');
       },
     },
   );
