@@ -16,6 +16,7 @@ import {
 } from '../../lab/machines/machine.js';
 import { packagedNode } from '../../lab/machines/majors.js';
 import { createMachineCluster, etc, packageOf } from '../../lab/machines/postgres-cluster.js';
+import { loadScript } from '../../shell/load-script.js';
 import { spawnCli } from '../support/client/cli-process.js';
 
 let directory: string;
@@ -199,6 +200,14 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
   expect(await onHosts(facts)).toEqual(
     hosts.map(() => '18 main\n/etc/postgresql/18/main/server.key\nadmins\nhold ok installed'),
   );
+});
+
+it('detects a data directory in an image layer, until it has been renamed once', async () => {
+  const script = loadScript(import.meta.url, '../../systems/postgres/in-place/host/check-paths.sh');
+  const data = '/var/lib/postgresql/17/main';
+  const check = `sh -s ${data}.state ${data} ${data} ${data}.new '' '' 18 <<'END'\n${script}\nEND\nls ${data}/..`;
+  expect(await onMachine(1, check)).toBe(`image-layer ${data}\nmain`);
+  expect(await onMachine(1, `mv ${data} ${data}.x; mv ${data}.x ${data}\n${check}`)).toBe('main');
 });
 
 /** The unit and the data directory of each node. A drop-in sets the directory, as is usual with PGDG's RPMs. */

@@ -1,4 +1,4 @@
-# Checks the directories that an upgrade creates or renames, and prints `PROBLEM PATH` lines for check.ts. Read-only.
+# Checks the directories that an upgrade creates or renames, and prints `PROBLEM PATH` lines for check.ts.
 # The configuration directories are empty strings unless each version has its own.
 state_dir=$1 old_data=$2 retired_data=$3 staged_data=$4 old_config=$5 new_config=$6 major=$7
 . ./default-cluster.sh
@@ -17,6 +17,12 @@ if [ "$retired_data" != "$old_data" ] && [ -e "$retired_data" ]; then echo "occu
 findmnt -lno TARGET | while read -r target; do
   case $target in "$old_data" | "$staged_data") echo "mount-point $target" ;; "$old_data"/*) echo "inner-mount $target" ;; esac
 done
+# OverlayFS rejects the rename of a directory of a lower layer, and `mv` then copies and deletes it, which is not atomic.
+# A rename onto a directory that is not empty always fails, but reports that condition first.
+if [ "$(stat -fc %T "$old_data")" = overlayfs ] && trial=$(mktemp -d "$old_data.rollgate-XXXXXX"); then
+  mkdir "$trial/entry" && LC_ALL=C mv -T "$old_data" "$trial" 2>&1 | grep -q inter-device && echo "image-layer $old_data"
+  rmdir "$trial/entry" "$trial"
+fi
 # A volume that is mounted for the new version is the operator's choice. Any other one is an accident.
 old_volume=$(mount_of "${old_data%/*}/") new_volume=$(mount_of "${staged_data%/*}/")
 case $new_volume in "$old_volume" | *"$major"*) ;; *) echo "other-volume $staged_data" ;; esac

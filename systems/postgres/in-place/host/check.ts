@@ -83,6 +83,10 @@ export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
       'is a mount point inside the data directory, which the upgrade replaces',
       'Mount the volume outside the data directory, and replace the mount point with a symbolic link. To avoid an outage, change one node at a time with "rollgate drain".',
     ],
+    'image-layer': [
+      'is in a lower layer of OverlayFS, such as a container image, so it cannot be renamed',
+      'Stop the server, rename the directory with "mv" as root, and rename it back. This copies it to the writable layer. To avoid an outage, change one node at a time with "rollgate drain".',
+    ],
     'default-cluster': [
       `has a PostgreSQL ${change.to} cluster without tables, such as the package creates, and the upgrade needs its name`,
       'If the cluster is unused, acknowledge this risk. rollgate then stops it, and renames its directories with the suffix .rollgate-unused.',
