@@ -39,8 +39,10 @@ import { withBackupProgress } from '../clone/backup-progress.js';
  *
  * A rule is a parsed `synchronous_standby_names`. `joining` names the node and carries the baseline, in which
  * the plan recorded the original rules and the slot names.
+ *
+ * @param beforeInstall Runs between the base backup and its rename to the data directory, which must then be empty.
  */
-export function createGrowth(deps: GrowthDependencies): GrowthFacet {
+export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Promise<unknown>): GrowthFacet {
   const { sessions } = deps;
   return {
     inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(failedInspection),
@@ -77,7 +79,11 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
       const hostCtx = hostContextFor(deps, cluster, joining.node, ctx);
       // The backup is staged in a working directory and renamed into place, so existing standby data means
       // that an earlier attempt completed it.
-      if (!(await hasStandbyData(hostCtx))) await copyPrimary(deps, cluster, joining, hostCtx);
+      if (!(await hasStandbyData(hostCtx))) {
+        const autoConf = await copyPrimary(deps, cluster, joining, hostCtx);
+        await beforeInstall?.();
+        await installBaseBackup(hostCtx, autoConf);
+      }
       await removeWorkDir(hostCtx);
     },
 
@@ -165,12 +171,13 @@ async function hasStandbyData(hostCtx: HostContext): Promise<boolean> {
   );
 }
 
+/** Stages a base backup, and returns the `postgresql.auto.conf` for it. */
 async function copyPrimary(
   { secrets, sessions }: GrowthDependencies,
   cluster: ClusterSpec,
   joining: Joining,
   hostCtx: HostContext,
-): Promise<void> {
+): Promise<string> {
   const members = await queryMembers(sessions, omitNodes(cluster, joining.node));
   const { primary } = members;
   const { id, ctx } = hostCtx;
@@ -198,5 +205,5 @@ async function copyPrimary(
     throw error;
   }
   const replication = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
-  await installBaseBackup(hostCtx, settingsText(replication, joiner.configuration.autoConf));
+  return settingsText(replication, joiner.configuration.autoConf);
 }

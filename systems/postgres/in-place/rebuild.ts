@@ -19,6 +19,9 @@ const restoreScript = scriptNamed('restore-files');
 const emptyScript = `${scriptNamed('work')}
 lock_state; directory=$(readlink -m "$1")
 has emptied || { remove_placeholder "$directory"; mkdir -m 700 "$directory" && flush "\${directory%/*}/" && record emptied; }`;
+const vacateScript = `${scriptNamed('work')}
+lock_state; directory=$(readlink -m "$1")
+is_empty "$directory" || { remove_placeholder "$directory"; mkdir -m 700 "$directory"; }`;
 
 /** Rebuilds the `pending` nodes one at a time, and then restores the replication settings of all given nodes. */
 export async function rebuildNodes(
@@ -68,9 +71,11 @@ async function rebuildNode(
     await changeHost(hostCtx, 'empty the data directory', { script: emptyScript, args: [target.dataDir] });
   }
   const { slot, rule } = record.nodes[id] ?? {};
+  const vacate = () =>
+    changeHost(hostCtx, 'empty the data directory', { script: vacateScript, args: [target.dataDir] });
   const restoreFiles = () =>
     changeHost(hostCtx, "restore the node's own files", { script: restoreScript, args: [version] });
-  await supervisor.rebuild(job, { node: id, members, slot, restoreFiles }, version, ctx);
+  await supervisor.rebuild(job, { node: id, members, slot, vacate, restoreFiles }, version, ctx);
   await awaitCaughtUp(deps.sessions, withOnly(clusters[version], [...members, id]), id, ctx);
   await removeWorkDir(target);
   // The node may have inherited the primary's temporary setting.

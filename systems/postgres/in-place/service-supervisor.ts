@@ -20,7 +20,6 @@ const stopTimeoutMs = 3_600_000;
 
 /** Controls servers that have no cluster manager, and therefore no automatic failover. */
 export function createServiceSupervisor(deps: GrowthDependencies): Supervisor {
-  const growth = withSlotLimit(createGrowth(deps), deps);
   const clusterOf = (job: InPlaceJob, version: Version) =>
     version === 'old' ? job.cluster : upgradedCluster(deps, job);
   const serviceOf = (job: InPlaceJob, id: NodeId, version: Version) => {
@@ -64,7 +63,8 @@ export function createServiceSupervisor(deps: GrowthDependencies): Supervisor {
         await waitUntil(() => isPrimaryServer(client), { pollMs: 20 }, ctx);
       });
     },
-    async rebuild(job, { node, members, slot, restoreFiles }, version, ctx) {
+    async rebuild(job, { node, members, slot, vacate, restoreFiles }, version, ctx) {
+      const growth = withSlotLimit(createGrowth(deps, vacate), deps);
       const cluster = withOnly(clusterOf(job, version), [...members, node]);
       const slots = slot === undefined ? {} : { [node]: slot };
       const joining = { node, before: encodeBaseline({ added: [], becomesSynchronous: false, slots }) };

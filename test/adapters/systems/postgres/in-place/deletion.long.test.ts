@@ -18,10 +18,22 @@ test("finalization restores the spare's files, and lists all files without an id
   await f.shell('pg-2', '. ./data.rollgate-upgrade/variables; echo renewed >"$staged_data/server.cer"');
   await f.shell('pg-2', 'echo rows | tee data/nightly.dump wal/20270101.dump');
 
-  await f.run('finalize');
+  const writing = f.intercepted(async (id, call, proceed) => {
+    const result = await proceed();
+    if (call.includes('--wal-method')) await f.shell(id, 'echo rows >data/during-rebuild.dump');
+    return result;
+  });
+  await writing.finalize(f.job, f.ctx);
   expect
     .soft(listedFiles(await f.facet.finalize(f.job, f.ctx)))
-    .toEqual(['20270101.dump', 'global/pg_control.bak', 'nightly.dump', 'pg-1.sql', 'server.cer']);
+    .toEqual([
+      '20270101.dump',
+      'during-rebuild.dump',
+      'global/pg_control.bak',
+      'nightly.dump',
+      'pg-1.sql',
+      'server.cer',
+    ]);
   expect(await f.shell('pg-2', 'cat data/server.cer data/pg-2.sql')).toBe('renewed\npg-2');
   await f.expectServing(18);
 }, 400_000);
