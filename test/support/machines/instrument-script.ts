@@ -23,8 +23,10 @@ export function instrumentScript(text: string, name: string, log: string): { tex
       return line;
     }
     state.before = code;
-    const mark =
-      language === 'awk' ? `print "${name}:${lineNumber}" >>"${log}"` : `echo ${name}:${lineNumber} >>${log}`;
+    const echo = `echo ${name}:${lineNumber} >>${log}`;
+    // The mark must preserve the exit status for a line that reads it.
+    const shellMark = /\$\?|^(?:exit|return)$/.test(code) ? `(status=$?; ${echo}; exit $status) && :` : echo;
+    const mark = language === 'awk' ? `print "${name}:${lineNumber}" >>"${log}"` : shellMark;
     const markAfter = (start: RegExp): string => {
       const [head = ''] = start.exec(line) ?? [];
       if (head.length === line.length) return line;

@@ -161,6 +161,13 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(readdirSync(at('replica/14'))).toContain('standby.signal');
   });
 
+  it("lists a foreign file at the new version's path after a rollback", () => {
+    prepare('replica');
+    stub.write('replica/18/nightly.dump', 'foreign');
+    run('replica', 'release', ['old']);
+    expect(readdirSync(run('replica', 'retained'))).toEqual(['nightly.dump']);
+  });
+
   it('rejects a path that is already in use, and leaves it unchanged', () => {
     stub.write('primary/18.rollgate-build/file', 'foreign');
     expect(fails('primary', 'reserve')).toBe(true);

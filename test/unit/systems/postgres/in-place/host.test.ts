@@ -189,11 +189,14 @@ it('reports occupied paths, other volumes, and settings that cannot be migrated'
   );
   stub.write(`${newEtc}/postgresql.conf`, '');
   stub.stand('findmnt', `printf '%s\\n' / ${at('17/main/pg_wal')} ${at('18/main')}`);
+  stub.stand('stat', 'if [ $1 = -fc ]; then echo overlayfs; else command -p stat "$@"; fi');
+  stub.stand('mv', 'echo inter-device move failed >&2; exit 1');
   stub.stand('df', 'echo; case $2 in */17/*) echo 1% /volume ;; *) echo 1% / ;; esac');
   expect((await checkHosts(deps, request, ctx)).obstacles).toMatchObject([
     { code: 'HOST_MAJOR_LAYOUT', cause: 'occupied', subject: at(newEtc) },
     { code: 'HOST_MAJOR_LAYOUT', cause: 'mount-point' },
     { code: 'HOST_MAJOR_LAYOUT', cause: 'inner-mount' },
+    { code: 'HOST_MAJOR_LAYOUT', cause: 'image-layer' },
     { code: 'HOST_MAJOR_LAYOUT', cause: 'other-volume' },
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'shared-file', subject: 'gone' },
     { code: 'HOST_MAJOR_CONFIGURATION', cause: 'value' },
