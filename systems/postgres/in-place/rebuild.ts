@@ -21,7 +21,7 @@ lock_state; directory=$(readlink -m "$1")
 has emptied || { remove_placeholder "$directory"; mkdir -m 700 "$directory" && flush "\${directory%/*}/" && record emptied; }`;
 const vacateScript = `${scriptNamed('work')}
 lock_state; directory=$(readlink -m "$1")
-is_empty "$directory" || { remove_placeholder "$directory"; mkdir -m 700 "$directory"; }`;
+is_empty "$directory" || [ -e "$directory/global" ] || [ -e "$directory/base" ] || { vacate "$directory"; mkdir -m 700 "$directory"; }`;
 
 /** Rebuilds the `pending` nodes one at a time, and then restores the replication settings of all given nodes. */
 export async function rebuildNodes(
