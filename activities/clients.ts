@@ -42,6 +42,11 @@ export interface Clients {
  */
 const renewEveryMs = 1000;
 
+const lastPauses = new Map<string, number>();
+
+/** Returns the `performance.now()` at which this process last started to pause the cluster's clients. */
+export const lastPauseOf = (cluster: ClusterSpec): number => lastPauses.get(cluster.name) ?? -Infinity;
+
 export function createClientControl(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
   let routedTo: NodeId | undefined;
   let pausedAt: number | undefined;
@@ -80,6 +85,7 @@ export function createClientControl(router: Router, cluster: ClusterSpec, ctx: E
       if (!router.hold) return;
       routedTo = undefined;
       const startedAt = performance.now();
+      lastPauses.set(cluster.name, startedAt);
       await router.hold(cluster, nodeSpec(cluster, primary), ctx);
       pausedAt ??= startedAt;
       keepRenewing();

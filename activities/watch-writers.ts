@@ -8,6 +8,7 @@ import {
   type WaitingWriter,
   type WatchedWriters,
 } from '../core/index.js';
+import { lastPauseOf } from './clients.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { withLoginsAt } from './routing-obstacles.js';
 
@@ -82,9 +83,10 @@ export async function watchWriters(
     const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), pollRouter()]);
     const now = Date.now();
     const waiting = results.flat();
-    // An entry without a node, such as a missing primary, suggests a switchover.
-    if (waiting.some((w) => w.node === undefined)) {
-      clients.soonUntil = performance.now() + fastPollingMs;
+    // Another worker's switchover shows as an entry without a node, such as a missing primary.
+    const switchoverAt = waiting.some((w) => w.node === undefined) ? performance.now() : lastPauseOf(cluster);
+    if (switchoverAt + fastPollingMs > clients.soonUntil) {
+      clients.soonUntil = switchoverAt + fastPollingMs;
       clients.nextAt = Math.min(clients.nextAt, performance.now() + routerPollMs.soon);
     }
     // Track when each writer was first seen waiting, and forget those that no longer wait.

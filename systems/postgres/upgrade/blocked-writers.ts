@@ -21,7 +21,8 @@ interface CommitStatus {
 
 /**
  * Returns the commits that are waiting for a synchronous standby, or a single entry if no node accepts
- * writes. The `watchWriters` activity polls this and times each entry by its `key`. See `SyncRep` in
+ * writes or the primary has just changed.
+ * The `watchWriters` activity polls this and times each entry by its `key`. See `SyncRep` in
  * https://www.postgresql.org/docs/17/monitoring-stats.html#WAIT-EVENT-IPC-TABLE
  */
 export async function findBlockedWriters(sessions: Sessions, cluster: ClusterSpec): Promise<WaitingWriter[]> {
@@ -41,6 +42,9 @@ export async function findBlockedWriters(sessions: Sessions, cluster: ClusterSpe
     primaries.map(({ id }) => id),
   );
   if (primaries.length === 0) return [{ key: 'no primary', what: 'no reachable node accepts writes' }];
+  // A switchover can fit between two polls, and clients may still be paused afterward.
+  if (previous.length > 0 && remaining.length === 0)
+    return [{ key: 'switchover', what: 'the primary has changed' }];
   return primaries.flatMap(({ id, ...status }) => blockedCommits(id, status, isManaged(cluster)));
 }
 

@@ -1,7 +1,10 @@
-import { expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { createClientControl } from '../../../activities/clients.js';
 import { watchWriters } from '../../../activities/watch-writers.js';
 import type { EffectContext, Router } from '../../../core/index.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
+import type { Sessions } from '../../../systems/postgres/server/sessions.js';
+import { findBlockedWriters } from '../../../systems/postgres/upgrade/blocked-writers.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 
@@ -43,3 +46,34 @@ test('R-SAGA-7: does not attribute a stall to the router while there is no prima
   };
   await expect(causesIn(model, stop)).rejects.toThrow('it looks on');
 });
+
+afterEach(() => void vi.restoreAllMocks());
+
+test.each(['this', 'another'])(
+  'R-SAGA-7: reports within three seconds that %s worker paused the clients, although every poll found a primary',
+  async (worker) => {
+    const model = new Model();
+    const cluster = { ...model.cluster(`paused-by-${worker}`), settings: { user: 'postgres' } };
+    let [elapsedMs, primary] = [0, 'a'];
+    for (const clock of [performance, Date]) vi.spyOn(clock, 'now').mockImplementation(() => elapsedMs);
+    const router = {
+      hold: () => Promise.resolve(),
+      waiting: () => Promise.resolve(elapsedMs > 0 ? [{ key: 'router', what }] : []),
+    } as unknown as Router;
+    const sessions = {
+      withClient: (_: unknown, node: string) => Promise.resolve({ primary: node === primary, rule: '' }),
+    } as unknown as Sessions;
+    const system = { ...modelSystem(model), waiting: () => findBlockedWriters(sessions, cluster) };
+    const clients = createClientControl(router, cluster, ctx);
+    const heartbeat = () => {
+      if (worker === 'another') primary = 'b';
+      else if (elapsedMs === 0) void clients.hold('a');
+      elapsedMs += 400;
+    };
+    const deps = { system: () => system, router: () => router, secrets: createSecretResolver() };
+    const seen = await watchWriters(deps, { cluster, runId: 'r' }, { ...ctx, heartbeat });
+    clients.stopRenewing();
+    expect(seen).toMatchObject({ kind: 'stalled', stall: { what } });
+    expect(elapsedMs).toBeLessThanOrEqual(3000);
+  },
+);
