@@ -19,9 +19,11 @@ findmnt -lno TARGET | while read -r target; do
 done
 # OverlayFS rejects the rename of a directory of a lower layer, and `mv` then copies and deletes it, which is not atomic.
 # A rename onto a directory that is not empty always fails, but reports that condition first.
-if [ "$(stat -fc %T "$old_data")" = overlayfs ] && trial=$(mktemp -d "$old_data.rollgate-XXXXXX"); then
-  mkdir "$trial/entry" && LC_ALL=C mv -T "$old_data" "$trial" 2>&1 | grep -q inter-device && echo "image-layer $old_data"
-  rmdir "$trial/entry" "$trial"
+if [ "$(stat -fc %T "$old_data")" = overlayfs ]; then
+  if trial=$(mktemp -d "$old_data.rollgate-XXXXXX") && mkdir "$trial/entry"; then
+    LC_ALL=C mv -T "$old_data" "$trial" 2>&1 | grep -q inter-device && echo "image-layer $old_data"
+    rmdir "$trial/entry" "$trial"
+  else echo "unwritable $(dirname "$old_data")"; fi
 fi
 # A volume that is mounted for the new version is the operator's choice. Any other one is an accident.
 old_volume=$(mount_of "${old_data%/*}/") new_volume=$(mount_of "${staged_data%/*}/")

@@ -20,7 +20,8 @@ test("finalization restores the spare's files, and lists all files without an id
 
   const writing = f.intercepted(async (id, call, proceed) => {
     const result = await proceed();
-    if (call.includes('--wal-method')) await f.shell(id, 'echo rows >data/during-rebuild.dump');
+    if (call.includes('--wal-method'))
+      await f.shell(id, 'echo rows | tee data/during-rebuild.dump data/postgresql.auto.conf');
     return result;
   });
   await writing.finalize(f.job, f.ctx);
@@ -32,6 +33,7 @@ test("finalization restores the spare's files, and lists all files without an id
       'global/pg_control.bak',
       'nightly.dump',
       'pg-1.sql',
+      'postgresql.auto.conf',
       'server.cer',
     ]);
   expect(await f.shell('pg-2', 'cat data/server.cer data/pg-2.sql')).toBe('renewed\npg-2');
