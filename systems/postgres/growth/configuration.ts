@@ -60,6 +60,8 @@ export interface Configuration {
   readonly settings: Settings;
   /** The text of the node's postgresql.auto.conf. */
   readonly autoConf: string;
+  /** The file from which `autoConf` was derived, which need not be UTF-8. */
+  readonly originalAutoConf: Buffer;
 }
 
 interface Installation {
@@ -75,11 +77,20 @@ interface Installation {
   readonly isNewerMajor?: true;
 }
 
-/** Reads up to 16 MiB of a file through SQL. Returns an empty string if the file does not exist. */
-export const readServerFile = async (member: Member, path: string): Promise<string> =>
+/** Reads up to 16 MiB of a file through SQL. The result is empty if the file does not exist. */
+const readServerBytes = async (member: Member, path: string): Promise<Buffer> =>
   (await member.withClient((client) =>
-    scalar<string | null>(client, 'SELECT pg_read_file($1, 0, 16777216, true)', [path]),
-  )) ?? '';
+    scalar<Buffer | null>(client, 'SELECT pg_read_binary_file($1, 0, 16777216, true)', [path]),
+  )) ?? Buffer.alloc(0);
+
+/** Unlike `pg_read_file`, this accepts bytes that are invalid in the database's encoding. */
+export const readServerFile = async (member: Member, path: string): Promise<string> =>
+  (await readServerBytes(member, path)).toString();
+
+async function readHostBytes(hostCtx: HostContext, path: string): Promise<Buffer> {
+  const read = { script: '[ ! -e "$1" ] || base64 <"$1"', args: [path] };
+  return Buffer.from(await runChecked(hostCtx, `read ${path}`, read), 'base64');
+}
 
 /**
  * Returns the postgresql.conf that the service's start command selects, through `config_file` or Debian's
@@ -128,7 +139,10 @@ export async function predictConfiguration(
   // postgresql.auto.conf is the primary's (`isCopied`) in the last case, or if the node has none.
   const file = externalFile ?? (absent.includes(internalFile) ? fallbackFile : internalFile);
   const isCopied = file === undefined || absent.includes(autoFile);
-  const written = isCopied ? await readServerFile(primary, autoConf) : await readHostText(hostCtx, autoFile);
+  const originalAutoConf = await (isCopied
+    ? readServerBytes(primary, autoConf)
+    : readHostBytes(hostCtx, autoFile));
+  const written = originalAutoConf.toString();
   const text = isNewerMajor ? await omitUnknownSettings(hostCtx, bin, written) : written;
 
   const settings =
@@ -147,6 +161,7 @@ export async function predictConfiguration(
     file,
     settings: { ...settings, ...Object.fromEntries(changes) },
     autoConf: settingsText(Object.fromEntries(changes), text),
+    originalAutoConf,
   };
 }
 

@@ -115,8 +115,8 @@ export const discardCopy = (hostCtx: HostContext): Promise<void> =>
  * Makes the base backup the data directory. `autoConf` is passed on standard input because it may contain a
  * password.
  */
-export async function installBaseBackup(hostCtx: HostContext, autoConf: string): Promise<void> {
-  const install = { script: installScript, args: [], input: autoConf };
+export async function installBaseBackup(hostCtx: HostContext, autoConf: Buffer): Promise<void> {
+  const install = { script: installScript, args: [], input: autoConf.toString('base64') };
   await changeHost(hostCtx, 'move the base backup into place', install);
 }
 

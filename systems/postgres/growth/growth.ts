@@ -8,6 +8,7 @@ import { acceptsAnyStandby, settingsText } from '../clone/settings.js';
 import { dropSlot, reserveSlot } from '../clone/slot.js';
 import { formatConninfo } from '../server/conninfo.js';
 import { locatePrimary } from '../server/primary.js';
+import { withOriginalBytes } from '../upgrade/auto-conf.js';
 import { slotOf } from '../upgrade/switchover-slots.js';
 import { repoint, standbySignal } from '../upgrade/replica.js';
 import { respondsAs } from '../upgrade/switchover/resume.js';
@@ -177,7 +178,7 @@ async function copyPrimary(
   cluster: ClusterSpec,
   joining: Joining,
   hostCtx: HostContext,
-): Promise<string> {
+): Promise<Buffer> {
   const members = await queryMembers(sessions, omitNodes(cluster, joining.node));
   const { primary } = members;
   const { id, ctx } = hostCtx;
@@ -205,5 +206,6 @@ async function copyPrimary(
     throw error;
   }
   const replication = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
-  return settingsText(replication, joiner.configuration.autoConf);
+  const { autoConf, originalAutoConf } = joiner.configuration;
+  return withOriginalBytes(settingsText(replication, autoConf), originalAutoConf);
 }

@@ -1,4 +1,4 @@
-# Usage: install-copy.sh DATA_DIRECTORY <postgresql.auto.conf
+# Usage: base64 postgresql.auto.conf | install-copy.sh DATA_DIRECTORY
 #
 # Makes a staged base backup the data directory of a new or rebuilt replica. A rebuilt replica gets its saved
 # configuration files back. `find_config_files` runs `find` on such files in the current directory.
@@ -12,7 +12,7 @@ rm -f backup_manifest recovery.signal rollgate.resume rollgate-old rollgate-new 
 if [ -e "$saved_config_dir/postgresql.conf" ]; then find_config_files -path './*/*.conf' -exec rm {} + || exit; fi
 # If configuration files were saved, they replace the primary's.
 if [ -d "$saved_config_dir" ]; then (cd "$saved_config_dir" && find_config_files -exec cp -a --parents --remove-destination -t "$backup_dir" {} +) || exit; fi
-cat >postgresql.auto.conf && chmod --reference=PG_VERSION postgresql.auto.conf standby.signal || exit
+base64 -d >postgresql.auto.conf && chmod --reference=PG_VERSION postgresql.auto.conf standby.signal || exit
 # Linked WAL and tablespace directories were staged at `<path>.rollgate-growth`. Rename each one and update
 # its link. A link without the suffix is done, and a missing directory was renamed by an interrupted attempt.
 for link in pg_wal pg_tblspc/*; do

@@ -162,6 +162,23 @@ it('R-FORM-5: extends synchronous_standby_names, and rebuilds a replica in place
   expect(await rules('pg-1', 'pg-2')).toEqual([former, former]);
 });
 
+it('R-FORM-5: adds and rebuilds a replica with configuration files that are not UTF-8', async () => {
+  real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
+  const line = "app.owner = 'café'\n";
+  const readCopy = () => readFileSync(join(dataOf('pg-2'), 'postgresql.auto.conf'), 'latin1');
+  appendFileSync(join(dataOf('pg-1'), 'postgresql.auto.conf'), line, 'latin1');
+  appendFileSync(join(dataOf('pg-1'), 'pg_hba.conf'), '# café\n', 'latin1');
+  const added = await inspect({ add: ['pg-2'] });
+  expect(added.obstacles).toEqual([]);
+  await addNode(real.cluster, 'pg-2', added.before);
+  expect(readCopy()).toContain(line);
+
+  const { before } = await inspect({ rebuild: ['pg-2'] });
+  await facet().retire(real.cluster, { node: 'pg-2', before }, { ...leaving, forGood: false }, real.ctx);
+  await addNode(real.cluster, 'pg-2', before);
+  expect(readCopy()).toContain(line);
+});
+
 it('R-FORM-5: a running base backup survives its worker, never acts as a replica, and is cleaned up', async () => {
   real = await realCluster({ nodes: 2, synchronous: '*' }, ['pg-3']);
   const { cluster, ctx } = real;

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
@@ -23,6 +23,21 @@ test('restarts a replica with primary_conninfo in postgresql.conf, although its 
     await real.system.startAsReplica(real.cluster, 'pg-2', 'pg-1', real.ctx);
     await real.start('pg-2');
     await real.streaming('pg-1', ['pg-2']);
+  } finally {
+    await real.dispose();
+  }
+});
+
+test('keeps lines of postgresql.auto.conf that are not UTF-8 when the upstream changes', async () => {
+  const real = await realCluster();
+  try {
+    const file = join(layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir, 'postgresql.auto.conf');
+    await real.stop('pg-2');
+    await appendFile(file, '# café\n', 'latin1');
+    await real.system.startAsReplica(real.cluster, 'pg-2', 'pg-3', real.ctx);
+    const text = await readFile(file, 'latin1');
+    expect(text).toContain(nodeSpec(real.cluster, 'pg-3').address.split(':')[1]);
+    expect(text).toContain('# café\n');
   } finally {
     await real.dispose();
   }

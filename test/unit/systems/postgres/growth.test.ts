@@ -81,7 +81,7 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
   }
   expect(stub.calls('pg_basebackup')).toHaveLength(1);
   expect(readdirSync(at('data'))).toEqual([]);
-  await installBaseBackup(machine, 'follow');
+  await installBaseBackup(machine, Buffer.from('follow'));
   await removeWorkDir(machine);
   expect(readdirSync(at('data')).sort().join(' ')).toBe(
     'PG_VERSION conf.d pg_tblspc pg_wal postgresql.auto.conf postgresql.conf standby.signal',
@@ -98,7 +98,7 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
 it('R-FORM-5: a copy that fails verification is not installed and is removed from all disks', async () => {
   stub.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
   await expect(copy()).rejects.toThrow('checksum mismatch');
-  await expect(installBaseBackup(machine, '')).rejects.toThrow('complete base backup');
+  await expect(installBaseBackup(machine, Buffer.alloc(0))).rejects.toThrow('complete base backup');
   expect(existsSync(at('data'))).toBe(false);
   expect(leftOver()).toHaveLength(2);
   await discardCopy(machine);
@@ -115,7 +115,7 @@ it('R-FORM-5: a copy does not start without pg_verifybackup', async () => {
 it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {
   await copy();
   stub.write('data/PG_VERSION', 'foreign data');
-  await expect(installBaseBackup(machine, '')).rejects.toThrow(/into place.*not empty/);
+  await expect(installBaseBackup(machine, Buffer.alloc(0))).rejects.toThrow(/into place.*not empty/);
   expect(stub.read('data/PG_VERSION')).toBe('foreign data');
 });
 
