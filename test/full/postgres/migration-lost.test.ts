@@ -116,12 +116,8 @@ async function inDualWrite({
     return (row?.behind ?? 0) > 2 * 65_536;
   });
   await handle.approve({ by: 'the test', planHash: plan?.hash });
-  // The WAL watchdog is the last thing that the step starts on the source, after the subscription connects.
-  await until('the stream is begun', async () => {
-    const watched = `SELECT FROM pg_stat_activity w JOIN pg_stat_replication r ON w.backend_start > r.backend_start
-       WHERE w.query LIKE 'DO $watch$%' AND r.application_name = 'rollgate_forward'`;
-    return (await sql(sample.pair.source, 'pg-1', watched)).length === 1;
-  });
+  // Releasing the snapshot is the step's last change on the source before it waits for the target.
+  await reached('the snapshot is released', (s) => !s.borrowed.some(({ id }) => id === 'snapshot/export'));
   return release;
 }
 
@@ -205,12 +201,7 @@ describe.concurrent('R-MIG-5: the source is lost during replication', () => {
     });
     expect(outcomeOf(result.state)).toBe('aborted');
     expect(migrationIn(result.state)).toMatchObject({ phase: 'dual-writing', authority: 'source' });
-    expect(result.state.borrowed.map((b) => b.id)).toEqual([
-      'scratch',
-      'migration',
-      'stream/forward',
-      'snapshot/export',
-    ]);
+    expect(result.state.borrowed.map((b) => b.id)).toEqual(['scratch', 'migration', 'stream/forward']);
   });
 
   it('reports the missing slot after a failover, and cleans up the new primary', async () => {
