@@ -6,6 +6,7 @@ import { primaryOrError, type Server } from '../server/primary.js';
 import { queryValues } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropFacts, exclusiveTransaction, isUserSchema, readFact } from './bookkeeping.js';
+import { dropCopyRoles } from './copy-role.js';
 import { removeUpgradeObjects, requireClean } from './finalize.js';
 import { setLogIn } from './cutover/clients.js';
 import { endReadOnlySessions, unfenceDatabase } from './cutover/database-fence.js';
@@ -124,8 +125,10 @@ async function emptyDestination(
   ctx: EffectContext,
 ): Promise<void> {
   const session = { name: 'discard', settings: { event_triggers: 'off', lock_timeout: '30s' } };
-  await longSession(destination, ctx, session, (client) =>
-    exclusiveTransaction(client, async () => {
+  await longSession(destination, ctx, session, async (client) => {
+    // An interrupted copy can leave its temporary login roles behind.
+    await dropCopyRoles(client);
+    await exclusiveTransaction(client, async () => {
       const undo = await readFact<readonly string[]>(client, databaseFact);
       const hasSchema = await isSchemaCopied(client);
       if (undo === undefined && (await readFact(client, rolesFact)) === undefined && !hasSchema) return;
@@ -140,8 +143,8 @@ async function emptyDestination(
       const { fence } = await readSideState(client, 'destination');
       await setLogIn(client, fence?.logins ?? [], 'LOGIN');
       await dropFacts(client, schemaFacts);
-    }),
-  );
+    });
+  });
 }
 
 /**
