@@ -43,6 +43,13 @@ export async function stall(
     }
   };
   try {
+    // A sender that is frozen while it holds a lock would block all commits.
+    const idle = `SELECT FROM pg_stat_activity WHERE pid = ${sender.pid} AND wait_event LIKE 'WalSender%'`;
+    while ((await sql(sample, primary, idle)).length === 0) {
+      resume();
+      await delay(20);
+      process.kill(sender.pid, 'SIGSTOP');
+    }
     for (;;) {
       const [row] = await sql<{ lag: number }>(
         sample,
