@@ -3,7 +3,7 @@ import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } fro
 import { messageOf } from '../../../core/index.js';
 import { fenceBypass } from './objects.js';
 import { locatePrimary, isPrimaryServer } from './primary.js';
-import { hasSqlState, isCanceledSyncWait } from './query.js';
+import { hasSqlState, isCanceledSyncWait, isQueryTimeout, yieldsRows } from './query.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
@@ -23,6 +23,13 @@ import { connect, type Sessions, settingsOf } from './sessions.js';
  * https://www.postgresql.org/docs/17/errcodes-appendix.html
  */
 const unknownOutcomeStates = /^(57|08|40003)/;
+
+/**
+ * Finds a write that this client has abandoned. A backend that waits for a synchronous standby notices neither a
+ * disconnect nor `statement_timeout`, so further writes would use up `max_connections`.
+ */
+const abandonedWriteSql = `SELECT FROM pg_stat_activity
+  WHERE application_name = current_setting('application_name') AND state = 'active' AND query = $1`;
 
 export function createProbe(sessions: Sessions): ProbeFacet {
   return {
@@ -113,6 +120,13 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   let readSession: Session | undefined;
   const candidates = new Map<string, Session>();
   let finishedSearches = 0;
+  // A new client may replace one that was stuck.
+  let mayHaveAbandonedWrite = true;
+  const whyUnwritable = async ({ client }: Session): Promise<string | undefined> => {
+    if (!(await isPrimaryServer(client))) return 'is a replica';
+    const isWaiting = mayHaveAbandonedWrite && (await yieldsRows(client, abandonedWriteSql, [insert]));
+    return isWaiting ? 'has not finished an earlier write that timed out' : undefined;
+  };
   const closeCandidates = (): void => {
     finishedSearches += 1;
     for (const session of candidates.values()) session.end();
@@ -129,13 +143,12 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
           throw new Error(`${endpoint.node} accepted the connection after the search had finished`);
         }
         candidates.set(endpoint.node, session);
-        try {
-          if (await isPrimaryServer(session.client)) return { node: endpoint.node, session };
-        } catch (error) {
+        const reason = await whyUnwritable(session).catch((error: unknown) => {
           session.end();
           throw error;
-        }
-        throw new Error(`${endpoint.node} is a replica`);
+        });
+        if (reason !== undefined) throw new Error(`${endpoint.node} ${reason}`);
+        return { node: endpoint.node, session };
       }),
     );
     candidates.delete(primary.node);
@@ -148,6 +161,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
         writeSession = undefined;
         try {
           writeSession = await findPrimary(timeoutMs);
+          mayHaveAbandonedWrite = false;
           closeCandidates();
         } catch (error) {
           return { kind: 'refused', reason: messageOf(error) };
@@ -167,6 +181,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
           if (hasSqlState(error, 'read_only_sql_transaction')) session.end();
           return { kind: 'refused', reason: messageOf(error) };
         }
+        mayHaveAbandonedWrite = isQueryTimeout(error);
         session.end();
         return { kind: 'unknown', reason: messageOf(error) };
       }
@@ -223,6 +238,8 @@ async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
     ...(endpoint.usesScratchDatabase === true && { database: scratchDatabase }),
     connectionTimeoutMillis: Math.min(timeoutMs, endpoint.connectTimeout),
     query_timeout: timeoutMs,
+    // Otherwise, each read that times out while waiting for a lock leaves a backend behind.
+    statement_timeout: timeoutMs,
   });
   // The test (scratch) tables have their own database if a `FOR ALL TABLES` publication would otherwise
   // include them. In that case, reconnect to it. The session is also closed if the check fails.

@@ -38,7 +38,7 @@ export async function connectionObstacles(
 const shortage = (node: NodeId, observed: string): Obstacle => ({
   code: 'PG_FEW_CONNECTIONS',
   node,
-  message: `${node} has ${observed}. A run needs ${needed} connections with the default write probe, plus one for each writer that you add with probe.writers`,
+  message: `${node} has ${observed}. A run needs ${needed} connections with the default write probe, plus two for each writer that you add with probe.writers`,
   remedy: `Shrink the applications' connection pools until ${needed} connections are free. Alternatively, set superuser_reserved_connections to ${needed} and raise max_connections accordingly, which requires a restart.`,
   acceptAs: 'few-connections',
 });

@@ -78,3 +78,19 @@ it('only the notice of a canceled synchronous wait makes a test write uncertain'
   await expect.poll(() => real.sql('pg-1', cancel), pollLimits).toHaveLength(1);
   expect(await writing).toMatchObject({ kind: 'unknown' });
 });
+
+it('a probe writer leaves only one backend waiting while commits are blocked, and resumes afterward', async () => {
+  await real.stop('pg-2');
+  await real.stop('pg-3');
+  const connect = () => createProbe(sessions).connect(real.cluster, { name: 'probe' });
+  const waiting = () => real.sql('pg-1', "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+  let seq = 10;
+  const [first, replacement] = [connect(), connect()];
+  onTestFinished(() => first.close().then(() => replacement.close()));
+  await expect.poll(() => first.write(key(++seq), 500).then(waiting), pollLimits).toHaveLength(1);
+  for (const probe of [first, first, replacement]) await probe.write(key(++seq), 500);
+  expect(await waiting()).toHaveLength(1);
+
+  await real.start('pg-2');
+  await expect.poll(() => first.write(key(++seq), 500), pollLimits).toEqual({ kind: 'acknowledged' });
+});
