@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { outcomeOf, type RunState } from '../../core/index.js';
 import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
-import { ms } from '../../report/html/markup.js';
 import type { Summary } from '../../report/summary-schema.js';
 import { runLog } from '../machines/upgrade.js';
 
@@ -29,7 +28,9 @@ export async function shardsReported(artifacts: string, state: RunState): Promis
   const [, table = ''] = /<h2>Shards<\/h2>(.*?)<\/section>/s.exec(await read('report.html')) ?? [];
   const rows = table.split('</tr>');
   for (const { id, longestGapMs } of groups)
-    expect(rows.find((row) => row.includes(`<b>${id}</b>`))).toContain(ms(longestGapMs));
+    expect(rows.find((row) => row.includes(`<b>${id}</b>`))).toContain(
+      `>${Math.round(longestGapMs ?? NaN)} ms (`,
+    );
   return groups.map((g) => {
     const move = switchovers.find((s) => s.group === g.id);
     return { ...g, gapMs: g.longestGapMs ?? 0, moveMs: move?.writeGapMs ?? move?.writeGapAtMostMs };
