@@ -203,6 +203,15 @@ it('reports occupied paths, other volumes, and settings that cannot be migrated'
   ]);
 });
 
+it('rejects a data directory on OverlayFS if its rename cannot be tested', async () => {
+  const request = createNode('17/main', oldEtc, '');
+  stub.stand('stat', 'if [ $1 = -fc ]; then echo overlayfs; else command -p stat "$@"; fi');
+  stub.stand('mktemp', 'case $* in *main.rollgate-X*) exit 1 ;; esac; command -p mktemp "$@"');
+  expect((await checkHosts(deps, request, ctx)).obstacles).toMatchObject([
+    { code: 'HOST_MAJOR_LAYOUT', cause: 'unwritable', subject: at('17') },
+  ]);
+});
+
 it('rejects a pgBackRest that does not support the new version, and notes one that cannot be checked', async () => {
   const { old } = await locateNode(deps, createNode('data', 'data', ''), 'n-1', ctx);
   const check = (to: string) => checkPgBackRest(old, `${at('bin/pgbackrest')} archive-push %p`, to);
