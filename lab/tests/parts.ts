@@ -20,14 +20,17 @@ export interface Part {
 const machines = ['lab/machines/with-machines.sh', '3'] as const;
 const kubernetes = ['lab/kubernetes/lab.sh', 'run'] as const;
 
+/** These files need no database, but spend their time in other processes: Temporal, the compiler, Git or host scripts. */
+const processTests = [
+  'saga/(?!workflows/(?!uncached))',
+  'releases/',
+  'unit/(probe/process|routers/pgbouncer|hosts/installed|lab/|docs/pages|client/startup)',
+  'unit/systems/postgres/(storage|in-place-conversion|in-place/host|standby-start)[.]',
+  'unit/systems/program/asynchronous',
+];
+
 export const parts: readonly Part[] = [
-  // These files need no database, but spend their time in other processes: Temporal, the compiler or host scripts.
-  {
-    name: 'processes',
-    tier: 'ci',
-    files:
-      /^(?!.*\.long\.)(saga\/(?!workflows\/(?!uncached))|releases\/|unit\/(probe\/process|routers\/pgbouncer|hosts\/installed|lab\/))/,
-  },
+  { name: 'processes', tier: 'ci', files: new RegExp(`^(?!.*[.]long[.])(${processTests.join('|')})`) },
   { name: 'default', tier: 'default', files: /^(unit|saga|smoke)\/(?!.*\.long\.)/ },
   // A backup worker must act before Temporal retries the switchover, which it may not do while other tests run.
   { name: 'takeover', tier: 'ci', files: /^runs\/killed\./ },
