@@ -11,7 +11,8 @@ import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLoggin
  * directly, because a function could undo a superuser's SET ROLE.
  */
 
-export const copyRolePrefix = 'rollgate_copy_';
+const copyRolePrefix = 'rollgate_copy_';
+export const copyRoleName = new RegExp(`^${copyRolePrefix}[0-9a-f]{16}$`);
 
 /** Concurrent grants on a parameter fail, even from different databases. */
 const lockParameterGrants = 'LOCK TABLE pg_catalog.pg_parameter_acl IN SHARE ROW EXCLUSIVE MODE';
@@ -61,13 +62,17 @@ export async function createCopyRole(client: ClientBase, owner: string): Promise
   return login;
 }
 
-/** Drops this database's copy roles whose names start with `prefix`, and any objects that they own. Idempotent. */
+/**
+ * Drops this database's copy roles whose names start with `prefix`, and any objects that they own. Idempotent.
+ * A copy role is identified by the name, connection limit and parameter grant that every release has given it.
+ */
 export async function dropCopyRoles(client: ClientBase, prefix = copyRolePrefix): Promise<void> {
-  const roleQuery = `SELECT rolname FROM pg_roles r WHERE starts_with(rolname, $1)
+  const roleQuery = `SELECT rolname FROM pg_roles r WHERE starts_with(rolname, $1) AND rolname ~ $2 AND rolconnlimit = 1
+    AND EXISTS (SELECT FROM pg_parameter_acl, aclexplode(paracl) WHERE parname = 'session_replication_role' AND grantee = r.oid)
     AND NOT EXISTS (SELECT FROM pg_shdepend WHERE refobjid = r.oid AND dbid NOT IN (0, ${currentDatabaseOid})) ORDER BY 1`;
   await exclusiveTransaction(client, async () => {
     await client.query(`${bypassDdlGuard}; ${lockParameterGrants}`);
-    for (const name of await queryValues<string>(client, roleQuery, [prefix])) {
+    for (const name of await queryValues<string>(client, roleQuery, [prefix, copyRoleName.source])) {
       const role = escapeIdentifier(name);
       await client.query('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = $1', [
         name,

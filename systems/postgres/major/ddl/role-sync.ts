@@ -17,7 +17,7 @@ import {
   suppressLogging,
   writeFact,
 } from '../bookkeeping.js';
-import { copyRolePrefix } from '../copy-role.js';
+import { copyRoleName } from '../copy-role.js';
 import { fenceFact, lockInactive, loginsFact, readSideState } from '../cutover/side-state.js';
 import { migratedDatabases } from '../databases/scope.js';
 import { readRoleProperties, rolePropertyChanges } from '../role-settings.js';
@@ -155,7 +155,7 @@ async function runPass(pass: Pass): Promise<SyncRecord> {
   const read = async (client: ClientBase, logins: readonly string[] = []): Promise<Roles> =>
     new Map(
       (await readRoles(client))
-        .filter(({ name }) => !ignored.includes(name) && !name.startsWith(copyRolePrefix))
+        .filter(({ name }) => !ignored.includes(name) && !copyRoleName.test(name))
         .map((role) => [role.name, { ...role, login: role.login || logins.includes(role.name) }]),
     );
   const wanted = await read(sender, await queryValues(sender, fencedLogins));

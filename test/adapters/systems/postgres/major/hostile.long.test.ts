@@ -276,7 +276,16 @@ it('R-SAFE-2: a migration gives no extra privileges to a role that can create ob
     await first?.connect();
     await expect(second?.connect()).rejects.toThrow('too many connections');
     await first?.end();
+    const operatorRoles = ['rollgate_copy_0123456789abcdef', 'rollgate_copy_reports'];
+    for (const role of operatorRoles) await copying.sql('destination', `CREATE ROLE ${role} LOGIN`);
     await copying.withClient('destination', (client) => dropCopyRoles(client));
+    expect(
+      await copying.sql(
+        'destination',
+        "SELECT rolname FROM pg_roles WHERE rolname ~ '^rollgate_copy_' ORDER BY 1",
+      ),
+    ).toEqual(operatorRoles.map((rolname) => ({ rolname })));
+    await copying.sql('destination', `DROP ROLE ${operatorRoles.join(', ')}`);
   });
   await step('copy', () => copying.copyAll(cut));
   await step('keys', () => facet.finishSchema(pair, ctx));
