@@ -26,10 +26,11 @@ const unknownOutcomeStates = /^(57|08|40003)/;
 
 /**
  * Finds a write that this client has abandoned. A backend that waits for a synchronous standby notices neither a
- * disconnect nor `statement_timeout`, so further writes would use up `max_connections`.
+ * disconnect nor `statement_timeout`, so further writes would use up `max_connections`. Unlike `state` and `query`,
+ * `backend_xid` does not depend on `track_activities`.
  */
 const abandonedWriteSql = `SELECT FROM pg_stat_activity
-  WHERE application_name = current_setting('application_name') AND state = 'active' AND query = $1`;
+  WHERE application_name = current_setting('application_name') AND backend_xid IS NOT NULL`;
 
 export function createProbe(sessions: Sessions): ProbeFacet {
   return {
@@ -124,7 +125,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   let mayHaveAbandonedWrite = true;
   const whyUnwritable = async ({ client }: Session): Promise<string | undefined> => {
     if (!(await isPrimaryServer(client))) return 'is a replica';
-    const isWaiting = mayHaveAbandonedWrite && (await yieldsRows(client, abandonedWriteSql, [insert]));
+    const isWaiting = mayHaveAbandonedWrite && (await yieldsRows(client, abandonedWriteSql));
     return isWaiting ? 'has not finished an earlier write that timed out' : undefined;
   };
   const closeCandidates = (): void => {

@@ -80,6 +80,7 @@ it('only the notice of a canceled synchronous wait makes a test write uncertain'
 });
 
 it('a probe writer leaves only one backend waiting while commits are blocked, and resumes afterward', async () => {
+  await configure({ track_activities: 'off' });
   await real.stop('pg-2');
   await real.stop('pg-3');
   const connect = () => createProbe(sessions).connect(real.cluster, { name: 'probe' });
@@ -93,4 +94,20 @@ it('a probe writer leaves only one backend waiting while commits are blocked, an
 
   await real.start('pg-2');
   await expect.poll(() => first.write(key(++seq), 500), pollLimits).toEqual({ kind: 'acknowledged' });
+});
+
+it('a probe read that times out while waiting for a lock leaves no backend behind', async () => {
+  await real.start('pg-2');
+  const primaryOnly = { ...real.cluster, nodes: real.cluster.nodes.slice(0, 1) };
+  const probe = createProbe(sessions).connect(primaryOnly, { name: 'probe' });
+  onTestFinished(() => probe.close());
+  await expect.poll(() => probe.read(500), pollLimits).toBeUndefined();
+  await sessions.withClient(real.cluster, 'pg-1', async (locker) => {
+    await locker.query('BEGIN; LOCK TABLE rollgate.canary');
+    await expect(probe.read(500)).rejects.toThrow();
+    await expect
+      .poll(() => real.sql('pg-1', 'SELECT FROM pg_locks WHERE NOT granted'), pollLimits)
+      .toEqual([]);
+    await locker.query('ROLLBACK');
+  });
 });
