@@ -34,6 +34,8 @@ mirror() {
 
 # WAL does not contain configuration files, certificates or replication slots.
 copy_unreplicated_files() {
+  # These directories are not overwritten, and an extension may need the files that it keeps there.
+  known_entries="$known_entries|base|global"
   keep_inactive_files "$requested"
   # Date the marker before the copy, so that a file that changes meanwhile does not count as copied.
   touch "$data_dir/rollgate-$active" || exit

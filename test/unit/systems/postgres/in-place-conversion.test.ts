@@ -282,6 +282,7 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
   it('saves and lists the foreign files in an incomplete base backup', () => {
     for (const file of ['backup_label', 'base/5/100', 'dumps/roles.sql'])
       stub.write(`replica/18/${file}`, '');
+    stub.write('replica/18/audit.log', '');
     run('replica', 'save-from-clone', [at('replica/18')]);
     expect(readdirSync(at('replica/18'))).toEqual(['backup_label', 'base']);
     expect(readdirSync(`${run('replica', 'retained')}/dumps`)).toEqual(['roles.sql']);

@@ -193,6 +193,18 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     expect(stub.read('data/archive.sh')).toBe('copied');
   });
 
+  it('keep unknown files among the relation files, and leave them in a storage that becomes active', async () => {
+    buildStorage();
+    const unknown = { 'base/5/1259.bak': 'a', 'base/5.bak/1259': 'b', 'global/pg_control.saved': 'c' };
+    for (const [name, text] of Object.entries(unknown)) stub.write(`data/${name}`, text);
+    for (const name of ['base/5/1259_fsm', 'base/5/1259.1', 'global/1262'])
+      stub.write(`data/${name}`, 'rows');
+    stub.write('new/global/extension.map', 'needed');
+    expect([run('cut-over', 'new'), run('drop', 'old')]).toEqual(['', '']);
+    expect(await readKeptFiles(at('data'))).toEqual(unknown);
+    expect(stub.read('data/global/extension.map')).toBe('needed');
+  });
+
   it.each([
     ['copy', ['host=here', 'slot']],
     ['drop', ['new']],
