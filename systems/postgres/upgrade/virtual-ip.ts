@@ -11,6 +11,7 @@ import { poll, waitUntil } from '../../../util/poll.js';
 import {
   endpointOf,
   formatConninfo,
+  leadsTo,
   parseConninfo,
   redirect,
   type Target,
@@ -176,9 +177,13 @@ async function bypassingReplicas(
 ): Promise<Replica[]> {
   const replicas: Replica[] = [];
   for (const replica of await reachableReplicas(sessions, cluster)) {
-    if (replica.isDelayed || usesVirtualIp(cluster, replica.conninfo)) continue;
-    if (await sessions.withClient(cluster, primary, (client) => streamsFrom(client, replica.id)))
-      replicas.push(replica);
+    const { id, conninfo, isDelayed } = replica;
+    if (usesVirtualIp(cluster, conninfo)) continue;
+    const [upstream = {}] = targetsOf(parseConninfo(conninfo));
+    const isDirect = isDelayed
+      ? leadsTo(upstream, nodeSpec(cluster, id), nodeSpec(cluster, primary))
+      : await sessions.withClient(cluster, primary, (client) => streamsFrom(client, id));
+    if (isDirect) replicas.push(replica);
   }
   return replicas;
 }
