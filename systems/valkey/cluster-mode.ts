@@ -65,6 +65,8 @@ export async function readTopology(v: Valkey, id: NodeId): Promise<Topology> {
     isUp: parseInfo(info)['cluster_state'] === 'ok',
     isMigrating:
       self?.isMigrating === true ||
+      // Redis 8.4 reports its atomic slot migrations here, and Valkey 9.0 in `GETSLOTMIGRATIONS`.
+      Number(parseInfo(info)['cluster_slot_migration_active_tasks']) > 0 ||
       jobs.some((job) => !/^(success|failed|cancel)/.test(parsePairs(job)['state'] ?? '')),
   };
 }

@@ -79,6 +79,23 @@ it('discovers shards, and reports the blockers of cluster mode', async () => {
     .toEqual(['CLUSTER_DOWN', 'DATA_IN_TRANSIT', 'REPLICA_MAY_MIGRATE', 'WRONG_GROUP']);
 });
 
+it('reports an atomic slot migration of Redis 8', async () => {
+  const { sample, blockers } = await startSystem({
+    product: 'redis',
+    versions: ['8.8.0'],
+    mode: 'cluster',
+    shards: 2,
+  });
+  // The key is in slot 12182, and its delay keeps the migration in progress.
+  await sample.call('b1', 'SET', 'foo', 'value');
+  await sample.call('b1', 'CONFIG', 'SET', 'rdb-key-save-delay', '60000000');
+  expect(await blockers()).toEqual([]);
+  await sample.call('a1', 'CLUSTER', 'MIGRATION', 'IMPORT', '12182', '12182');
+  expect(await blockers()).toContain('DATA_IN_TRANSIT');
+  for (const id of ['a1', 'b1']) await sample.call(id, 'CLUSTER', 'MIGRATION', 'CANCEL', 'ALL');
+  await expect.poll(() => blockers(), { timeout: 30_000 }).toEqual([]);
+});
+
 it('keeps the data of a replica that could not copy the primary after a rollback', async () => {
   const { sample, system, ctx } = await startSystem({ product: 'redis', versions: ['7.4.7'] });
   const scope = { nodes: ['n2'], versions: ['7.2.11'] };
