@@ -7,7 +7,7 @@ import { compareVersions } from '../../core/plan/version-path.js';
 import { poll } from '../../util/poll.js';
 import { claimHosts } from '../claim-hosts.js';
 import { isUnreachable } from '../failures.js';
-import { call, type Vault } from './client.js';
+import { call, type Vault, VaultError } from './client.js';
 import { observe, positionUnit } from './observe.js';
 import { unsealNodes } from './unseal.js';
 
@@ -34,7 +34,13 @@ export async function stepDown(
       return epoch > options.epoch
         ? { group: group.id, node, epoch, at: new Date().toISOString() }
         : `${node} is active, but reports the previous term ${epoch}`;
-    if (requestedInTerm === epoch) return `${from} accepted the request, but is still active`;
+    if (requestedInTerm === epoch) return `${from} is still active after the request`;
+    if (requestedInTerm !== undefined)
+      throw new RollgateError(
+        'PROMOTION_UNVERIFIED',
+        `${from} stepped down, but is active again because no standby took over`,
+        'Check the server logs of the standbys, for example for an audit device whose directory is missing. Each retry interrupts clients again.',
+      );
     const [objection] = group.nodes.flatMap(
       (n) => whyUnhealthy(n) ?? whyLagExceeds(n, 0, positionUnit) ?? [],
     );
@@ -45,6 +51,8 @@ export async function stepDown(
       await call(v, from, 'sys/step-down', z.unknown(), { body: {}, timeoutMs: options.timeoutMs });
     } catch (error) {
       if (!isUnreachable(error)) throw error;
+      // A request whose response was lost may still take effect.
+      if (error instanceof VaultError && !error.hadNoEffect) requestedInTerm = epoch;
       return messageOf(error);
     }
     requestedInTerm = epoch;
