@@ -10,6 +10,11 @@ export const vaultCodes: Codes = {
     means: 'The number of Raft members differs from the number of nodes in the cluster file.',
     help: 'Compare the file with `vault operator raft list-peers`. Add the missing nodes, or remove obsolete members with `vault operator raft remove-peer`.',
   },
+  VAULT_REDACTED: {
+    means:
+      'A listener sets `redact_version`. A standby then hides its version even from requests with a token.',
+    help: 'Add a listener without `redact_version` that the workers can reach, restart the node, and use its address in the cluster file.',
+  },
   VAULT_AUTOPILOT: {
     means:
       'Autopilot reports a Raft member as unhealthy or as a non-voter. This state is normal for several seconds after a restart or an election.',

@@ -25,6 +25,8 @@ export interface VaultOptions {
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
   /** Additional server configuration, such as a `seal` stanza. */
   readonly config?: string;
+  /** Additional settings of the listener. */
+  readonly listener?: string;
   /** Keeps Vault's default Raft and autopilot intervals, with which each step takes seconds longer. */
   readonly defaultTiming?: true;
 }
@@ -140,7 +142,7 @@ const serverConfig = (
   home: string,
   port: number,
   clusterPort: number,
-  { tls, config = '', defaultTiming }: VaultOptions,
+  { tls, config = '', listener = '', defaultTiming }: VaultOptions,
 ): string => `
 disable_mlock = true
 api_addr = "${tls ? 'https' : 'http'}://127.0.0.1:${port}"
@@ -153,6 +155,7 @@ listener "tcp" {
   address = "127.0.0.1:${port}"
   cluster_address = "127.0.0.1:${clusterPort}"
   ${tls ? `tls_cert_file = "${tls.cert}"\n  tls_key_file = "${tls.key}"` : 'tls_disable = true'}
+  ${listener}
 }
 ${config}
 `;

@@ -122,10 +122,16 @@ function nodeView(
   const identity = derive(seal, ({ cluster_id: clusterId }) =>
     clusterId === undefined ? unknown(`${id} does not report a cluster ID`) : known(clusterId),
   );
+  // With `redact_addresses`, only `sys/health` shows that a standby is connected to the active node.
+  const isRedacted = active?.leader_cluster_address === '';
   const lag = derive(raft, (own) =>
-    own.leader_cluster_address === active?.leader_cluster_address && valueOf(identity) === active.clusterId
+    active &&
+    (isRedacted || own.leader_cluster_address === active.leader_cluster_address) &&
+    valueOf(identity) === active.clusterId
       ? known(Math.max(0, active.raft_applied_index - own.raft_applied_index))
-      : unknown(`${id} does not report a reachable node of the cluster file as the only active node`),
+      : unknown(
+          `${id} does not report a reachable node of the cluster file as the only active node${active && own.leader_cluster_address === '' ? ' (if this persists, check that all nodes have the same redact_addresses)' : ''}`,
+        ),
   );
   return {
     id,
@@ -134,9 +140,11 @@ function nodeView(
     identity,
     lag,
     reachable: derive(seal, () => known(true)),
-    version: derive(seal, ({ version }) => known(version)),
+    version: derive(seal, ({ version }) =>
+      version === '' ? unknown(`the listener of ${id} sets redact_version`) : known(version),
+    ),
     role: derive(raft, (own) => known(own.is_self ? 'primary' : 'replica')),
-    serving: derive(raft, (own) => known(own.leader_cluster_address !== '')),
+    serving: derive(raft, (own) => known(isRedacted || own.leader_cluster_address !== '')),
     position: derive(raft, ({ raft_applied_index: offset }) => known({ offset, text: `index ${offset}` })),
     inSync: derive(lag, (entries) => known(entries <= maxTrailingEntries)),
     upstream: derive(lag, () => known(id === active?.id ? undefined : active?.id)),
@@ -170,7 +178,17 @@ const severalGroups: Obstacle = {
 
 function nodeObstacles({ spec: { id, address }, seal }: NodeReport, active: Active | undefined): Obstacle[] {
   if (seal.kind === 'unknown') return [];
-  const { storage_type: storage, cluster_id: clusterId } = seal.value;
+  const { storage_type: storage, cluster_id: clusterId, version } = seal.value;
+  if (version === '')
+    return [
+      {
+        code: 'VAULT_REDACTED',
+        node: id,
+        message: `the listener of ${id} at ${address} sets redact_version, so the running version cannot be verified`,
+        remedy:
+          'Add a listener without redact_version that the workers can reach, restart the node, and use its address in the cluster file.',
+      },
+    ];
   if (storage !== 'raft')
     return [
       {

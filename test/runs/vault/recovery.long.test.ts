@@ -104,7 +104,7 @@ it('waits for manual unsealing with KV version 1 on installed hosts, and rejects
   });
 });
 
-it('restarts a cluster with TLS and transit auto-unseal', async () => {
+it('restarts a cluster with TLS, redacted addresses and transit auto-unseal', async () => {
   const directory = await newReachableDirectory('rollgate-vault-tls-');
   onTestFinished(() => rm(directory, { recursive: true }));
   const { server: tls } = await makeCertificates(join(directory, 'certificates'));
@@ -119,7 +119,7 @@ it('restarts a cluster with TLS and transit auto-unseal', async () => {
   }`;
   await runOn(
     {
-      ...vaultUpgrade({ tls, config }),
+      ...vaultUpgrade({ tls, config, listener: 'redact_addresses = true' }),
       start: (client, cluster) =>
         client.startMaintenance({ cluster, maintenance: sampleRestart(cluster, { ifPending: false }) }),
     },

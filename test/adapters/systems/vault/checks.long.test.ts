@@ -160,6 +160,14 @@ it('steps down only once, and never while an older standby could be elected', as
   await expect(stepDown(node)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
 });
 
+it('names a listener that redacts the version', async () => {
+  const file = join(sample.directory, 'vault-2', 'vault.hcl');
+  await writeFile(file, (await readFile(file, 'utf8')).replace('tls_disable', 'redact_version = true\n$&'));
+  await sample.crash('vault-2');
+  await expect.poll(() => blockers(sample.cluster), { timeout: 60_000 }).toContain('VAULT_REDACTED');
+  expect((await observeNode('vault-2'))?.version.kind).toBe('unknown');
+});
+
 it('rejects another storage backend', async () => {
   const file = join(sample.directory, 'vault-0', 'vault.hcl');
   await writeFile(file, (await readFile(file, 'utf8')).replace('"raft"', '"inmem"'));
