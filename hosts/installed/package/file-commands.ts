@@ -30,8 +30,20 @@ export function findBinaries(
   );
 }
 
-/** Replaces each installed binary by an atomic rename, because a running binary cannot be overwritten. */
+/**
+ * Replaces each installed binary by an atomic rename, because a running binary cannot be overwritten. The legacy
+ * forms lose its extended attributes, which include file capabilities.
+ */
 export function replaceBinaries(binary: string, release: string): RootCommand {
+  const legacy = replacePreserving('mode,ownership', binary, release);
+  return withLegacy(
+    replacePreserving('mode,ownership,xattr', binary, release),
+    legacy,
+    ...(legacy.legacy ?? []),
+  );
+}
+
+function replacePreserving(attributes: string, binary: string, release: string): RootCommand {
   // `-execdir` expands `{}` to `./NAME` and skips the remaining steps if one fails. A tool that is not
   // already installed is therefore not added.
   const old = `${dirname(binary)}/{}`;
@@ -39,7 +51,7 @@ export function replaceBinaries(binary: string, release: string): RootCommand {
   const steps = [
     ['test', '-f', old],
     ['cp', '{}', temporary],
-    ['cp', '--attributes-only', '--preserve=mode,ownership', old, temporary],
+    ['cp', '--attributes-only', `--preserve=${attributes}`, old, temporary],
     ['mv', '-fT', temporary, old],
   ];
   const actions = steps.flatMap((step) => ['-execdir', ...step, ';']);

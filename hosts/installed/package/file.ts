@@ -49,16 +49,6 @@ export const binaryInstaller = (
       const state = compareDigest(release, digestEntries(entries));
       return state.kind === 'ok' ? { ...state, ...flags, ...(!declared && { path: release.path }) } : state;
     };
-    const entries = await listOnHost(host, release.path);
-    if (entries) {
-      const reported = await readVersion(host, join(release.path, name));
-      if (reported === version) return verified(entries);
-      const problem =
-        reported === undefined
-          ? `contains no ${name} binary`
-          : `contains ${name} ${reported} instead of ${version}`;
-      return { kind: 'unknown', reason: `${release.path} ${problem}` };
-    }
     const checkSudo = async (
       problem: string,
       commands: readonly RootCommand[],
@@ -73,6 +63,21 @@ export const binaryInstaller = (
           : `Add '${version}': { path: ${release.path} } to artifacts in the cluster file, and install the updated sudoers rules from "rollgate host-access"`,
       };
     };
+    if (!isInstalled && (await hasCapabilities(host, path))) {
+      const withoutLegacy = [...replaceBinaries(path, release.path)];
+      const denied = await checkSudo(`the file capabilities of ${path} must be preserved`, [withoutLegacy]);
+      if (denied) return denied;
+    }
+    const entries = await listOnHost(host, release.path);
+    if (entries) {
+      const reported = await readVersion(host, join(release.path, name));
+      if (reported === version) return verified(entries);
+      const problem =
+        reported === undefined
+          ? `contains no ${name} binary`
+          : `contains ${name} ${reported} instead of ${version}`;
+      return { kind: 'unknown', reason: `${release.path} ${problem}` };
+    }
     if (!isInstalled && from !== undefined) {
       const url = releaseUrl(from, version);
       const download = await host.asLogin(downloadScript, [url, basename(release.path)], downloadTimeoutMs);
@@ -162,6 +167,13 @@ const downloadTimeoutMs = 600_000;
 async function readVersion(host: InstalledNode, path: string): Promise<string | undefined> {
   const script = '[ ! -f "$1" ] || exec timeout 10 "$1" --version';
   return extractVersion(await host.query(`run ${path} --version`, script, [path]));
+}
+
+/** `getcap` is packaged with `setcap`, so a host without it is assumed to have no manually set capabilities. */
+async function hasCapabilities(host: InstalledNode, path: string): Promise<boolean> {
+  const script =
+    'PATH=$PATH:/usr/sbin:/sbin; if [ -f "$1" ] && command -v getcap >/dev/null; then getcap "$(readlink -f "$1")"; fi';
+  return (await host.query(`read the file capabilities of ${path}`, script, [path])).trim() !== '';
 }
 
 /** Lists the binary at `path` and its companion tools, with their digests. */

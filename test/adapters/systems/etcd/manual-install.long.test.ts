@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -106,6 +107,9 @@ test('R-HOST-2, R-HOST-3: discovers, upgrades and downgrades a manually installe
     });
     await host(node).software.fetch?.(version, artifacts[version], ctx);
   }
+  const python = (call: string) =>
+    execFileSync('python3', ['-c', `import os; print(os.${call})`], { cwd: directory, encoding: 'utf8' });
+  python("setxattr('bin/etcd', 'user.label', b'kept')");
   for (const version of [next, running]) {
     await host(node).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, ctx);
     await host(node).software.install(version, artifacts[version], launch, ctx);
@@ -113,5 +117,6 @@ test('R-HOST-2, R-HOST-3: discovers, upgrades and downgrades a manually installe
     await serves();
     expect(await versionThere()).toBe(version);
     expect(await host(node).software.installedVersion(ctx)).toBe(version);
+    expect(python("getxattr('bin/etcd', 'user.label')")).toContain('kept');
   }
 });

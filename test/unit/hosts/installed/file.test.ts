@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { DirectoryArtifact, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
 import { sudoers } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { findBinaries } from '../../../../hosts/installed/package/file-commands.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -203,6 +204,19 @@ test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed versi
   ]);
   await host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx);
   expect(readdirSync(path).sort()).toEqual(['thing', 'thingctl']);
+});
+
+test('R-HOST-4: the sudo rules of 0.2.0 permit replacing a binary, unless it has a file capability', async () => {
+  const old = `${stub.directory}/local/{}`;
+  const find = findBinaries(at('1.2.4').path, 'thing').join(' ');
+  permitOnly(stub, [
+    `${find} -execdir test -f ${old} ; -execdir cp {} ${old}.rollgate-new ; -execdir cp --attributes-only --preserve=mode,ownership ${old} ${old}.rollgate-new ; -execdir mv -fT ${old}.rollgate-new ${old} ;`,
+  ]);
+  stub.stand('getcap', 'echo "$1 cap_ipc_lock=ep"');
+  expect(await stateOf('1.2.4', at('1.2.4'))).toMatchObject({ kind: 'missing' });
+  stub.stand('getcap', ':');
+  await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('1.2.4');
 });
 
 function linkFromPath(path: string, names: readonly string[]): Promise<DirectoryArtifact> {
