@@ -35,7 +35,8 @@ export async function pendingRestarts(
       code: 'PG_PENDING_RESTART',
       node,
       message: `${node} has configuration changes that take effect at its next restart and may prevent it from starting: ${listed(names)}`,
-      remedy: 'Revert the changes, or apply them first with `rollgate restart FILE --if-pending`.',
+      remedy:
+        'Revert the changes, or abort any active run and apply them with `rollgate restart FILE --if-pending`.',
       acceptAs: 'pending-restart',
       resolvedByRestart: true as const,
     })),
