@@ -32,6 +32,7 @@ import { enforceRisks } from '../core/plan/enforce-risks.js';
  *   added       seeded     enrollNode  in the member list; `members-restarted` may follow
  *   caught-up   seeded     admitNode   replicating, and possibly already admitted
  *   admitted    cluster    admitNode   a full member
+ *   untested    cluster    noteProven  not restarted by the end of the run
  *   proven      cluster    noteProven  passed the restarts that end the run
  *
  * Those before `admitted` count as partially joined. rollgate does not start a node in mode `preparing`. A withdrawal
@@ -129,12 +130,13 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       return { isOut: true, kept };
     },
 
-    noteProven: async ({ cluster, nodes }, ctx) => {
+    noteProven: async ({ cluster, nodes, untested = [] }, ctx) => {
       for (const node of withOnly(cluster, nodes).nodes) {
         const record = await deps.host(node).data.readMode(ctx);
         if (record?.checkpoint !== 'admitted') continue;
         const at = new Date().toISOString();
-        await deps.host(node).data.writeMode({ ...record, checkpoint: 'proven', at, resumeHint: '' }, ctx);
+        const checkpoint = untested.includes(node.id) ? 'untested' : 'proven';
+        await deps.host(node).data.writeMode({ ...record, checkpoint, at, resumeHint: '' }, ctx);
       }
     },
   }),

@@ -104,8 +104,8 @@ export interface NodeChangingActivities {
   admitNode(input: JoinTarget): Promise<void>;
   /** Removes a node that was fully or partially added. `isOut` means that it is no longer a member. */
   withdrawNode(input: JoinTarget): Promise<{ readonly isOut: boolean; readonly kept?: string }>;
-  /** Records that the final restarts succeeded after these nodes joined. */
-  noteProven(input: RunTarget & { nodes: readonly NodeId[] }): Promise<void>;
+  /** Records that the final restarts succeeded after these nodes joined, except for those in `untested`. */
+  noteProven(input: RunTarget & { nodes: readonly NodeId[]; untested?: readonly NodeId[] }): Promise<void>;
 
   /** Exports the node's durable state and returns its replication position. */
   exportStorage(input: StorageTarget): Promise<Position>;

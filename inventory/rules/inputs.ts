@@ -147,6 +147,7 @@ export const inputRules = {
   failedJobs: words,
   from: words,
   leave: words,
+  untested: words,
   move: words,
   on: words,
   start: words,

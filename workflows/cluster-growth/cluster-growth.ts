@@ -16,6 +16,7 @@ import {
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
+import { addFollowUps } from '../engine/follow-ups.js';
 import { targetNodes, loop } from '../engine/loop.js';
 import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
@@ -249,15 +250,31 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | unde
 
 const verify = (run: GrowthRun): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    const { members, direction, spec } = run.state;
+    const { members, direction } = run.state;
     await awaitStepApproval(run, 'finish', 'Finish');
     // No version or feature level changes, so there are no targets to pass.
     await verifyFinalState(run, {}, undefined, members);
-    const nodes = [...spec.growth.rebuild, ...spec.growth.add];
-    if (direction === 'forward')
-      await act('noteProven', 'Mark the new nodes as verified', { ...run.target, nodes });
+    if (direction === 'forward') await recordRestartTests(run);
     return 'complete';
   });
+
+async function recordRestartTests(run: GrowthRun): Promise<void> {
+  const { rebuild, add } = run.state.spec.growth;
+  const nodes = [...rebuild, ...add];
+  const untested = nodes.filter((id) => progressOf(run, id).restartedAt === undefined);
+  await act('noteProven', 'Record the restart tests', {
+    ...run.target,
+    nodes,
+    ...(untested.length > 0 && { untested }),
+  });
+  addFollowUps(
+    run,
+    untested.map((id) => ({
+      what: `The restart test of ${id} was skipped, because the node had become the primary`,
+      command: 'run `rollgate restart FILE` when a switchover is acceptable',
+    })),
+  );
+}
 
 /** The hooks that the shared engine calls for rollbacks, undo actions and cleanup. */
 const growthProcedure: Procedure<GrowthRunState> = {

@@ -16,6 +16,8 @@ export const checkpoints = {
   'members-restarted': 'seeded',
   'caught-up': 'seeded',
   admitted: 'cluster',
+  // The run finished without restarting the node, because it had become the primary.
+  untested: 'cluster',
   proven: 'cluster',
 } as const satisfies Record<string, DataMode>;
 

@@ -25,9 +25,9 @@ export interface JoinersView {
  *   no file                               member if it has joined otherwise  to rebuild
  *   before `admitted` (partially joined)  to add, and `begun`                to rebuild, and `begun`
  *   `admitted` (awaits its restart test)  member if it has data              see `isRebuilt`
- *   `proven` (passed its restart test)    member if it has data              to rebuild again
+ *   `proven` or `untested` (finished)     member if it has data              to rebuild again
  *
- * The last two checkpoints have the mode `cluster`.
+ * The last three checkpoints have the mode `cluster`.
  */
 export function classifyGrowthNodes(
   { cluster, growth }: GrowthRunSpec,

@@ -96,6 +96,21 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
   });
 
+  it('reports the skipped restart of a new node that has become the primary', async () => {
+    const model = single(new Model('1.0', ['a', 'b', 'c'], { transfers: true }));
+    model.afterEffect = (effect) => {
+      if (effect !== 'stop b') return;
+      model.nextEpoch('default');
+      for (const n of model.nodes)
+        [n.role, n.upstream] = n.id === 'c' ? ['primary', undefined] : ['replica', 'c'];
+    };
+    const state = await grown(model, { add, restart: undefined });
+    expect(outcomeOf(state)).toBe('completed');
+    expect([...model.modes.values()].map((m) => m.checkpoint)).toEqual(['proven', 'untested']);
+    expect(state.followUps).toHaveLength(1);
+    expect((await grown(model)).plan?.kind).toBe('done');
+  });
+
   it.each(['switchover', 'restart/b', 'restart-primary/default', 'return/default'])(
     'a document with an approval before %s still restarts every node',
     async (step) => {
