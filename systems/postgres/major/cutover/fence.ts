@@ -107,7 +107,9 @@ export async function fence(
   const opened = [prepared];
   // A resumed fence has already disabled logins.
   let hasInterruptedClients = prepared.priorFence !== undefined;
+  let lastStep: FenceStep | undefined;
   const onStep = async (step: FenceStep): Promise<void> => {
+    lastStep = step;
     hasInterruptedClients = true;
     await options.onStep?.(step);
   };
@@ -136,6 +138,11 @@ export async function fence(
       .catch((undoError: unknown) => {
         throw revertFailedError(prepared.sender.node, error, undoError, hasInterruptedClients);
       });
+    // The watchdog of a crashed attempt can lift its fence just before this attempt takes it over. The situation is
+    // then the same as for a slightly later retry.
+    const isVoid = error instanceof RollgateError && error.code === 'FENCE_VOID';
+    if (isVoid && prepared.priorFence && lastStep === 'tables-locked')
+      return await fence(sessions, pair, direction, requested, ctx);
     // A retryable error would interrupt the clients again without an operator's decision.
     if (hasInterruptedClients && isUnreachable(error)) throw lateError(error.message);
     throw await classifyError(error, [prepared.sender, prepared.receiver]);

@@ -257,6 +257,18 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     await unfence();
   });
 
+  it('R-SAGA-1: starts again if the fence of a crashed attempt is lifted during the retry', async () => {
+    const attempt = (onStep: (step: FenceStep) => Promise<void>) =>
+      fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx);
+    await crashAtStep(two, 'logins-disabled', attempt);
+    let starts = 0;
+    const proof = await attempt(async (step) => {
+      if (step === 'tables-locked' && ++starts === 1) await unfence();
+    });
+    expect([starts, proof.closedTo]).toEqual([2, ['Odd Name', 'app', 'owner', 'root']]);
+    await unfence();
+  });
+
   it('R-ROUTE-2: pauses pooled clients first, and does not fence if the pause fails', async () => {
     const seen: unknown[] = [];
     const hold = async (primary: string): Promise<void> => {
