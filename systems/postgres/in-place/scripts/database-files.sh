@@ -17,12 +17,13 @@ remove_data_files() (
     # A name such as `5.bak` is not a database, and the target of a link may be shared.
     case $directory in base/*[!0-9]*) continue ;; esac
     if [ -L "$directory" ]; then continue; fi
-    remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]+)?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
+    remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
   done
   for link in pg_wal pg_tblspc/*; do
     if [ -L "$link" ]; then rm "$link" && flush "$(dirname "$link")" || exit; fi
   done
-  rm -rf base/pgsql_tmp pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
+  remove_matching base/pgsql_tmp 'pgsql_tmp[^/]*'
+  rm -rf pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
     pg_subtrans pg_twophase pg_upgrade_output.d pg_xact PG_VERSION postgresql.auto.conf postmaster.opts postmaster.pid standby.signal \
     backup_label.old backup_manifest tablespace_map.old current_logfiles autoprewarm.blocks || exit
   for directory in global base; do [ ! -d "$directory" ] || find "$directory" -type d -empty -delete || exit; done

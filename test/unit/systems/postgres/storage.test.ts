@@ -195,7 +195,12 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
 
   it('keep unknown files among the relation files, and leave them in a storage that becomes active', async () => {
     buildStorage();
-    const unknown = { 'base/5/1259.bak': 'a', 'base/5.bak/1259': 'b', 'global/pg_control.saved': 'c' };
+    const unknown = {
+      'base/5/1259.20270101': 'a',
+      'base/pgsql_tmp/notes': 'd',
+      'base/5.bak/1259': 'b',
+      'global/pg_control.saved': 'c',
+    };
     for (const [name, text] of Object.entries(unknown)) stub.write(`data/${name}`, text);
     for (const name of ['base/5/1259_fsm', 'base/5/1259.1', 'global/1262'])
       stub.write(`data/${name}`, 'rows');
