@@ -11,7 +11,6 @@ import {
   isUserSlot,
   namesOf,
   readUserSlots,
-  type SlotDefinition,
   type UserSlot,
   writesOnReceipt,
 } from '../cdc/slots.js';
@@ -42,7 +41,7 @@ const pluginScript = scriptNamed('try-plugins');
 /** The value of the state file `slots`. */
 interface DrainRecord {
   readonly lsn: string;
-  readonly slots: readonly SlotDefinition[];
+  readonly slots: readonly UserSlot[];
 }
 
 const recordOf = ({ slots }: NodeState): DrainRecord =>
@@ -163,6 +162,17 @@ export async function withDrainedSlots<T>(upgrade: Upgrade, shutDown: () => Prom
   }
 }
 
+/** Returns pairs of a database and a statement. A slot that was exempt from the drain must have confirmed it since. */
+const advanceStatements = ({ lsn, slots }: DrainRecord): string[] => {
+  const conditions = slots.map(
+    (slot) =>
+      `slot_name = ${escapeLiteral(slot.name)}${writesOnReceipt(slot) ? ` AND confirmed_flush_lsn >= ${escapeLiteral(lsn)}` : ''}`,
+  );
+  const advance = `SELECT pg_replication_slot_advance(slot_name, pg_current_wal_flush_lsn()) FROM pg_replication_slots
+    WHERE database = current_database() AND (${conditions.join(' OR ')})`;
+  return databasesOf(slots).flatMap((database) => [database, advance]);
+};
+
 async function recordSlots(upgrade: Upgrade, record: DrainRecord): Promise<void> {
   const { deps, job } = upgrade;
   const { primary, spare } = job.layout;
@@ -188,6 +198,7 @@ async function recordSlots(upgrade: Upgrade, record: DrainRecord): Promise<void>
     slot_databases: databases,
     slot_statements: statementsFor(parseInt(job.to, 10)),
     spare_slot_statements: statementsFor(from),
+    advance_statements: from < 17 ? '' : advanceStatements(record).map(quoted).join(' '),
   }).map(([name, value]) => `${name}=${quoted(value)}`);
   const script = { script: recordScript, args: [JSON.stringify(record), variables.join('\n')] };
   await allFinished(

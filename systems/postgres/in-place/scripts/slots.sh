@@ -1,7 +1,7 @@
 # Defines the functions that move logical replication slots. consumers.ts supplies their variables, and the including
 # script provides build.sh.
 # shellcheck disable=SC2154
-known_slots='' slot_databases='' drained_lsn='' slot_statements='' spare_slot_statements=''
+known_slots='' slot_databases='' drained_lsn='' slot_statements='' spare_slot_statements='' advance_statements=''
 eval "$(read_state "$work_dir/slot-variables")"
 
 # Prints the reason if a consumer would miss a change in the stopped old data. `$1` is the shutdown checkpoint.
@@ -22,15 +22,33 @@ why_undrained() {
       if (index(databases, " " relation[2] " ") && relation[3] >= 16384) wrote[xid] = 1
     }
     /^rmgr: Heap .*desc: TRUNCATE/ || /^rmgr: LogicalMessage/ { wrote[xid] = 1 }
+    /^rmgr: LogicalMessage.*desc: MESSAGE non-?transactional/ { has_message = 1 }
     /^rmgr: Transaction.*desc: COMMIT/ {
       if (match($0, /subxacts:[0-9 ]+/)) xid = xid substr($0, RSTART + 9, RLENGTH - 9)
       for (n = split(xid, xids, " "); n > 0; n--) if (xids[n] in wrote) missed = xids[1]
     }
     END {
       if (missed) print "transaction " missed " committed after the logical replication slots were drained"
+      else if (has_message) print "a logical message was written after the logical replication slots were drained"
       else if (!complete) print "could not check the WAL for changes that consumers have not received: " $0
     }
   '
+}
+
+# `run_on_fenced_data DATABASE STATEMENT [SETTING]` uses single-user mode, and neither archives nor removes WAL.
+run_on_fenced_data() {
+  printf '%s\n' "$2" | "$old_bin/postgres" --single -j -D "$fenced_dir" -c config_file="$work_dir/old.conf" -c exit_on_error=on \
+    -c search_path=pg_catalog -c archive_mode=off -c wal_keep_size=1TB ${3:+-c "$3"} -- "$1" >"$work_dir/log" 2>&1
+}
+
+# From version 17, pg_upgrade rejects a slot that precedes any commit, even one by autovacuum. `why_undrained` has
+# verified that the remaining WAL contains nothing for consumers.
+advance_slots() {
+  eval "set -- $advance_statements"
+  while [ $# -gt 0 ]; do
+    run_on_fenced_data "$1" "$2" synchronized_standby_slots= || fail_with_log 1 'could not advance the logical replication slots'
+    shift 2
+  done
 }
 
 # Creates the slots in the new data, unless pg_upgrade has migrated them. `$1` has the server options. Like pg_upgrade,
@@ -56,8 +74,7 @@ create_slots_on_spare() {
   if [ -z "$spare_slot_statements" ]; then return; fi
   rm -f "$fenced_dir/standby.signal"; eval "set -- $spare_slot_statements"
   while [ $# -gt 0 ]; do
-    printf '%s\n' "$2" | "$old_bin/postgres" --single -j -D "$fenced_dir" -c config_file="$work_dir/old.conf" -c exit_on_error=on \
-      -c search_path=pg_catalog -c archive_mode=off -c wal_keep_size=1TB -- "$1" >"$work_dir/log" 2>&1 ||
+    run_on_fenced_data "$1" "$2" ||
       echo "could not create a logical replication slot in database $1, so its consumer must be resynchronized: $(grep FATAL "$work_dir/log")"
     shift 2
   done

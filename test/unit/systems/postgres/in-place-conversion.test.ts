@@ -129,7 +129,7 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
     expect(fails('primary', 'fence')).toBe(true);
     run('primary', 'record-slots', [
       '{}',
-      "drained_lsn=0/1 known_slots=feed slot_databases=5 slot_statements='app create'",
+      "drained_lsn=0/1 known_slots=feed slot_databases=5 slot_statements='app create' advance_statements='app advance'",
     ]);
     stub.stand('pg_waldump', 'cat "$desk/wal"');
     const record = (manager: string, xid: number, text: string) =>
@@ -138,7 +138,12 @@ describe.runIf(process.platform === 'linux')('the scripts that convert a cluster
       record('Heap', 8, `INSERT off 1, blkref #0: rel 1663/${database}/16400 blk 0`);
     const end =
       record('Transaction', 7, 'COMMIT now; subxacts: 8') + record('XLOG', 0, 'CHECKPOINT_SHUTDOWN');
-    for (const wal of ['', insert(5) + end, record('Heap', 7, 'TRUNCATE') + end]) {
+    for (const wal of [
+      '',
+      insert(5) + end,
+      record('Heap', 7, 'TRUNCATE') + end,
+      record('LogicalMessage', 0, 'MESSAGE non-transactional, prefix') + end,
+    ]) {
       stub.write('wal', wal);
       expect(fails('primary', 'fence')).toBe(true);
     }

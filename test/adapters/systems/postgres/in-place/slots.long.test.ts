@@ -51,6 +51,27 @@ test('a missing plugin or a write after the drain stops the conversion, and the 
   expect(await consume('pg-3')).toBe(1);
 }, 300_000);
 
+test('a catalog change after the drain, as by autovacuum, does not stop an upgrade from version 17', async () => {
+  const f = await conversionFixture(
+    { mode: 'link', replicas: ['pg-2'], spare: 'pg-3' },
+    { logical: true, version: '17.10' },
+  );
+  await f.run('prepare');
+  await f.real.sql('pg-1', "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')");
+  const racing = f.intercepted(async (id, call, proceed) => {
+    if (id === 'pg-1' && call === 'stop') await f.real.sql(id, 'ANALYZE pg_class');
+    return proceed();
+  });
+  await racing.convert(f.job, f.ctx);
+  await f.run('open');
+  expect(
+    await f.value(
+      'pg-1',
+      "SELECT count(*)::int FROM pg_logical_slot_get_changes('feed', NULL, NULL) WHERE data ~ 'INSERT'",
+    ),
+  ).toBe(0);
+}, 300_000);
+
 test('the plan reports a plugin that the new version lacks, and a server without a free slot', async () => {
   const f = await conversionFixture(
     { mode: 'copy', replicas: [] },
