@@ -8,6 +8,7 @@ import {
   type WaitingWriter,
   type WatchedWriters,
 } from '../core/index.js';
+import { isNotTried } from '../core/view.js';
 import { lastPauseOf } from './clients.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { withLoginsAt } from './routing-obstacles.js';
@@ -138,5 +139,5 @@ async function findCauses(
     const { switchover } = system(cluster);
     return switchover?.kind === 'fence' ? switchover.rehearse?.(cluster, [node], ctx) : undefined;
   };
-  return ((await runChecks()) ?? []).filter((o) => o.acceptAs === undefined);
+  return ((await runChecks()) ?? []).filter((o) => o.acceptAs === undefined && !isNotTried(o));
 }

@@ -71,7 +71,7 @@ export function pgbouncerObstacles(
     add(
       'ROUTER_NO_LOGIN',
       `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${reason.join(' ')}`,
-      `Allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
+      `Check that the PgBouncer host can reach the node. If the login was rejected, allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
     );
   }
   return obstacles;

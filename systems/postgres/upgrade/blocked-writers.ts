@@ -78,15 +78,14 @@ function blockedCommits(
   // `relief` offers a temporary override that unblocks commits. Patroni would revert that override.
   const base = { node, ...(!managed && { relief: { borrow: overrides, price: risk } }) };
   const summary = `commits on ${node} are waiting for synchronous standbys (${text})`;
-  // Use one key while the quorum is missing, so that clients that time out and retry count as a single stall.
+  // Add a common key while the quorum is missing, so that clients that time out and retry count as a single stall.
   if (standbys.length < rule.count) {
     const detail =
       standbys.length === 0
         ? 'none of them is streaming'
         : `only ${standbys.join(', ')} ${plural(standbys.length, 'is', 'are')} streaming`;
-    return transactions
-      .slice(0, 1)
-      .map(() => ({ ...base, key: `${node} ${text}`, what: `${summary}, but ${detail}` }));
+    const keys = transactions.length === 0 ? [] : [text, ...transactions];
+    return keys.map((key) => ({ ...base, key: `${node} ${key}`, what: `${summary}, but ${detail}` }));
   }
   const slow = `${summary}, but ${standbys.join(', ')} ${plural(standbys.length, 'is', 'are')} connected without acknowledging them`;
   return transactions.map((id) => ({ ...base, key: `${node} ${id}`, what: slow }));

@@ -2,6 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { createClientControl } from '../../../activities/clients.js';
 import { watchWriters } from '../../../activities/watch-writers.js';
 import type { EffectContext, Router } from '../../../core/index.js';
+import { notTried } from '../../../core/view.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import type { Sessions } from '../../../systems/postgres/server/sessions.js';
 import { findBlockedWriters } from '../../../systems/postgres/upgrade/blocked-writers.js';
@@ -20,6 +21,7 @@ async function causesIn(model: Model, heartbeat = ctx.heartbeat): Promise<readon
     waiting: () => Promise.resolve([{ key: 'router', what }]),
     obstacles: ({ nodes }) =>
       Promise.resolve([
+        notTried('b', 'the node is stopped'),
         { code: 'ROUTER_ENTRY', message: 'entry', remedy: '' },
         ...nodes.map(({ id }) => ({ code: 'ROUTER_NO_LOGIN', message: `login on ${id}`, remedy: '' })),
       ]),
@@ -45,6 +47,27 @@ test('R-SAGA-7: does not attribute a stall to the router while there is no prima
     throw new Error('it looks on');
   };
   await expect(causesIn(model, stop)).rejects.toThrow('it looks on');
+});
+
+test('R-SAGA-7: a stall continues when the connection of a silent standby times out', async () => {
+  const model = new Model();
+  const cluster = { ...model.cluster('silent'), settings: { user: 'postgres' } };
+  const status = { rule: 'b', waiting: ['731'], streaming: ['b'] };
+  const sessions = {
+    withClient: (_: unknown, node: string) => Promise.resolve({ ...status, primary: node === 'a' }),
+  } as unknown as Sessions;
+  const system = { ...modelSystem(model), waiting: () => findBlockedWriters(sessions, cluster) };
+  const known = {
+    since: new Date(0).toISOString(),
+    what: (await system.waiting())[0]?.what ?? '',
+    causes: [],
+  };
+  const deps = { system: () => system, router: () => ({}) as Router, secrets: createSecretResolver() };
+  const heartbeat = () => void (status.streaming = []);
+  expect(await watchWriters(deps, { cluster, runId: 'r', known }, { ...ctx, heartbeat })).toMatchObject({
+    kind: 'stalled',
+    stall: { since: known.since },
+  });
 });
 
 afterEach(() => void vi.restoreAllMocks());
