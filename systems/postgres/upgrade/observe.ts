@@ -15,12 +15,18 @@ import {
 } from '../../../core/index.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import { parseLsn } from '../server/primary.js';
-import { scalar } from '../server/query.js';
 import { findHostMismatch } from '../server/same-server.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { markNonPromotable } from './non-promotable.js';
 import { type IcuUse, collationObstacles } from './collations.js';
-import { type NodeReport, type NodeFacts, readFacts, replicationOf, standbyRuleOf } from './facts.js';
+import {
+  type NodeReport,
+  type NodeFacts,
+  readFacts,
+  readProgress,
+  replicationOf,
+  standbyRuleOf,
+} from './facts.js';
 import { missingWalObstacles } from './missing-wal.js';
 import { clusterObstacles } from './obstacles.js';
 import { slotObstacles } from './slots.js';
@@ -94,12 +100,12 @@ async function queryNodes(
   cluster: ClusterSpec,
 ): Promise<NodeReport[]> {
   // This barrier opens when every node has returned its facts or failed.
-  const firstRound: Promise<unknown>[] = [];
+  const firstRound: Promise<NodeFacts | undefined>[] = [];
   return Promise.all(
     cluster.nodes.map(async (spec): Promise<NodeReport> => {
-      let markRead: () => void = () => undefined;
+      let markRead: (facts?: NodeFacts) => void = () => undefined;
       firstRound.push(
-        new Promise<void>((resolve) => {
+        new Promise((resolve) => {
           markRead = resolve;
         }),
       );
@@ -109,11 +115,11 @@ async function queryNodes(
           spec.id,
           async (client) => {
             const facts = await readFacts(client);
-            markRead();
-            await Promise.all(firstRound);
+            markRead(facts);
+            const all = await Promise.all(firstRound);
             if (!facts.inRecovery) return { spec, facts };
-            const lsn = await scalar<string | null>(client, 'SELECT pg_last_wal_replay_lsn()::text AS at');
-            return { spec, facts, replayed: lsn ? parseLsn(lsn) : undefined };
+            const [sent] = all.flatMap((other) => (other && replicationOf(other, spec.id)?.sent) ?? []);
+            return { spec, facts, ...(await readProgress(client, sent)) };
           },
           // A new connection proves that the node accepts sessions. `anyServer` skips the identity check, so
           // that a wrong server is reported instead of rejected.

@@ -36,10 +36,15 @@ export function stopSafety(
     .filter((id) => replicationOf(facts, id)?.state === 'streaming');
   return node.spec.id === primary.spec.id
     ? checkPrimaryStop(primary, reports, streaming)
-    : checkReplicaStop(node, primary, streaming);
+    : checkReplicaStop(node, primary, reports, streaming);
 }
 
-function checkReplicaStop(node: NodeReport, primary: NodeReport, streaming: readonly string[]): StopSafety {
+function checkReplicaStop(
+  node: NodeReport,
+  primary: NodeReport,
+  reports: readonly NodeReport[],
+  streaming: readonly string[],
+): StopSafety {
   const rule = primary.facts && standbyRuleOf(primary.facts);
   if (!rule || rule.kind === 'unknown')
     return { verdict: 'unknown', evidence: rule?.reason ?? `could not read ${setting}` };
@@ -49,7 +54,10 @@ function checkReplicaStop(node: NodeReport, primary: NodeReport, streaming: read
     streaming.filter((id) => id !== node.spec.id),
   );
   const evidence = describeQuorum(rule.value, remaining, node.spec.id);
-  if (remaining.length >= rule.value.count) return { verdict: 'pass', evidence };
+  const cutOff = remaining.filter((id) => reports.some((r) => r.spec.id === id && r.isCutOff));
+  if (remaining.length - cutOff.length >= rule.value.count) return { verdict: 'pass', evidence };
+  if (remaining.length >= rule.value.count)
+    return { verdict: 'hold', evidence: `${evidence}, but no WAL is arriving on ${cutOff.join(', ')}` };
   return {
     verdict: 'hold',
     evidence,

@@ -57,6 +57,20 @@ it('the probe closes a connection that opens after the probe was closed', async 
   await expect.poll(() => socket.destroyed, pollLimits).toBe(true);
 });
 
+it('a standby that is connected but receives no WAL does not count toward the quorum', async () => {
+  const verdicts = async () => (await real.observe()).groups[0]?.nodes.slice(1).map((n) => n.stop.verdict);
+  const [receiver] = await real.sql<{ pid: number }>('pg-2', 'SELECT pid FROM pg_stat_wal_receiver');
+  if (!receiver) throw new Error('pg-2 has no WAL receiver');
+  process.kill(receiver.pid, 'SIGSTOP');
+  try {
+    await real.sql('pg-1', 'CREATE TABLE unreceived ()');
+    await expect.poll(verdicts, pollLimits).toEqual(['pass', 'hold']);
+  } finally {
+    process.kill(receiver.pid, 'SIGCONT');
+  }
+  await expect.poll(verdicts, pollLimits).toEqual(['pass', 'pass']);
+});
+
 it('only the notice of a canceled synchronous wait makes a test write uncertain', async () => {
   await real.sql(
     'pg-1',
