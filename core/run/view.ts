@@ -22,7 +22,7 @@ import {
 } from './status.js';
 import { takeoverText } from './takeover.js';
 import { describeUndo } from './undo.js';
-import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
+import { followUpLine, line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 import { progressText } from './progress.js';
 import { routersOf } from '../plan/input.js';
@@ -58,6 +58,7 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
     ],
     stageLines(state),
     kindOf(state).details?.(state) ?? [],
+    (state.followUps ?? []).map(followUpLine),
     withShards(nodeTable(state), state),
     approvalLines(state),
     rejoinLines(state),

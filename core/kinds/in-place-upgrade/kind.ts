@@ -2,7 +2,7 @@ import { duration, formatMs } from '../../format.js';
 import { workflowTypes } from '../../run/control.js';
 import type { InPlaceRunState } from '../../run/state.js';
 import { awaitedApproval } from '../../run/status.js';
-import { followUpLine, line } from '../../run/view-block.js';
+import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { clusterChanges } from './cluster-changes.js';
 
@@ -75,7 +75,6 @@ export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
     const changes = clusterChanges(state);
     return [
       line(pauseText(state)),
-      ...(state.followUps ?? []).map(followUpLine),
       ...(changes.length > 0 ? [line('Changes to the cluster file:')] : []),
       ...changes.map((change) => line(`  ${change}`)),
     ];

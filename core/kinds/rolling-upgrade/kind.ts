@@ -1,6 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
 import type { UpgradeRunState } from '../../run/state.js';
-import { followUpLine, line } from '../../run/view-block.js';
+import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { describeUpgradeRollback } from './undo.js';
 
@@ -32,16 +32,13 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
   },
   aim: ({ direction, spec }) =>
     direction === 'forward' ? `upgrade to ${spec.upgrade.to}` : 'rollback to the previous version',
-  details({ status, selection, earlyLevelRise, followUps = [] }) {
+  details({ status, selection, earlyLevelRise }) {
     const notices = [
       // Only a running workflow keeps the selection current.
       status.kind === 'running' ? selection?.description : undefined,
       status.kind === 'ended' ? undefined : earlyLevelRise,
     ];
-    return [
-      ...notices.flatMap((text) => (text === undefined ? [] : line(text, 'attention'))),
-      ...followUps.map(followUpLine),
-    ];
+    return notices.flatMap((text) => (text === undefined ? [] : line(text, 'attention')));
   },
   undo: describeUpgradeRollback,
   stage: { isUndoable: () => true, to: ({ upgrade }) => upgrade.to, aim: (to) => to },
