@@ -94,7 +94,7 @@ export async function inspectGrowth(
   const { synchronous, maxRate } = growth;
   const wanted = { ...roles, synchronous, maxRate, version: upgradedTo ?? version };
   // Routing is omitted for the members, because `inspectJoinerHosts` checks the routers for all nodes
-  // together.
+  // together. Unlike the kind `none`, an empty list does not search for undeclared routers.
   const serving = members.length > 0 ? withOnly(cluster, members) : cluster;
   const unreachable = view.groups.flatMap((g) =>
     g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
@@ -102,7 +102,7 @@ export async function inspectGrowth(
   // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
     // `undefined` and `false` skip the checks for installing software and saving a backup.
-    gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, view, undefined, ctx, false),
+    gatherFacts(deps, { ...serving, routing: [] }, view, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),
     checkEmpty(deps, cluster, unreachable, ctx),

@@ -78,7 +78,7 @@ async function inspectStage(
   const view = grown?.view ?? (await systemForPlan(deps, cluster).observe(cluster, ctx));
   const joining = cluster.nodes.filter((node) => !members.nodes.includes(node));
   // The growth stage checks the proxies for the members and the joining nodes together.
-  const inspected: ClusterSpec = joining.length > 0 ? { ...members, routing: { kind: 'none' } } : cluster;
+  const inspected: ClusterSpec = joining.length > 0 ? { ...members, routing: [] } : cluster;
   const gather = async (versions?: readonly string[]): Promise<PlanFacts> => {
     const facts = await gatherFacts(deps, inspected, view, versions, ctx, versions !== undefined);
     const needed = versions && [...versions, versionOfPrimary(view)].filter((version) => version !== '');

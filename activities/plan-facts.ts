@@ -34,6 +34,7 @@ import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { runPreflight, withoutRedundant } from './preflight.js';
 import { checkRouting } from './routing-obstacles.js';
+import { routersOf } from '../core/plan/input.js';
 import { combinedCluster } from './cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
 import { inspectTemplates } from './templates.js';
@@ -250,6 +251,8 @@ export async function inspectPair(
       ...locks.flat(),
       ...views.flatMap(healthObstacles),
       ...(routed ? await checkRouting(deps, routed, ctx, true) : []),
+      // Without routing, this check reports undeclared routers.
+      ...(routersOf(source).length === 0 ? await checkRouting(deps, source, ctx) : []),
     ],
     redirectsClients: routed !== undefined,
     observedAt: new Date().toISOString(),

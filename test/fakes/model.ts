@@ -151,6 +151,8 @@ export class Model {
   tasks: ModelTasks | undefined;
   /** The `routing` section of the cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
+  /** Whether the routing kind `none` finds an undeclared connection pooler. */
+  hasPooler = false;
   /** Whether the router reports all nodes as not managed. */
   unrouted = false;
   /** The maintenance windows and freezes of the cluster file. */
@@ -464,7 +466,13 @@ export function modelDependencies(model: Model, ledger: Partial<WriteLedger> = {
   return {
     system: () => modelSystem(model),
     host: modelHost(model),
-    router: () => modelRouter(model),
+    router: ({ routing }) => ({
+      ...modelRouter(model),
+      ...(model.hasPooler &&
+        [routing].flat().some(({ kind }) => kind === 'none') && {
+          obstacles: () => Promise.resolve([{ code: 'ROUTER_UNNAMED', message: 'undeclared', remedy: '' }]),
+        }),
+    }),
     probe: modelProbe(model, ledger),
     secrets: { resolve: (ref) => Promise.resolve(ref), redact: (text) => text },
     temporal: 'the model',

@@ -7,6 +7,7 @@ import {
   awaitedApproval,
 } from '../../../core/index.js';
 import { describePlan } from '../../../core/plan/describe.js';
+import { buildRunView } from '../../../core/run/view.js';
 import { hostCommandFailure, notTried } from '../../../core/view.js';
 import { summarize } from '../../../report/summarize.js';
 import { Summary } from '../../../report/summary-schema.js';
@@ -96,6 +97,14 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
   });
 
+  it.each([
+    ['none', ['ROUTER_UNNAMED']],
+    ['pgbouncer', []],
+  ])('with a connection pooler and the routing kind %s, the plan reports %j', async (kind, codes) => {
+    const model = Object.assign(single(), { hasPooler: true, routing: { kind } });
+    expect((await grown(model)).plan?.refusals.map(({ code }) => code)).toEqual(codes);
+  });
+
   it('reports the skipped restart of a new node that has become the primary', async () => {
     const model = single(new Model('1.0', ['a', 'b', 'c'], { transfers: true }));
     model.afterEffect = (effect) => {
@@ -108,6 +117,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     expect(outcomeOf(state)).toBe('completed');
     expect([...model.modes.values()].map((m) => m.checkpoint)).toEqual(['proven', 'untested']);
     expect(state.followUps).toHaveLength(1);
+    expect(JSON.stringify(buildRunView(state))).toContain(state.followUps?.[0]?.what);
     expect((await grown(model)).plan?.kind).toBe('done');
   });
 

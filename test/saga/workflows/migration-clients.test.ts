@@ -38,6 +38,13 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
     expect(state.timeline.map((e) => e.text)).toContain('Routed client connections to b1');
   });
 
+  it('rejects an undeclared connection pooler', async () => {
+    const model = new MigrationModel();
+    Object.assign(model.clusters.source, { hasPooler: true, routing: { kind: 'none' } });
+    const { plan } = await (await harness.migrate(model)).result();
+    expect(plan?.refusals).toMatchObject([{ code: 'ROUTER_UNNAMED' }]);
+  });
+
   it('records the fence events while enabling writes is retried', async () => {
     const model = routed();
     let open = (): void => undefined;
