@@ -5,7 +5,7 @@ import { hasFenceFunction, unfencedTables } from '../cutover/fence-triggers.js';
 import { currentIdentity, tablesWithoutIdentity, temporaryIdentity } from '../identity/choice.js';
 import { identitiesFact } from '../identity/override.js';
 import { unforcedFact } from '../row-security.js';
-import { baselineTable, journalFact, reject, routine } from './routines.js';
+import { baselineTable, journalFact, journalTable, reject, routine } from './routines.js';
 import { subscribeTo } from './journal.js';
 
 /*
@@ -95,7 +95,10 @@ const updateIdentity = routine(
      actual text := (SELECT ${currentIdentity} FROM pg_class c WHERE oid = relation AND relkind = 'r');
      needed record;
    BEGIN
-     IF actual IS NULL OR NOT EXISTS (SELECT FROM ${factTable} WHERE name = '${journalFact}' AND value = '"open"') THEN RETURN; END IF;
+     IF actual IS NULL OR to_regclass('${journalTable}') IS NULL THEN RETURN; END IF;
+     -- Without this lock, the cleanup could close the journal and miss this transaction's identity.
+     LOCK TABLE ${journalTable} IN ROW EXCLUSIVE MODE;
+     IF NOT EXISTS (SELECT FROM ${factTable} WHERE name = '${journalFact}' AND value = '"open"') THEN RETURN; END IF;
      IF actual = 'FULL' AND was_full IS NOT TRUE AND NOT ${hasComparableRows} THEN
        ${reject('REPLICA IDENTITY FULL requires an equality operator for every column of %.', 'relation')}
      END IF;

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { Client } from 'pg';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
   type Direction,
   nodeSpec,
@@ -13,6 +13,8 @@ import {
 import { layoutOf } from '../../../../../hosts/local/layout.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { writeFact } from '../../../../../systems/postgres/major/bookkeeping.js';
+import { journalFact, journalTable } from '../../../../../systems/postgres/major/ddl/routines.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../standby/standby-fixture.js';
@@ -288,6 +290,22 @@ describe.each([
     await asApp('source', 'CREATE INDEX taken ON log_5 (line); SELECT add_day(8)');
     expect((await migration.compareDefinitions(pair, ctx))[0]).toContain('CREATE INDEX "taken"');
     expect(await sql('destination', 'SELECT day FROM log_8')).toEqual([8]);
+  });
+
+  it('gives no temporary identity to a partition that is created while the journal is being closed', async () => {
+    const closer = new Client(clusters.source.connection(nodeOf.source));
+    await closer.connect();
+    onTestFinished(() => closer.end());
+    await closer.query(`BEGIN; LOCK ${journalTable} IN SHARE ROW EXCLUSIVE MODE`);
+    await writeFact(closer, journalFact, 'closed');
+    const creating = asApp('source', 'CREATE TABLE log_late PARTITION OF log FOR VALUES IN (999)');
+    const waiting = `SELECT 1 FROM pg_locks WHERE NOT granted AND relation = '${journalTable}'::regclass`;
+    await expect.poll(() => sql('source', waiting), { timeout: 30_000 }).toEqual([1]);
+    await closer.query('COMMIT');
+    await creating;
+    expect(await sql('source', "SELECT relreplident FROM pg_class WHERE relname = 'log_late'")).toEqual([
+      'd',
+    ]);
   });
 
   it("restores the replica identities in a rollback, except the user's", async () => {
