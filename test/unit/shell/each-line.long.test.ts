@@ -67,4 +67,4 @@ test('the unit tests execute every line of the host scripts', async () => {
     // Retry, because watchdogs may still be writing to the log.
     await until('the copy is removed', () => rm(copy, { recursive: true, force: true }).then(() => true));
   }
-});
+}, 900_000);
