@@ -185,7 +185,10 @@ it.each([
               'SELECT count(*)::int FROM public.event',
             );
             expect(count).toEqual([written[index]?.length]);
-            await expect.poll(() => consumers[index]?.tokens(), { timeout: 30_000 }).toEqual(written[index]);
+            const message = `${database}: ${consumers[index]?.received.sessions.join('')}`;
+            await expect
+              .poll(() => consumers[index]?.tokens(), { message, timeout: 30_000 })
+              .toEqual(written[index]);
           }
         } finally {
           stopped.abort();

@@ -32,7 +32,7 @@ export async function startRecvlogical(
     publication === undefined ? [] : ['-o', 'proto_version=1', '-o', `publication_names=${publication}`];
   if (confirmSeconds !== undefined) options.push('-F', String(confirmSeconds), '-s', String(confirmSeconds));
   const stopped = new AbortController();
-  const received = { output: '', errors: '' };
+  const received = { output: '', errors: '', sessions: [] as string[] };
   const run = async (): Promise<void> => {
     do {
       // libpq does not try the next host after a rejected login.
@@ -50,7 +50,13 @@ export async function startRecvlogical(
         stopped.signal.addEventListener('abort', kill);
         child.stdout.on('data', (data: Buffer) => (received.output += data.toString('latin1')));
         child.stderr.on('data', (data: Buffer) => (received.errors += data.toString()));
+        const start = received.output.length;
         await once(child, 'close');
+        const tokens = tokensIn(received.output.slice(start));
+        if (tokens.length > 0)
+          received.sessions.push(
+            `${new Date().toISOString()} port ${port}, tokens ${tokens[0]} to ${tokens.at(-1)}: ${received.errors.slice(-200)}`,
+          );
         stopped.signal.removeEventListener('abort', kill);
       }
     } while (await sleepUnlessAborted(300, stopped.signal));
