@@ -44,7 +44,7 @@ run_on_fenced_data() {
 # From version 17, pg_upgrade rejects a slot that precedes any commit, even one by autovacuum. `why_undrained` has
 # verified that the remaining WAL contains nothing for consumers.
 advance_slots() {
-  eval "set -- $advance_statements"
+  eval "set -- $1"
   while [ $# -gt 0 ]; do
     run_on_fenced_data "$1" "$2" synchronized_standby_slots= || fail_with_log 1 'could not advance the logical replication slots'
     shift 2

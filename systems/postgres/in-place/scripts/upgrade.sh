@@ -22,7 +22,7 @@ if has attempted; then
   "$old_bin/postgres" --single -D "$fenced_dir" $old_options template1 </dev/null >/dev/null || exit
 fi
 record attempted
-advance_slots
+advance_slots "$advance_statements"
 
 set -- --jobs "$jobs"
 if [ "$mode" != copy ]; then set -- "$@" "--$mode"; fi
