@@ -119,7 +119,8 @@ interface Replication {
   readonly name: string;
   readonly state: string;
   readonly syncState: string;
-  readonly sent?: string | null;
+  /** Whether the client has yet to confirm the receipt of WAL that was sent. */
+  readonly awaitsReply?: boolean | null;
   /** The client's address, or `null` for a Unix socket. */
   readonly address: string | null;
   /** The kind of client. An `archive` stores WAL without replaying it, as `pg_receivewal` and Barman do. */
@@ -173,7 +174,7 @@ const statement = `
          (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) AS superuser,
          (SELECT coalesce(json_agg(json_build_object(
                    'name', application_name, 'address', host(client_addr), 'state', coalesce(state, 'hidden'), 'syncState', coalesce(sync_state, 'hidden'),
-                   'sent', sent_lsn, 'slot', slot_name, 'reader', CASE WHEN slot_type = 'logical' THEN 'subscriber'
+                   'awaitsReply', write_lsn < sent_lsn, 'slot', slot_name, 'reader', CASE WHEN slot_type = 'logical' THEN 'subscriber'
                                                      WHEN state = 'streaming' AND replay_lsn IS NULL THEN 'archive'
                                                      ELSE 'replica' END)), '[]')
             FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid) AS replication
@@ -231,7 +232,7 @@ export interface NodeReport {
   readonly spec: NodeSpec;
   readonly facts?: NodeFacts;
   readonly replayed?: Position;
-  /** Whether the replica is connected, but does not receive the WAL that is sent to it. */
+  /** Whether the replica is connected, but does not acknowledge the WAL that is sent to it. */
   readonly isCutOff?: boolean;
   readonly failure?: string;
   readonly aside?: SpecialReplica;
@@ -239,18 +240,19 @@ export interface NodeReport {
 
 const progressStatement = `
   SELECT pg_last_wal_replay_lsn()::text AS lsn,
-         EXISTS (SELECT FROM pg_stat_wal_receiver
-                  WHERE pg_last_wal_receive_lsn() < $1 AND last_msg_receipt_time < now() - interval '1 s') AS "isCutOff"`;
+         EXISTS (SELECT FROM pg_stat_wal_receiver, pg_stat_get_activity(pg_backend_pid())
+                  WHERE $1 AND last_msg_receipt_time < backend_start - interval '1 s') AS "isCutOff"`;
 
 /**
- * Reads a replica's progress. After a network failure, both servers report `streaming` until their timeouts expire,
- * so the replica is also compared with the LSN that its upstream has `sent`.
+ * Reads a replica's progress in a new session. After a network failure, both servers report `streaming` until their
+ * timeouts expire. The replica is cut off if its upstream awaits a reply, although nothing has arrived recently.
  */
 export async function readProgress(
   client: ClientBase,
-  sent: string | undefined,
+  awaitsReply: boolean,
 ): Promise<Pick<NodeReport, 'replayed' | 'isCutOff'>> {
-  const read = () => queryRow<{ lsn: string | null; isCutOff: boolean }>(client, progressStatement, [sent]);
+  const read = () =>
+    queryRow<{ lsn: string | null; isCutOff: boolean }>(client, progressStatement, [awaitsReply]);
   // On an idle cluster, the first WAL after a long silence may still be in transit.
   const { lsn, isCutOff } = await poll(read, (row) => !row.isCutOff, { timeoutMs: 500, pollMs: 50 });
   return { replayed: lsn ? parseLsn(lsn) : undefined, isCutOff };

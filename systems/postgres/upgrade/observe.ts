@@ -118,8 +118,8 @@ async function queryNodes(
             markRead(facts);
             const all = await Promise.all(firstRound);
             if (!facts.inRecovery) return { spec, facts };
-            const [sent] = all.flatMap((other) => (other && replicationOf(other, spec.id)?.sent) ?? []);
-            return { spec, facts, ...(await readProgress(client, sent)) };
+            const awaitsReply = all.some((other) => other && replicationOf(other, spec.id)?.awaitsReply);
+            return { spec, facts, ...(await readProgress(client, awaitsReply)) };
           },
           // A new connection proves that the node accepts sessions. `anyServer` skips the identity check, so
           // that a wrong server is reported instead of rejected.

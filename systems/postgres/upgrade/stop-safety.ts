@@ -57,7 +57,10 @@ function checkReplicaStop(
   const cutOff = remaining.filter((id) => reports.some((r) => r.spec.id === id && r.isCutOff));
   if (remaining.length - cutOff.length >= rule.value.count) return { verdict: 'pass', evidence };
   if (remaining.length >= rule.value.count)
-    return { verdict: 'hold', evidence: `${evidence}, but no WAL is arriving on ${cutOff.join(', ')}` };
+    return {
+      verdict: 'hold',
+      evidence: `${evidence}, but no acknowledgment is arriving from ${cutOff.join(', ')}`,
+    };
   return {
     verdict: 'hold',
     evidence,
