@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type ClusterSpec, findNode, type NodeHost, nodeSpec } from '../../../../core/index.js';
 import { withOnly } from '../../../../core/with-only.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
@@ -174,3 +174,18 @@ it('rejects another storage backend', async () => {
   await sample.crash('vault-0');
   await expect.poll(() => blockers(sample.cluster), { timeout: 60_000 }).toContain('VAULT_STORAGE');
 });
+
+it('does not repeat a step-down if no standby can take over', async () => {
+  const broken = await createVaultCluster();
+  onTestFinished(() => broken.destroy());
+  // The path is relative to each data directory. A file prevents the standbys from creating it.
+  for (const id of ['vault-1', 'vault-2']) await writeFile(join(broken.directory, id, 'data/audit'), '');
+  await broken.call('vault-0', 'sys/audit/file', { type: 'file', options: { file_path: 'audit/log' } });
+  if (system.switchover?.kind !== 'transfer') throw new Error('the system has no transfer');
+  const options = { group: '', candidates: [], epoch: 0, timeoutMs: 120_000, pollMs: 200 };
+  await expect(system.switchover.transfer(broken.cluster, 'vault-0', options, ctx)).rejects.toMatchObject({
+    code: 'PROMOTION_UNVERIFIED',
+  });
+  const audit = await readFile(join(broken.directory, 'vault-0', 'data/audit/log'), 'utf8');
+  expect(audit.match(/"sys\/step-down".*"type":"request"/g)).toHaveLength(1);
+}, 300_000);
