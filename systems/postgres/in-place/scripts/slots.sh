@@ -1,6 +1,6 @@
 # Defines the functions that move logical replication slots. consumers.ts supplies their variables, and the including
 # script provides build.sh.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034,SC2154
 known_slots='' slot_databases='' drained_lsn='' slot_statements='' spare_slot_statements='' advance_statements=''
 eval "$(read_state "$work_dir/slot-variables")"
 
