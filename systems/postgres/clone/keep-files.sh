@@ -3,7 +3,7 @@
 
 # These patterns match the entries that PostgreSQL or rollgate creates, relative to the data directory.
 # https://www.postgresql.org/docs/18/storage-file-layout.html
-known_entries='(base/[0-9]+|global)/((t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_(control|filenode\.map|internal\.init)(\.(old|tmp|[0-9]+))?)'
+known_entries='(base/[0-9]+|global)/((t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_control(\.old)?|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?)'
 known_entries="$known_entries|base/pgsql_tmp/pgsql_tmp[^/]*|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|twophase|xact)"
 known_entries="$known_entries|pg_tblspc/[0-9]+|pg_wal/([0-9A-F]{8,24}(\.[0-9A-F]{8}\.backup|\.history|\.partial)?(\.tmp)?|archive_status|summaries|RECOVERY[A-Z]+|xlogtemp\.\w+)"
 known_entries="$known_entries|PG_VERSION|postmaster\.(pid|opts)|(backup_label|tablespace_map)(\.old)?|backup_manifest(\.tmp)?|(standby|recovery)\.signal"

@@ -19,7 +19,7 @@ remove_data_files() (
     if [ -L "$directory" ]; then continue; fi
     remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
   done
-  for link in pg_wal pg_tblspc/*; do
+  for link in pg_wal pg_tblspc/* base/pgsql_tmp; do
     if [ -L "$link" ]; then rm "$link" && flush "$(dirname "$link")" || exit; fi
   done
   remove_matching base/pgsql_tmp 'pgsql_tmp[^/]*'

@@ -199,7 +199,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
       'base/5/1259.20270101': 'a',
       'base/pgsql_tmp/notes': 'd',
       'base/5.bak/1259': 'b',
-      'global/pg_control.saved': 'c',
+      'global/pg_control.20270101': 'c',
     };
     for (const [name, text] of Object.entries(unknown)) stub.write(`data/${name}`, text);
     for (const name of ['base/5/1259_fsm', 'base/5/1259.1', 'global/1262'])
