@@ -3,6 +3,7 @@ import { Agent, request } from 'undici';
 import { z, type ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../core/index.js';
+import { sleep } from '../../util/poll.js';
 import { timeoutSignal } from '../../util/timeout-signal.js';
 import { isUnreachable } from '../failures.js';
 import { callGrpc } from './grpc.js';
@@ -77,6 +78,12 @@ export const fromBase64 = (text: string): string => Buffer.from(text, 'base64').
 
 export const settingsOf = (cluster: ClusterSpec): EtcdSettings => EtcdSettings.parse(cluster.settings);
 
+/**
+ * The delay between the login and the request, for each attempt. A member rejects a simple token until it has applied
+ * the login from the Raft log. See https://github.com/etcd-io/etcd/issues/18437.
+ */
+const tokenDelaysMs = [0, 0, 100, 1000];
+
 export function createEtcdClient(secrets: SecretResolver): EtcdClient {
   const agents = new Map<string, Agent>();
 
@@ -127,10 +134,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     return JSON.parse(await readBody(response, node)) as unknown;
   });
 
-  /**
-   * Runs `call` with an authentication token. If the member rejects the token as stale, logs in again and
-   * retries once.
-   */
+  /** Runs `call` with an authentication token, and logs in again if the member rejects the token as stale. */
   const withToken = async <T>(
     cluster: ClusterSpec,
     node: NodeId,
@@ -138,10 +142,15 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
   ): Promise<T> => {
     for (let attempt = 0; ; attempt++) {
       const login = logins.token(cluster, node);
+      let token: string | undefined;
       try {
-        return await call(await tokenIfAvailable(login));
+        token = await tokenIfAvailable(login);
+        const delayMs = tokenDelaysMs[attempt];
+        if (delayMs) await sleep(delayMs);
+        return await call(token);
       } catch (error) {
-        if (attempt > 0 || !isStaleLogin(error)) throw error;
+        const retries = token === undefined ? 1 : tokenDelaysMs.length - 1;
+        if (attempt >= retries || !isStaleLogin(error)) throw error;
         logins.forget(cluster, login);
       }
     }

@@ -1,9 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { z } from 'zod';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { toBase64 } from '../../../../systems/etcd/client.js';
+import { createEtcdClient, toBase64 } from '../../../../systems/etcd/client.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { ctx } from './fixture.js';
 
@@ -44,12 +45,27 @@ const as = (user: string): ClusterSpec => ({
   settings: { ...sample.cluster.settings, user, password: 'env:ETCD_PASSWORD' },
 });
 
-test('R-SAFE-1: concurrent requests authenticate again after all tokens expire', async () => {
-  expect((await system.observe(as('root'), ctx)).obstacles).toEqual([]);
+/** Toggling authentication invalidates every token, which simulates expiry. */
+async function expireTokens() {
   token = (await call('/v3/auth/authenticate', { name: 'root', password })).token ?? '';
-  // Toggling authentication invalidates every token, which simulates expiry.
   await call('/v3/auth/disable', {});
   await call('/v3/auth/enable', {});
+}
+
+test('R-SAFE-1: a member accepts a token that another member has just issued', async () => {
+  const client = createEtcdClient(secrets);
+  const read = (id: string) => client.post(as('root'), id, '/v3/auth/user/list', {}, z.looseObject({}));
+  for (let round = 0; round < 20; round++) {
+    const replies = await Promise.all(sample.cluster.nodes.map(({ id }) => read(id)));
+    for (const reply of replies) expect(reply).toMatchObject({ users: ['app', 'root'] });
+    await expireTokens();
+  }
+  await client.close();
+});
+
+test('R-SAFE-1: concurrent requests authenticate again after all tokens expire', async () => {
+  expect((await system.observe(as('root'), ctx)).obstacles).toEqual([]);
+  await expireTokens();
   const [compared, seen] = await Promise.all([
     system.backup?.compare(as('root'), ctx),
     system.observe(as('root'), ctx),
