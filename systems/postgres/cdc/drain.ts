@@ -1,6 +1,6 @@
-import type { ClientBase } from 'pg';
+import { type ClientBase, escapeLiteral } from 'pg';
 import type { PollContext } from '../../../util/poll.js';
-import { terminateBackends } from '../server/end-sessions.js';
+import { takeSlotsSql } from '../server/end-sessions.js';
 import { parseLsn } from '../server/primary.js';
 import { hasSqlState, pollUntilEmpty, scalar } from '../server/query.js';
 import { namesOf, readUserSlots, type UserSlot, usesPublications } from './slots.js';
@@ -95,15 +95,12 @@ export async function awaitDrained(
 
 /** Disconnects the consumer of a slot that is drained up to `lsn`, and advances the slot to that LSN. */
 export async function skipTo(client: ClientBase, name: string, lsn: string): Promise<void> {
-  const isConsumer =
-    "backend_type = 'walsender' AND pid = (SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1)";
-  await terminateBackends(client, isConsumer, [name], 1000);
+  const isSlot = `slot_name = ${escapeLiteral(name)}
+    AND (NOT active OR active_pid IN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'walsender'))`;
+  const target = `${escapeLiteral(lsn)}::pg_lsn`;
+  const advance = `CASE WHEN confirmed_flush_lsn < ${target} THEN pg_replication_slot_advance(slot_name, ${target}) END`;
   try {
-    await client.query(
-      `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
-        WHERE slot_name = $1 AND confirmed_flush_lsn < $2`,
-      [name, lsn],
-    );
+    await client.query(takeSlotsSql(isSlot, advance));
   } catch (error) {
     // The consumer has reconnected, and receives no change.
     if (!hasSqlState(error, 'object_in_use')) throw error;

@@ -1,4 +1,4 @@
-import type { ClientBase } from 'pg';
+import { type ClientBase, escapeLiteral } from 'pg';
 import { queryValues, pollUntilEmpty } from './query.js';
 
 /**
@@ -25,4 +25,20 @@ export function terminateBackends(
 /** Refreshes `pg_stat_activity`, which a transaction otherwise caches from its first access. */
 export async function clearStatsSnapshot(client: ClientBase): Promise<void> {
   await client.query('SELECT pg_stat_clear_snapshot()');
+}
+
+/**
+ * Returns a statement that terminates the readers of the slots that match `condition`, and evaluates `action` for each
+ * slot that has become free. With separate statements, a consumer could reconnect in between and receive its
+ * unconfirmed changes again. The wait is shorter than the statement timeout of a write pause.
+ */
+export function takeSlotsSql(condition: string, action: string): string {
+  const slots = `FROM pg_replication_slots WHERE ${condition}`;
+  return `DO ${escapeLiteral(`BEGIN
+    PERFORM pg_terminate_backend(active_pid) ${slots};
+    WHILE EXISTS (SELECT ${slots} AND active) AND clock_timestamp() < statement_timestamp() + '0.5 s' LOOP
+      PERFORM pg_sleep(0.001);
+    END LOOP;
+    PERFORM ${action} ${slots} AND NOT active;
+  END`)}`;
 }

@@ -1,10 +1,11 @@
-import { type ClientBase, escapeIdentifier } from 'pg';
+import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { auditPublication, markerPublication, streamName, isOwnSlot } from '../../server/objects.js';
+import { takeSlotsSql } from '../../server/end-sessions.js';
 import { locatePrimary } from '../../server/primary.js';
-import { hasSqlState, queryValues, scalar } from '../../server/query.js';
+import { hasSqlState, queryValues, yieldsRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   legacyMarkerTable,
@@ -178,18 +179,11 @@ export async function createSlot(client: ClientBase, name: string): Promise<void
  * @throws SYSTEM_REFUSED if the WAL sender does not exit
  */
 export async function dropSlot(client: ClientBase, name: string, ctx: EffectContext): Promise<void> {
-  const slot = `FROM pg_replication_slots WHERE ${isOwnSlot('$1')}`;
+  const isSlot = isOwnSlot(escapeLiteral(name));
   const tryDrop = async (): Promise<boolean> => {
-    const reader = `SELECT active_pid ${slot}`;
-    const pid = await scalar<number | null>(client, reader, [name]);
-    if (pid === undefined) return true;
-    if (pid !== null) {
-      await client.query('SELECT pg_terminate_backend($1)', [pid]);
-      return false;
-    }
     try {
-      await client.query(`SELECT pg_drop_replication_slot(slot_name) ${slot}`, [name]);
-      return true;
+      await client.query(takeSlotsSql(isSlot, 'pg_drop_replication_slot(slot_name)'));
+      return !(await yieldsRows(client, `SELECT FROM pg_replication_slots WHERE ${isSlot}`));
     } catch (error) {
       // Another session acquired or dropped the slot in the meantime. The next attempt finds out which.
       if (hasSqlState(error, 'object_in_use', 'undefined_object')) return false;

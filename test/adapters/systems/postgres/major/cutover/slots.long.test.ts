@@ -1,7 +1,9 @@
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Direction, Side } from '../../../../../../core/index.js';
+import { renameSlot } from '../../../../../../systems/postgres/cdc/kept-slots.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
 import { createCutoverPair, mutedPublications, validated } from './cutover-pair.js';
@@ -133,4 +135,25 @@ test("a stopped pgoutput consumer finds each cluster's own writes, and the targe
   expect(await mutedPublications(two, 'source')).toEqual([]);
   await change.discard(pair, ctx);
   expect([await values('source', slots), await values('destination', slots)]).toEqual([['feed'], []]);
+});
+
+test('a consumer that reconnects faster than the worker queries receives no change twice', async () => {
+  const { sample, ctx, values, write } = await replicatingPair(
+    "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')",
+  );
+  const server = sample.source.connection('pg-1');
+  const consumer = await startRecvlogical(
+    { servers: [server], database: 'postgres', user: 'cdc', password: 'cdc', slot: 'feed' },
+    600,
+  );
+  onTestFinished(() => consumer.stop());
+  const client = new Client(server);
+  await client.connect();
+  onTestFinished(() => client.end());
+  await write('source', 1);
+  await expect.poll(consumer.tokens, { timeout: 30_000 }).toEqual([1]);
+  const slow = { query: (text: string, args: unknown[]) => sleep(1000).then(() => client.query(text, args)) };
+  await expect.soft(renameSlot(slow as Client, 'feed', 'kept_feed', ctx)).resolves.toBeUndefined();
+  expect(consumer.tokens()).toEqual([1]);
+  expect(await values('source', slots)).toEqual(['kept_feed']);
 });
