@@ -16,6 +16,10 @@ test("finalization restores the spare's files, and lists all files without an id
   await f.shell('pg-1', 'echo edited after the copy >>data/pg-1.sql; touch data/global/pg_control.bak');
   await f.run('convert', 'open', 'restoreRedundancy');
   await f.shell('pg-2', '. ./data.rollgate-upgrade/variables; echo renewed >"$staged_data/server.cer"');
+  await f.shell(
+    'pg-2',
+    'mkdir shared; touch shared/pgsql_tmp1.0; ln -sT "$PWD/shared" data.rollgate-fenced/base/pgsql_tmp',
+  );
   await f.shell('pg-2', 'echo rows | tee data/nightly.dump wal/20270101.dump');
 
   const writing = f.intercepted(async (id, call, proceed) => {
@@ -37,6 +41,7 @@ test("finalization restores the spare's files, and lists all files without an id
       'server.cer',
     ]);
   expect(await f.shell('pg-2', 'cat data/server.cer data/pg-2.sql')).toBe('renewed\npg-2');
+  expect(await f.shell('pg-2', 'ls shared')).toBe('pgsql_tmp1.0');
   await f.expectServing(18);
 }, 400_000);
 

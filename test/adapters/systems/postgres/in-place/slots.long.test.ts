@@ -93,3 +93,17 @@ test('the plan reports a plugin that the new version lacks, and a server without
   const host = createHostContext(real.host(nodeSpec(job.cluster, 'pg-1')), ctx);
   expect(await pluginFileObstacles(primary, host, bin)).toMatchObject([{ code: 'PG_OUTPUT_PLUGIN' }]);
 });
+
+test('a non-transactional message after the drain stops the conversion', async () => {
+  const f = await conversionFixture(
+    { mode: 'copy', replicas: [] },
+    { logical: true, nodes: 1, synchronous: null, version: '17.10' },
+  );
+  await f.run('prepare');
+  await f.real.sql('pg-1', "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')");
+  const racing = f.intercepted(async (id, call, proceed) => {
+    if (call === 'stop') await f.real.sql(id, "SELECT pg_logical_emit_message(false, 'outbox', 'late')");
+    return proceed();
+  });
+  await expect(racing.convert(f.job, f.ctx)).rejects.toThrow('logical message');
+}, 300_000);
