@@ -138,8 +138,8 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   },
   CLIENTS_NOT_HELD: {
     means:
-      'Clients could not be paused because a transaction ran for longer than `hold.within`. No clients remain paused, and the primary did not change.',
-    help: 'Wait for the transaction to finish or terminate it, then run `rollgate retry CLUSTER`. If long transactions are normal, increase `hold.within` and start a new run.',
+      'Clients could not be paused because a transaction ran for longer than `hold.within`, or because an operator has paused PgBouncer. rollgate leaves no clients paused, and the primary did not change.',
+    help: 'End the transaction or the pause, then run `rollgate retry CLUSTER`. If long transactions are normal, increase `hold.within` and start a new run.',
     see: 'docs/routing.md#when-the-primary-moves',
   },
   SYSTEM_UNREACHABLE: {

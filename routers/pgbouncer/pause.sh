@@ -3,7 +3,7 @@
 # in common.sh. The watchdog is a timer that resumes the clients if no worker does. On success, the script
 # prints the state for release.sh.
 timeout_seconds=$9 watchdog_name=${10}
-EXIT_TIMED_OUT=75 EXIT_CANNOT_REDIRECT=76 TIMEOUT_COMMAND_EXPIRED=124
+EXIT_NOT_PAUSED=74 EXIT_TIMED_OUT=75 EXIT_CANNOT_REDIRECT=76 TIMEOUT_COMMAND_EXPIRED=124
 . ./resume.sh
 . ./redirect.sh
 . ../../shell/watchdog-files.sh
@@ -37,7 +37,9 @@ start_pausing() {
   done
 }
 
+trap 'exit "$EXIT_NOT_PAUSED"' EXIT
 refresh_state; require_all_processes_reached
+trap - EXIT
 # Check that the configuration files can be edited before any client has to wait.
 blockers=$(find_redirect_blockers | describe_blockers)
 if [ -n "$blockers" ]; then echo "$blockers" >&2; exit "$EXIT_CANNOT_REDIRECT"; fi
@@ -68,4 +70,5 @@ if [ "$pause_status" = 0 ]; then
 fi
 # A pause outlives the console connection that requested it, so undo it explicitly.
 resume_clients keep-connected; restore_login_retry; require_all_processes_reached
-if [ "$pause_status" = "$TIMEOUT_COMMAND_EXPIRED" ]; then exit "$EXIT_TIMED_OUT"; else exit 1; fi
+if has_paused_entries; then die "these PgBouncer entries are still paused: $(paused_entries)"; fi
+if [ "$pause_status" = "$TIMEOUT_COMMAND_EXPIRED" ]; then exit "$EXIT_TIMED_OUT"; else exit "$EXIT_NOT_PAUSED"; fi

@@ -5,16 +5,17 @@ primary=$9 attempts_left=${10} watchdog_name=${11}
 . ./resume.sh
 . ./redirect.sh
 . ./writable.sh
-. ../../shell/watchdog-files.sh
+. ./own-pause.sh
 
 # The watchdog, a timer that limits the pause, is armed whenever rollgate has paused clients.
 # Any further arguments are the state that pause.sh has just printed, which saves querying it while clients wait.
 shift 11
 if is_armed "$watchdog_name"; then expect_paused_entries; ended_pause=$WRITE_ENTRIES; else ended_pause=''; set --; fi
+has_own_pause() { has_paused_entries && may_have_paused "$watchdog_name"; }
 finish() { require_all_processes_reached; echo "$ended_pause"; exit 0; }
 if [ $# -gt 0 ]; then adopt_state "$@"; else refresh_state; fi
 old_addresses=$(misdirected_addresses "$primary")
-if [ -z "$old_addresses" ] && ! has_paused_entries; then finish; fi
+if [ -z "$old_addresses" ] && ! has_own_pause; then finish; fi
 
 # Wait until the primary, or the load balancer in front of it, accepts writes.
 while unwritable=$(unwritable_targets "$primary" "$entry_states"); [ -n "$unwritable" ]; do
@@ -30,7 +31,7 @@ for address in $old_addresses; do
 done
 if [ -n "$old_addresses" ]; then redirect_to_primary "$primary"; fi
 
-if ! has_paused_entries; then finish; fi
+if ! has_own_pause; then finish; fi
 resume_clients_on_primary "$primary" || die "these PgBouncer entries are still paused: $(paused_entries)"
 # Report an unreachable process last, so that the other processes still resume their clients.
 restore_login_retry; ended_pause=$WRITE_ENTRIES; finish

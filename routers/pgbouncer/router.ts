@@ -12,13 +12,21 @@ import { pgbouncerObstacles } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
-/** The exit codes of `pause.sh`. */
+/** The exit codes with which `pause.sh` confirms that no client is paused. */
+const notPausedCode = 74;
 const timedOutCode = 75;
 const cannotRedirectCode = 76;
 /** The number of attempts, 0.1 seconds apart, that `release.sh` makes to reach the primary. */
 const releaseAttempts = 100;
 /** After a longer pause, `release.sh` queries PgBouncer again instead of using the state from `pause.sh`. */
 const stateValidMs = 5000;
+
+const pausedByOperator = (router: string, entries: string): RollgateError =>
+  new RollgateError(
+    'CLIENTS_NOT_HELD',
+    `these database entries of ${router} were paused outside rollgate, and continuing would resume them: ${entries}`,
+    'The primary has not changed. When the pause is no longer needed, run RESUME for each entry in the PgBouncer console, then retry.',
+  );
 
 /**
  * Creates a router that pauses PgBouncer's write clients (`hold`) and resumes them on the new primary
@@ -59,6 +67,12 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
+  /** Lists nothing if the console is unreachable, which `pause.sh` and `release.sh` report. */
+  const listOperatorPauses = async (cluster: ClusterSpec, ctx: EffectContext): Promise<string> => {
+    const args = [...commonArgs(cluster), watchdogName(cluster)];
+    return (await host.run(scripts.listOperatorPauses, args, ctx)).stdout.toString().trim();
+  };
+
   /** The output of the latest pause, which only the next release may use. */
   let lastPause: { readonly state: readonly string[]; readonly at: number } | undefined;
 
@@ -66,7 +80,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     // Renewals and monitoring run concurrently with the release. Open their shells now, because an SSH login can
     // take longer than the whole switchover.
     const openShell = () => host.run(':', [], ctx);
-    await Promise.all([openShell(), openShell(), openShell()]);
+    const [pausedEntries] = await Promise.all([listOperatorPauses(cluster, ctx), openShell(), openShell()]);
+    if (pausedEntries !== '') throw pausedByOperator(name, pausedEntries);
     if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
@@ -78,8 +93,9 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       lastPause = { state: stdout.toString().split('\0').slice(0, -1), at: performance.now() };
       return;
     }
-    // The script undoes a failed pause itself, so only the watchdog remains to be canceled.
-    await cancelWatchdog(cluster, ctx);
+    // The script undoes a failed pause itself. If it could not, the watchdog must resume the clients.
+    if ([notPausedCode, timedOutCode, cannotRedirectCode].some((c) => c === code))
+      await cancelWatchdog(cluster, ctx);
     if (code === cannotRedirectCode) {
       throw refused(
         name,
@@ -155,7 +171,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     },
 
     async prolong(cluster, ctx) {
-      await armWatchdog(cluster, ctx);
+      // A rollback renews without knowing whether there is a pause, and must not take over an operator's.
+      if (lastPause || (await listOperatorPauses(cluster, ctx)) === '') await armWatchdog(cluster, ctx);
     },
 
     async release(cluster, primary, ctx, options) {

@@ -13,6 +13,7 @@ export const scripts = {
   release: loadScript(import.meta.url, './release.sh'),
   watchdog: loadScript(import.meta.url, './watchdog.sh'),
   listPaused: loadScript(import.meta.url, './list-paused.sh'),
+  listOperatorPauses: loadScript(import.meta.url, './list-operator-pauses.sh'),
   reconnect: loadScript(import.meta.url, './reconnect.sh'),
   inspect: loadScript(import.meta.url, './inspect.sh'),
   disconnect: loadScript(import.meta.url, './disconnect.sh'),

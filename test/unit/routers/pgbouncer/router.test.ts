@@ -211,6 +211,38 @@ test('R-ROUTE-2: suggests RESUME only for a pause that rollgate did not start', 
   expect(await remedies()).toEqual([expect.stringContaining('RESUME app')]);
 });
 
+test("R-ROUTE-2: redirects an operator's paused entry, but never resumes it", async () => {
+  const { hold, prolong, release, waiting } = router();
+  stub.write('p2/paused.app', '');
+  await prolong?.(cluster, ctx);
+  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
+  await release?.(cluster, old, ctx);
+  primaryIs('db-2');
+  await release?.(cluster, next, ctx);
+  expect(entriesOf('p2')).toContain('app = host=db-2');
+  expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of app are/);
+});
+
+test('R-ROUTE-2: continues the pause of a worker that has other settings', async () => {
+  const [first, second] = [router(), router({ hold: { within: '9s', limit: '1m' } })];
+  await first.hold?.(cluster, old, ctx);
+  await first.hold?.(cluster, old, ctx);
+  await second.release?.(cluster, old, ctx);
+  expect(await second.waiting?.(cluster, ctx)).toEqual([]);
+  await first.release?.(cluster, old, ctx);
+});
+
+test('R-ROUTE-2: resumes a failed pause that could not be undone', async () => {
+  const { hold, release, waiting } = router({ hold: { within: '300ms', limit: '1m' } });
+  stub.write('p1/busy.app', '');
+  stub.stand('psql', `case $* in *p2*RESUME*) exit 2 ;; esac\n${psql}`);
+  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
+  stub.stand('psql', psql);
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+  await release?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+});
+
 const callsWith = (command: string): string[] => stub.calls('psql').filter((call) => call.includes(command));
 
 test('R-ROUTE-2: does not disconnect an idle auto-database or leave it paused', async () => {
