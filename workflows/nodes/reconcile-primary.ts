@@ -131,10 +131,10 @@ function reportBlocker(run: Run, request: ReconcileRequest, result: ReconcileRes
   if (run.interrupt === 'abort' || request.waitMs !== undefined) failWithoutPrimary(request.group, message);
   request.reported = message;
   const remedy =
-    'Fix the problem, and the run will continue automatically. Aborting the run leaves the cluster without a primary.';
+    'Fix the problem, and the run will continue automatically. Aborting the run can leave the cluster without a primary.';
   const failure = { code: 'NO_PRIMARY', message, remedy, at: now() };
   changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
-  addEvent(run, 'failure', `Group ${request.group} has no primary: ${message}`);
+  addEvent(run, 'failure', `Group ${request.group} has no confirmed primary: ${message}`);
 }
 
 function failWithoutPrimary(group: GroupId, message = ''): never {
