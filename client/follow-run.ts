@@ -10,6 +10,7 @@ import type { SessionSource } from './session.js';
 import { storedStep } from '../spec/former-spellings.js';
 import { withSignature } from './signing.js';
 import { withLiveProgress } from './live-progress.js';
+import { withLiveRetries } from './live-retries.js';
 
 /*
  * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle
@@ -19,7 +20,7 @@ import { withLiveProgress } from './live-progress.js';
  */
 
 const withHeartbeats: typeof withLiveEvents = async (state, ...source) =>
-  withLiveProgress(await withLiveEvents(state, ...source), ...source);
+  withLiveRetries(await withLiveProgress(await withLiveEvents(state, ...source), ...source), ...source);
 
 /**
  * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.

@@ -14,7 +14,7 @@ import {
   awaitedApproval,
   awaitedWindow,
 } from '../../core/run/status.js';
-import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
+import { approveCommand, decisionText, pauseTexts, retryTexts, windowTexts } from '../../core/run/view.js';
 import { artifactsDirectory, stateDirectory } from '../../embedded/state.js';
 import type { RunHandle } from '../run-handle.js';
 import { approvalKey, promptForApproval } from './approval-prompt.js';
@@ -154,6 +154,7 @@ function liveTable(invocation: Invocation): RunDisplay {
 function eventStream(invocation: Invocation, role: EventRole): RunDisplay {
   const newEvents = createEventTracker();
   const newProgress = createProgressTracker();
+  let lastRetries: string[] = [];
   let lastWaitKey = '';
   return {
     state: (state) => {
@@ -164,6 +165,9 @@ function eventStream(invocation: Invocation, role: EventRole): RunDisplay {
         if (printsJsonEvents(invocation, role)) invocation.jsonLine({ type: 'progress', ...progress, text });
         else invocation.log(eventLine({ at, kind: 'progress', text }));
       }
+      for (const text of retryTexts(state).filter((retry) => !lastRetries.includes(retry)))
+        invocation.log(eventLine({ at, kind: 'retry', text }));
+      lastRetries = retryTexts(state);
       const { key, lines } = describeWait(state);
       if (key !== lastWaitKey) for (const text of lines) invocation.log(text);
       lastWaitKey = key;

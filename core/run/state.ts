@@ -357,6 +357,8 @@ export interface RunRecord extends HookState, PolicyState {
   step?: StepId;
   /** The running base backups, copies and comparisons, if any. */
   dataProgress?: readonly DataProgress[] | undefined;
+  /** The previous error of each activity that is being retried. The client adds this field. */
+  retriedErrors?: readonly string[];
   steps: StepProgress[];
   nodes: NodeProgress[];
   /** The latest verdict for each gate and node, in order of first evaluation. */

@@ -43,6 +43,7 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
     headerLines(state),
     stallLines(state),
     progressLines(state, now),
+    retryTexts(state).map((text) => line(text, 'attention')),
     rejectedRequestLines(state),
     pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
@@ -97,6 +98,9 @@ function headerLines(state: RunState): ViewLine[] {
     ),
   ];
 }
+
+export const retryTexts = ({ retriedErrors = [] }: RunState): string[] =>
+  retriedErrors.map((message) => `Retrying after an error: ${message}`);
 
 const progressLines = ({ status, dataProgress = [] }: RunState, now: string | undefined): ViewLine[] =>
   status.kind === 'ended'

@@ -2,6 +2,8 @@ import { defaultFailureConverter, defaultPayloadConverter } from '@temporalio/co
 import { msToTs } from '@temporalio/common/time';
 import { expect, it } from 'vitest';
 import { withLiveEvents } from '../../../client/live-events.js';
+import { withLiveRetries } from '../../../client/live-retries.js';
+import { buildRunView } from '../../../core/run/view.js';
 import { rolling } from '../../support/client/run-states.js';
 
 const converter = {
@@ -28,4 +30,14 @@ it.each([
   };
   const { timeline } = await withLiveEvents(state, { raw: { pendingActivities: [activity] } }, converter);
   expect(timeline.map(({ at }) => at)).toEqual(shown.map(time));
+});
+
+it('shows each error of a retried activity once, including an encoded one', async () => {
+  const failed = (failure: object) => ({ lastFailure: { applicationFailureInfo: {}, ...failure } });
+  const encodedAttributes = defaultPayloadConverter.toPayload({ message: 'disk full' });
+  const down = failed({ message: 'new-1 is down' });
+  const pendingActivities = [{}, down, down, failed({ message: 'Encoded failure', encodedAttributes })];
+  const state = await withLiveRetries(rolling(), { raw: { pendingActivities } }, converter);
+  expect(state.retriedErrors).toEqual(['new-1 is down', 'disk full']);
+  expect(JSON.stringify(buildRunView(state))).toContain('new-1 is down');
 });
