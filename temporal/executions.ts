@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temporalio/client';
-import { WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
+import { QueryNotRegisteredError, WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
 import { causeChain, grpcCode } from './errors.js';
@@ -24,6 +24,22 @@ export const describeIfExists = (handle: WorkflowHandle): Promise<WorkflowExecut
     throw error;
   });
 
+const queryRetries = 3;
+
+/**
+ * Repeats a query that the worker fails, which the SDK always reports as `QueryNotRegisteredError`. See
+ * workflows/engine/late-queries.ts for the reason and for `args`.
+ */
+export async function queryStatus<S>(handle: Pick<WorkflowHandle, 'query'>, ...args: 'closed'[]): Promise<S> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await handle.query<S, string[]>(statusQuery, ...args);
+    } catch (error) {
+      if (!(error instanceof QueryNotRegisteredError) || retries >= queryRetries) throw error;
+    }
+  }
+}
+
 /**
  * Returns the current state of an open workflow, or the final state of a closed one. Returns undefined if the workflow
  * closed without a final state, for example because it was terminated.
@@ -31,7 +47,7 @@ export const describeIfExists = (handle: WorkflowHandle): Promise<WorkflowExecut
 export function readState<S>(
   client: Client,
   description: WorkflowExecutionDescription,
-  query = (handle: WorkflowHandle): Promise<S> => handle.query<S>(statusQuery),
+  query: (handle: WorkflowHandle) => Promise<S> = queryStatus,
 ): Promise<S | undefined> {
   const handle = client.workflow.getHandle(description.workflowId, description.runId);
   if (isOpen(description)) return query(handle);

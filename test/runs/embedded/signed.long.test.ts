@@ -9,6 +9,7 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { connectLoopback } from '../../../temporal/connection.js';
 import { newUser } from './fixture.js';
+import { queryStatus } from '../../../temporal/executions.js';
 
 const slowPoll = { timeout: 600_000, interval: 2000 };
 
@@ -47,7 +48,7 @@ it('a launcher upgrades PostgreSQL with signed requests, and an unsigned approva
   });
   const result = launcher.result();
   const unsigned = new Client({ connection }).workflow.getHandle('rollgate/orders');
-  const approval = async () => awaitedApproval(await unsigned.query<RunState>('status'));
+  const approval = async () => awaitedApproval(await queryStatus<RunState>(unsigned));
   await Promise.race([result, expect.poll(approval, slowPoll).toBeDefined()]);
 
   await unsigned.signal('approve');

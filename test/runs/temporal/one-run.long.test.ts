@@ -5,6 +5,7 @@ import { type RunState, awaitedApproval, workflowTypes } from '../../../core/ind
 import { runScenario, sampleUpgrade } from '../../../lab/scenario/run.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { connectTemporal } from '../../../temporal/connection.js';
+import { queryStatus } from '../../../temporal/executions.js';
 
 const upgrade = { approvals: { before: ['replace/pg-2', 'replace/pg-3'] } };
 const refusalsOf = (state: RunState) => [...new Set(state.plan?.refusals.map((r) => r.code))];
@@ -35,12 +36,12 @@ it('R-SAGA-2: a lock is taken over only from a run that has ended, whatever the 
 
       const rejected = await startOther();
       await expect(rejected.result()).rejects.toThrow();
-      expect(refusalsOf(await rejected.query<RunState>('status'))).toEqual(['DATA_HELD']);
+      expect(refusalsOf(await queryStatus<RunState>(rejected))).toEqual(['DATA_HELD']);
 
       await workflow.getHandle(`rollgate/${cluster.name}`).terminate();
       const other = await startOther();
       await expect
-        .poll(async () => awaitedApproval(await other.query<RunState>('status')), { timeout: 120_000 })
+        .poll(async () => awaitedApproval(await queryStatus<RunState>(other)), { timeout: 120_000 })
         .toBeDefined();
 
       // Release 0.1.0 did not record the workflow ID.

@@ -47,6 +47,7 @@ import {
 } from '../../support/temporal-worker.js';
 import { createHookActivities } from '../../../hooks/activities.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
+import { queryStatus } from '../../../temporal/executions.js';
 
 /*
  * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
@@ -534,7 +535,7 @@ function hostOf(models: Map<string, ActivityDependencies>, node: { host: Record<
 const pollTimeoutMs = 240_000;
 
 function testRun(handle: Handle): TestRun {
-  const status = (): Promise<RunState> => handle.query<RunState>('status');
+  const status = (): Promise<RunState> => queryStatus<RunState>(handle);
   return {
     handle,
     status,

@@ -18,6 +18,7 @@ import { createPolicyActivities } from '../../../inventory/policy/activities.js'
 import { guardPolicy } from '../../../inventory/policy/guard.js';
 import { createSealer } from '../../../inventory/sealer.js';
 import { createClient } from '../../fakes/temporal/client.js';
+import { queryStatus } from '../../../temporal/executions.js';
 
 type Activity = (input: GuardedCall['input']) => Promise<unknown>;
 export type WorkflowType = Parameters<ReturnType<typeof createClient>>[0];
@@ -52,7 +53,7 @@ export async function startGuarded(
   >;
   const activities = Object.fromEntries(Object.entries(all).map(([name, next]) => [name, guard(name, next)]));
   const handle = await createClient(activities as never)(type, key.workflowId, input);
-  const status = () => handle.query<RunState>('status');
+  const status = () => queryStatus<RunState>(handle);
   const sign = (action: ControlAction, request: ControlInput) =>
     signControl({ ...key, status }, action, request, keyFile);
   const send = (action: ControlAction, request: ControlInput = {}) =>

@@ -7,7 +7,7 @@ import {
 } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import type proto from '@temporalio/proto';
-import { type ClusterSpec, type RunState, statusQuery, workflowIdOf } from '../../../core/index.js';
+import { type ClusterSpec, type RunState, workflowIdOf } from '../../../core/index.js';
 import type { TrainControl, TrainControlInput } from '../../../core/train/controls.js';
 import { ReleaseTrainSpec } from '../../../core/train/spec.js';
 import {
@@ -18,6 +18,7 @@ import {
   trainWorkflowType,
 } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
+import { queryStatus } from '../../../temporal/executions.js';
 
 /* Helpers for starting release train workflows and inspecting their runs and histories. */
 
@@ -45,7 +46,7 @@ export async function eventually<T>(
 /** Queries the status and retries on timeouts, which occur on a busy host. */
 export async function statusOf<State>(handle: WorkflowHandle, triesLeft = 5): Promise<State> {
   try {
-    return await handle.query<State>(statusQuery);
+    return await queryStatus<State>(handle);
   } catch (error) {
     if (triesLeft === 0 || !isGrpcDeadlineError(error)) throw error;
     return statusOf(handle, triesLeft - 1);
