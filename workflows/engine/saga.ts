@@ -1,4 +1,4 @@
-import { CancellationScope } from '@temporalio/workflow';
+import { CancellationScope, patched } from '@temporalio/workflow';
 import { type Direction, opposite } from '../../core/kinds/major-upgrade/migration.js';
 import type { Compensation } from '../../core/run/compensation.js';
 import type { TemporaryChange } from '../../core/run/ledger.js';
@@ -48,6 +48,9 @@ export function pushUndo(run: Run, compensation: Compensation): void {
 export function forgetChange(run: Run, id: string): void {
   run.state.compensations = run.state.compensations.filter((c) => c.id !== id);
   run.state.borrowed = run.state.borrowed.filter((b) => b.id !== id);
+  // An earlier failure to undo the change no longer needs an operator, and must not fail the run.
+  if (run.state.leftUndone.some(({ what }) => what === id) && patched('repaired-cleanup-is-forgotten'))
+    run.state.leftUndone = run.state.leftUndone.filter(({ what }) => what !== id);
 }
 
 /** Removes the undo action of a change but keeps its ledger entry. */

@@ -538,6 +538,19 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
     expectAccepted(model, await run.result());
   });
 
+  it('completes if a cleanup that failed after a reverted cutover succeeds later', async () => {
+    const model = new MigrationModel();
+    model.fail('cutOver', 'SYSTEM_REFUSED');
+    model.onEffect = (e) => {
+      if (e === 'end back') throw new RollgateError('SYSTEM_REFUSED', 'no', 'Say yes.');
+    };
+    const run = await harness.migrate(model);
+    expect((await blocked(run)).leftUndone.map((l) => l.what)).toEqual(['stream/back']);
+    model.onEffect = () => undefined;
+    await run.update('retry');
+    expectAccepted(model, await run.result());
+  });
+
   it('keeps reverse replication if forward replication cannot be stopped', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
