@@ -1,8 +1,8 @@
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Direction, Side } from '../../../../../../core/index.js';
+import { openLink } from '../../../../../../lab/network-cut.js';
 import { renameSlot } from '../../../../../../systems/postgres/cdc/kept-slots.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
@@ -147,13 +147,18 @@ test('a consumer that reconnects faster than the worker queries receives no chan
     600,
   );
   onTestFinished(() => consumer.stop());
-  const client = new Client(server);
+  const link = await openLink(`${server.host}:${server.port}`, 500);
+  onTestFinished(() => link.close());
+  const client = new Client({
+    ...server,
+    port: Number(link.address.split(':')[1]),
+    connectionTimeoutMillis: 0,
+  });
   await client.connect();
   onTestFinished(() => client.end());
   await write('source', 1);
   await expect.poll(consumer.tokens, { timeout: 30_000 }).toEqual([1]);
-  const slow = { query: (text: string, args: unknown[]) => sleep(1000).then(() => client.query(text, args)) };
-  await expect.soft(renameSlot(slow as Client, 'feed', 'kept_feed', ctx)).resolves.toBeUndefined();
+  await expect.soft(renameSlot(client, 'feed', 'kept_feed', ctx)).resolves.toBeUndefined();
   expect(consumer.tokens()).toEqual([1]);
   expect(await values('source', slots)).toEqual(['kept_feed']);
 });
