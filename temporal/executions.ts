@@ -3,6 +3,7 @@ import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temp
 import { QueryNotRegisteredError, WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
+import { lateQueryMessage } from '../core/run/control.js';
 import { causeChain, grpcCode } from './errors.js';
 import { launchMemoOf, nestedWorkflowId, type WorkflowKey } from '../core/api/launch.js';
 import { sleep } from '../util/poll.js';
@@ -24,7 +25,8 @@ export const describeIfExists = (handle: WorkflowHandle): Promise<WorkflowExecut
     throw error;
   });
 
-const queryRetries = 3;
+/** If the workers are saturated, many queries in a row can be late. Another failure may come from a stale cache. */
+const queryRetries = ({ message }: Error): number => (message === lateQueryMessage ? 50 : 2);
 
 /**
  * Repeats a query that the worker fails, which the SDK always reports as `QueryNotRegisteredError`. See
@@ -35,7 +37,7 @@ export async function queryStatus<S>(handle: Pick<WorkflowHandle, 'query'>, ...a
     try {
       return await handle.query<S, string[]>(statusQuery, ...args);
     } catch (error) {
-      if (!(error instanceof QueryNotRegisteredError) || retries >= queryRetries) throw error;
+      if (!(error instanceof QueryNotRegisteredError) || retries >= queryRetries(error)) throw error;
     }
   }
 }

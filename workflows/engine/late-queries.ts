@@ -1,4 +1,5 @@
 import type { ActivateInput, WorkflowInterceptorsFactory } from '@temporalio/workflow';
+import { lateQueryMessage } from '../../core/run/control.js';
 
 /*
  * A query that waits for a worker can arrive with events that no workflow task has handled yet. The SDK (as of 1.28)
@@ -26,8 +27,7 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
     const query = activation.jobs?.[0]?.queryWorkflow;
     if (query) {
       // An argument means that the workflow is closed, so no task will follow.
-      if (isAhead && !query.arguments?.length)
-        throw new Error('the query overtook a pending workflow task; repeat the query');
+      if (isAhead && !query.arguments?.length) throw new Error(lateQueryMessage);
     } else if (activation.historyLength !== previous?.historyLength) {
       isAhead = previous !== undefined && lacksTask(activation, previous);
       previous = activation;
