@@ -3,7 +3,7 @@ import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temp
 import { QueryNotRegisteredError, WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
-import { lateQueryMessage } from '../core/run/control.js';
+import { lateQueryMessage } from '../core/run/late-query.js';
 import { causeChain, grpcCode } from './errors.js';
 import { launchMemoOf, nestedWorkflowId, type WorkflowKey } from '../core/api/launch.js';
 import { sleep } from '../util/poll.js';

@@ -171,6 +171,3 @@ export const searchAttributes = {
  * started. Such a run never updates search attributes, because Temporal would block the workflow.
  */
 export const withoutSearchAttributes = 'withoutSearchAttributes';
-
-/** The failure of a query that must be repeated. Temporal passes only the message to the client. */
-export const lateQueryMessage = 'the query overtook a pending workflow task; repeat the query';

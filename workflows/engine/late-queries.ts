@@ -1,5 +1,5 @@
 import type { ActivateInput, WorkflowInterceptorsFactory } from '@temporalio/workflow';
-import { lateQueryMessage } from '../../core/run/control.js';
+import { lateQueryMessage } from '../../core/run/late-query.js';
 
 /*
  * A query that waits for a worker can arrive with events that no workflow task has handled yet. The SDK (as of 1.28)
