@@ -12,7 +12,9 @@ import { pgbouncerObstacles } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
-/** The exit codes with which `pause.sh` confirms that no client is paused. */
+/** The exit code of `list-operator-pauses.sh` if an earlier attempt may have paused the clients. */
+const ownPauseCode = 73;
+/** The exit codes with which `pause.sh` confirms that it has paused no client. */
 const notPausedCode = 74;
 const timedOutCode = 75;
 const cannotRedirectCode = 76;
@@ -68,9 +70,13 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
   };
 
   /** Lists nothing if the console is unreachable, which `pause.sh` and `release.sh` report. */
-  const listOperatorPauses = async (cluster: ClusterSpec, ctx: EffectContext): Promise<string> => {
+  const readPauses = async (
+    cluster: ClusterSpec,
+    ctx: EffectContext,
+  ): Promise<{ byOperator: string; hasOwn: boolean }> => {
     const args = [...commonArgs(cluster), watchdogName(cluster)];
-    return (await host.run(scripts.listOperatorPauses, args, ctx)).stdout.toString().trim();
+    const { code, stdout } = await host.run(scripts.listOperatorPauses, args, ctx);
+    return { byOperator: stdout.toString().trim(), hasOwn: code === ownPauseCode };
   };
 
   /** The output of the latest pause, which only the next release may use. */
@@ -80,8 +86,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     // Renewals and monitoring run concurrently with the release. Open their shells now, because an SSH login can
     // take longer than the whole switchover.
     const openShell = () => host.run(':', [], ctx);
-    const [pausedEntries] = await Promise.all([listOperatorPauses(cluster, ctx), openShell(), openShell()]);
-    if (pausedEntries !== '') throw pausedByOperator(name, pausedEntries);
+    const [earlier] = await Promise.all([readPauses(cluster, ctx), openShell(), openShell()]);
+    if (earlier.byOperator !== '') throw pausedByOperator(name, earlier.byOperator);
     if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
@@ -93,8 +99,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       lastPause = { state: stdout.toString().split('\0').slice(0, -1), at: performance.now() };
       return;
     }
-    // The script undoes a failed pause itself. If it could not, the watchdog must resume the clients.
-    if ([notPausedCode, timedOutCode, cannotRedirectCode].some((c) => c === code))
+    // The script undoes a failed pause itself. The watchdog stays if that failed, or if an earlier pause may remain.
+    if (code === timedOutCode || (!earlier.hasOwn && (code === notPausedCode || code === cannotRedirectCode)))
       await cancelWatchdog(cluster, ctx);
     if (code === cannotRedirectCode) {
       throw refused(
@@ -172,7 +178,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
 
     async prolong(cluster, ctx) {
       // A rollback renews without knowing whether there is a pause, and must not take over an operator's.
-      if (lastPause || (await listOperatorPauses(cluster, ctx)) === '') await armWatchdog(cluster, ctx);
+      if (lastPause || (await readPauses(cluster, ctx)).byOperator === '') await armWatchdog(cluster, ctx);
     },
 
     async release(cluster, primary, ctx, options) {

@@ -243,6 +243,16 @@ test('R-ROUTE-2: resumes a failed pause that could not be undone', async () => {
   expect(await waiting?.(cluster, ctx)).toEqual([]);
 });
 
+test('R-ROUTE-2: resumes an earlier pause after its repetition has failed', async () => {
+  const { hold, release, waiting } = router();
+  await router().hold?.(cluster, old, ctx);
+  stub.write('p2/down', 'timeout expired\n');
+  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
+  rmSync(join(stub.directory, 'p2/down'));
+  await release?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+});
+
 const callsWith = (command: string): string[] => stub.calls('psql').filter((call) => call.includes(command));
 
 test('R-ROUTE-2: does not disconnect an idle auto-database or leave it paused', async () => {
