@@ -58,7 +58,7 @@ export const pauseFailed = (router: string, reason: string, remedy: string): Rol
   new RollgateError(
     'CLIENTS_NOT_HELD',
     `could not pause clients through ${router}: ${reason}`,
-    `No clients are paused, and the primary has not changed. ${remedy}`,
+    `The primary has not changed. ${remedy}`,
   );
 
 /**

@@ -23,6 +23,13 @@ const releaseAttempts = 100;
 /** After a longer pause, `release.sh` queries PgBouncer again instead of using the state from `pause.sh`. */
 const stateValidMs = 5000;
 
+type Pauses =
+  | { readonly kind: 'none' | 'own' }
+  | { readonly kind: 'operator'; readonly entries: string }
+  | { readonly kind: 'unknown'; readonly reason: string };
+
+const consoleRemedy = 'Check that the admin console of every PgBouncer process responds, then retry.';
+
 const pausedByOperator = (router: string, entries: string): RollgateError =>
   new RollgateError(
     'CLIENTS_NOT_HELD',
@@ -69,14 +76,14 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
-  /** Lists nothing if the console is unreachable, which `pause.sh` and `release.sh` report. */
-  const readPauses = async (
-    cluster: ClusterSpec,
-    ctx: EffectContext,
-  ): Promise<{ byOperator: string; hasOwn: boolean }> => {
+  /** Returns who has paused write entries. `unknown` means that a console did not respond. */
+  const readPauses = async (cluster: ClusterSpec, ctx: EffectContext): Promise<Pauses> => {
     const args = [...commonArgs(cluster), watchdogName(cluster)];
-    const { code, stdout } = await host.run(scripts.listOperatorPauses, args, ctx);
-    return { byOperator: stdout.toString().trim(), hasOwn: code === ownPauseCode };
+    const { code, stdout, stderr } = await host.run(scripts.listOperatorPauses, args, ctx);
+    const entries = stdout.toString().trim();
+    if (code === ownPauseCode) return { kind: 'own' };
+    if (code !== 0) return { kind: 'unknown', reason: stderr || `exit code ${code}` };
+    return entries === '' ? { kind: 'none' } : { kind: 'operator', entries };
   };
 
   /** The output of the latest pause, which only the next release may use. */
@@ -87,7 +94,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     // take longer than the whole switchover.
     const openShell = () => host.run(':', [], ctx);
     const [earlier] = await Promise.all([readPauses(cluster, ctx), openShell(), openShell()]);
-    if (earlier.byOperator !== '') throw pausedByOperator(name, earlier.byOperator);
+    if (earlier.kind === 'operator') throw pausedByOperator(name, earlier.entries);
+    if (earlier.kind === 'unknown') throw pauseFailed(name, earlier.reason, consoleRemedy);
     if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
@@ -100,23 +108,25 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       return;
     }
     // The script undoes a failed pause itself. The watchdog stays if that failed, or if an earlier pause may remain.
-    if (code === timedOutCode || (!earlier.hasOwn && (code === notPausedCode || code === cannotRedirectCode)))
-      await cancelWatchdog(cluster, ctx);
+    const isUndone =
+      code === timedOutCode ||
+      (earlier.kind === 'none' && (code === notPausedCode || code === cannotRedirectCode));
+    if (isUndone) await cancelWatchdog(cluster, ctx);
     if (code === cannotRedirectCode) {
       throw refused(
         name,
         `clients were not paused because PgBouncer would be unable to redirect them to a new primary: ${stderr}`,
       );
     }
-    const reason =
-      code === timedOutCode
-        ? `a client transaction did not finish within ${pauseTimeoutMs} ms`
-        : `PAUSE failed: ${stderr || `exit code ${code}`}`;
-    throw pauseFailed(
-      name,
-      reason,
-      'Terminate any long-running transaction or raise routing.hold.within, then retry.',
-    );
+    if (code === timedOutCode) {
+      throw pauseFailed(
+        name,
+        `a client transaction did not finish within ${pauseTimeoutMs} ms`,
+        'Terminate any long-running transaction or raise routing.hold.within, then retry.',
+      );
+    }
+    const warning = isUndone ? '' : 'Clients may remain paused until routing.hold.limit expires. ';
+    throw pauseFailed(name, `PAUSE failed: ${stderr || `exit code ${code}`}`, warning + consoleRemedy);
   };
 
   return {
@@ -178,7 +188,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
 
     async prolong(cluster, ctx) {
       // A rollback renews without knowing whether there is a pause, and must not take over an operator's.
-      if (lastPause || (await readPauses(cluster, ctx)).byOperator === '') await armWatchdog(cluster, ctx);
+      const kind = lastPause ? 'own' : (await readPauses(cluster, ctx)).kind;
+      if (kind === 'own' || kind === 'none') await armWatchdog(cluster, ctx);
     },
 
     async release(cluster, primary, ctx, options) {

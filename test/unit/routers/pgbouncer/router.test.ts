@@ -223,6 +223,21 @@ test("R-ROUTE-2: redirects an operator's paused entry, but never resumes it", as
   expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of app are/);
 });
 
+test("R-ROUTE-2: keeps an operator's pause that a brief console outage hides", async () => {
+  const { hold, prolong, release, waiting } = router();
+  stub.write('p2/paused.app', '');
+  // The console recovers as soon as a watchdog is armed.
+  stub.stand(
+    'psql',
+    `case $* in */p2*) find "$desk/home" -name 'clients-*' | grep -q . || exit 2 ;; esac\n${psql}`,
+  );
+  await prolong?.(cluster, ctx);
+  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
+  stub.stand('psql', psql);
+  await release?.(cluster, old, ctx);
+  expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of app are/);
+});
+
 test('R-ROUTE-2: continues the pause of a worker that has other settings', async () => {
   const [first, second] = [router(), router({ hold: { within: '9s', limit: '1m' } })];
   await first.hold?.(cluster, old, ctx);
@@ -236,7 +251,10 @@ test('R-ROUTE-2: resumes a failed pause that could not be undone', async () => {
   const { hold, release, waiting } = router({ hold: { within: '300ms', limit: '1m' } });
   stub.write('p1/busy.app', '');
   stub.stand('psql', `case $* in *p2*RESUME*) exit 2 ;; esac\n${psql}`);
-  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
+  await expect(hold?.(cluster, old, ctx)).rejects.toMatchObject({
+    code: 'CLIENTS_NOT_HELD',
+    remedy: expect.stringContaining('may remain paused') as unknown,
+  });
   stub.stand('psql', psql);
   expect(await waiting?.(cluster, ctx)).toHaveLength(1);
   await release?.(cluster, old, ctx);
