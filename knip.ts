@@ -13,7 +13,6 @@ const config: KnipConfig = ({ production = false }) => ({
     'worker/index.ts!',
     'probe/main.ts!',
     'embedded/{supervisor-main,worker-main,auth/workflow-interceptors}.ts!',
-    'workflows/engine/late-queries.ts!',
     'test/support/embedded/auth-workflows.ts',
     'workflows/index.ts!',
     'client/adapter-templates/*.mts',

@@ -59,7 +59,7 @@ export async function readCurrentState<S>(
     // follow the chain and throw the failure of the last execution instead.
     if (latest.status.name === 'CONTINUED_AS_NEW') return await awaitFinalState<S>(execution);
     // A worker can still answer a query for a closed workflow by replaying its history.
-    return markTerminated(await queryState<S>(session, execution, 'closed'), latest);
+    return markTerminated(await queryState<S>(session, execution), latest);
   } catch (error) {
     throw asRollgateError(error, key.workflowId);
   }
@@ -119,11 +119,11 @@ export async function waitForWorkflow<S>(
   }
 }
 
-async function queryState<S>(session: Session, execution: WorkflowHandle, ...args: 'closed'[]): Promise<S> {
+async function queryState<S>(session: Session, execution: WorkflowHandle): Promise<S> {
   const finished = new AbortController();
   try {
     const response = session.connection.withDeadline(Date.now() + responseTimeoutMs, () =>
-      queryStatus<S>(execution, ...args),
+      queryStatus<S>(execution),
     );
     // Temporal queues a query until a worker appears. Fail before the deadline if no worker is polling.
     const workerCheck = sleep(slowQueryMs, finished.signal).then(() => requireWorker(session));

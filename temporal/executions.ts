@@ -3,7 +3,6 @@ import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temp
 import { QueryNotRegisteredError, WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { type ControlReply, statusQuery } from '../core/index.js';
-import { lateQueryMessage } from '../core/run/late-query.js';
 import { causeChain, grpcCode } from './errors.js';
 import { launchMemoOf, nestedWorkflowId, type WorkflowKey } from '../core/api/launch.js';
 import { sleep } from '../util/poll.js';
@@ -25,17 +24,20 @@ export const describeIfExists = (handle: WorkflowHandle): Promise<WorkflowExecut
     throw error;
   });
 
+/** The failure of a query that must be repeated. Temporal passes only the message to the client. */
+export const lateQueryMessage = 'the query overtook a pending workflow task; repeat the query';
+
 /** If the workers are saturated, many queries in a row can be late. Another failure may come from a stale cache. */
 const queryRetries = ({ message }: Error): number => (message === lateQueryMessage ? 50 : 2);
 
 /**
  * Repeats a query that the worker fails, which the SDK always reports as `QueryNotRegisteredError`. See
- * workflows/engine/late-queries.ts for the reason and for `args`.
+ * worker/late-queries.ts for the reason.
  */
-export async function queryStatus<S>(handle: Pick<WorkflowHandle, 'query'>, ...args: 'closed'[]): Promise<S> {
+export async function queryStatus<S>(handle: Pick<WorkflowHandle, 'query'>): Promise<S> {
   for (let retries = 0; ; retries++) {
     try {
-      return await handle.query<S, string[]>(statusQuery, ...args);
+      return await handle.query<S>(statusQuery);
     } catch (error) {
       if (!(error instanceof QueryNotRegisteredError) || retries >= queryRetries(error)) throw error;
     }

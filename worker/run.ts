@@ -36,6 +36,7 @@ import { openInventory } from '../inventory/open.js';
 import { withTrustedMetrics } from '../inventory/rules/trains.js';
 import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
 import { serveHealth } from './health.js';
+import { QuerySafeWorker } from './late-queries.js';
 
 /*
  * Each process runs two Temporal workers: one on the shared task queue,
@@ -179,7 +180,7 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
       maxHeartbeatThrottleInterval: '500ms',
       defaultHeartbeatThrottleInterval: '500ms',
     } as const;
-    const worker = await Worker.create({
+    const worker = await QuerySafeWorker.create({
       ...common,
       taskQueue,
       workflowBundle: bundle,

@@ -8,10 +8,7 @@ const inDist = (path) => fileURLToPath(new URL(`../../dist/${path}`, import.meta
 const quiet = { trace() {}, debug() {}, info() {}, log() {}, warn: console.warn, error: console.error };
 const options = {
   workflowsPath: inDist('workflows/index.js'),
-  workflowInterceptorModules: [
-    inDist('embedded/auth/workflow-interceptors.js'),
-    inDist('workflows/engine/late-queries.js'),
-  ],
+  workflowInterceptorModules: [inDist('embedded/auth/workflow-interceptors.js')],
   logger: quiet,
 };
 const { code } = await bundleWorkflowCode(options);

@@ -42,5 +42,7 @@ it('reports a run that was terminated with unhandled events', async () => {
   await approve();
   await handle.terminate();
   await stage.startWorker();
+  // Earlier releases and the Temporal CLI send the query once.
+  expect(await handle.query('status')).toHaveProperty('timeline');
   expect((await run.status()).status).toMatchObject({ outcome: 'failed' });
 });

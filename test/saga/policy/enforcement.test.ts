@@ -28,6 +28,7 @@ import { rollgate } from '../../support/client/rollgate.js';
 import { createClientFixture, temporalAddress } from '../../support/client/temporal.js';
 import { createKey } from '../../support/policy/keys.js';
 import { connectWorker, workerOptions } from '../../support/temporal-worker.js';
+import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 const [ann, annLaptop, bob, ci, eve] = [
   createKey('ann'),
@@ -46,7 +47,7 @@ const policy: ClusterSpec['policy'] = {
 
 async function startWorker(options: WorkerOptions): Promise<void> {
   const connection = await connectWorker(temporalAddress());
-  const worker = await Worker.create({ ...options, connection });
+  const worker = await QuerySafeWorker.create({ ...options, connection });
   const running = worker.run();
   onTestFinished(async () => {
     worker.shutdown();

@@ -6,7 +6,6 @@ import {
   type WorkflowHandle,
   type WorkflowHandleWithFirstExecutionRunId,
 } from '@temporalio/client';
-import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
 import { sendUpdate, stateAtEnd } from '../../../temporal/executions.js';
 import type {
@@ -48,6 +47,7 @@ import {
 import { createHookActivities } from '../../../hooks/activities.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { queryStatus } from '../../../temporal/executions.js';
+import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /*
  * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
@@ -202,7 +202,7 @@ export async function createTemporalHarness(
   const harness = await harnessOn(async (activities) => {
     const native = await connectWorker(address);
     const taskQueue = `test-${randomUUID()}`;
-    const worker = await Worker.create({
+    const worker = await QuerySafeWorker.create({
       connection: native,
       taskQueue,
       ...workerOptions,

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { Client, Connection } from '@temporalio/client';
-import { Worker } from '@temporalio/worker';
 import { createActivities } from '../../../activities/index.js';
 import { createTrainActivities } from '../../../activities/train.js';
 import { type ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
@@ -11,6 +10,7 @@ import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 import { createLaunchActivities } from '../../../requests/activities.js';
 import { noPlugins } from '../../../registry/plugins.js';
+import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /** Returns the address of the shared Temporal server. */
 export function temporalAddress(): string {
@@ -67,7 +67,7 @@ export async function createClientFixture(address = temporalAddress()): Promise<
         missing: [trainAttribute],
       };
       const ports = createTrainPorts({ ...temporal, secrets: deps.secrets });
-      const worker = await Worker.create({
+      const worker = await QuerySafeWorker.create({
         connection: native,
         taskQueue,
         ...workerOptions,

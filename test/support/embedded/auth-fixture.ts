@@ -9,6 +9,7 @@ import { openRequestAuth } from '../../../embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { temporalAddress } from '../client/temporal.js';
 import { connectWorker } from '../temporal-worker.js';
+import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /** Starts an authenticating worker for `auth-workflows.ts`, with one client that has its key and one that does not. */
 export async function startAuthFixture() {
@@ -25,7 +26,7 @@ export async function startAuthFixture() {
   const dataConverter = { payloadCodecs: auth.payloadCodecs() };
   const taskQueue = randomUUID();
   const executed: string[] = [];
-  const worker = await Worker.create({
+  const worker = await QuerySafeWorker.create({
     connection: native,
     taskQueue,
     dataConverter,

@@ -22,6 +22,7 @@ import { temporalAddress } from '../client/temporal.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 import { clusterNameOf, documentOf, smallModel } from './models.js';
 import { eventually, lenientRunSettings, startTrain, type TestTrain } from './trains.js';
+import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /* A fixture for release train tests with model clusters, an in-process worker and webhook receivers. */
 
@@ -124,7 +125,7 @@ export async function createTrainFixture({
     },
   });
   const native = await connectWorker(temporalAddress());
-  const worker = await Worker.create({
+  const worker = await QuerySafeWorker.create({
     connection: native,
     namespace,
     taskQueue,
