@@ -1,6 +1,6 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import type { PollContext } from '../../../util/poll.js';
-import { takeSlotsSql } from '../server/end-sessions.js';
+import { takeSlot } from '../server/end-sessions.js';
 import { parseLsn } from '../server/primary.js';
 import { hasSqlState, pollUntilEmpty, scalar } from '../server/query.js';
 import { namesOf, readUserSlots, type UserSlot, usesPublications } from './slots.js';
@@ -38,6 +38,10 @@ const publishedBacklog = `
            AND xid NOT IN (SELECT xid FROM message WHERE letter = 'B' AND commit <= pg_lsn_send($2)))
     FROM message`;
 
+/** A keepalive can report the LSN at which a later commit record starts, so that record must also have been sent. */
+const confirmedCommit = ({ confirmed, sent }: UserSlot): string =>
+  bytesBetween(confirmed, sent) > 0 ? confirmed : '0/0';
+
 /** Empty transactions do not count. The expression matches those of `test_decoding` and `wal2json`. */
 const pluginBacklog = `
   SELECT count(*) >= ${maxMessages} OR bool_or(encode(substr(data, 1, 20), 'escape') !~ $2)
@@ -53,7 +57,7 @@ export async function isDrained(client: ClientBase, slot: UserSlot, lsn: string)
   try {
     await client.query(`SELECT pg_copy_logical_replication_slot($1, ${copyName}, true)`, [slot.name]);
     const hasBacklog = await (usesPublications(slot)
-      ? scalar(client, publishedBacklog, [lsn, slot.confirmed])
+      ? scalar(client, publishedBacklog, [lsn, confirmedCommit(slot)])
       : scalar(client, pluginBacklog, [lsn, emptyTransaction]));
     await client.query(`SELECT pg_drop_replication_slot(${copyName})`);
     return hasBacklog !== true;
@@ -84,7 +88,7 @@ export async function awaitDrained(
     const pending: UserSlot[] = [];
     for (const slot of await readUserSlots(client)) {
       if (isExempt?.(slot) === true) continue;
-      const key = `${slot.name} ${slot.confirmed} ${Math.floor(performance.now() / 10_000)}`;
+      const key = `${slot.name} ${slot.confirmed} ${confirmedCommit(slot)} ${Math.floor(performance.now() / 10_000)}`;
       if (!results.has(key)) results.set(key, await isDrained(client, slot, lsn));
       if (results.get(key) === false) pending.push(slot);
     }
@@ -94,15 +98,11 @@ export async function awaitDrained(
 }
 
 /** Disconnects the consumer of a slot that is drained up to `lsn`, and advances the slot to that LSN. */
-export async function skipTo(client: ClientBase, name: string, lsn: string): Promise<void> {
-  const isSlot = `slot_name = ${escapeLiteral(name)}
-    AND (NOT active OR active_pid IN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'walsender'))`;
+export async function skipTo(client: ClientBase, name: string, lsn: string, ctx: PollContext): Promise<void> {
+  // A consumer that polls with SQL keeps its session, and advances the slot itself.
+  const condition =
+    "NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = active_pid AND backend_type <> 'walsender')";
   const target = `${escapeLiteral(lsn)}::pg_lsn`;
-  const advance = `CASE WHEN confirmed_flush_lsn < ${target} THEN pg_replication_slot_advance(slot_name, ${target}) END`;
-  try {
-    await client.query(takeSlotsSql(isSlot, advance));
-  } catch (error) {
-    // The consumer has reconnected, and receives no change.
-    if (!hasSqlState(error, 'object_in_use')) throw error;
-  }
+  const action = `pg_replication_slot_advance(slot_name, ${target})`;
+  await takeSlot(client, { name, condition, action, isDue: `confirmed_flush_lsn < ${target}` }, ctx);
 }

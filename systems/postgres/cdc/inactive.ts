@@ -63,7 +63,7 @@ export const releaseDrainedSlots = (
         bytesBetween(slot.confirmed, end) > 0 ||
         bytesBetween(slot.confirmed, lsn) > maxIdleBytes ||
         (await wasConnectedBefore(client, slot.name, fence?.until ?? 0));
-      if (isDue) await skipTo(client, slot.name, lsn);
+      if (isDue) await skipTo(client, slot.name, lsn, ctx);
     }
     for (const { name, confirmed } of await active.withClient(readUserSlots)) {
       const moved = peer.opened?.slots?.find((slot) => slot.name === name);
@@ -158,7 +158,7 @@ const finishDatabase = ({ node, withClient }: Server, ctx: EffectContext): Promi
     );
     const pending = await awaitDrained(client, lsn, { timeoutMs: 0 }, ctx);
     for (const { name } of await readUserSlots(client))
-      if (!pending.includes(name)) await skipTo(client, name, lsn);
+      if (!pending.includes(name)) await skipTo(client, name, lsn, ctx);
     return pending.map((name) => ({
       what: `Replication slot ${name} on ${node} has unconfirmed changes from before the cutover`,
       command: `let its consumer finish reading from ${node} before you move it to the target or shut down the source`,

@@ -149,7 +149,7 @@ export async function withDrainedSlots<T>(upgrade: Upgrade, shutDown: () => Prom
     await recordSlots(upgrade, { lsn, slots });
     // A shutdown waits until each connected consumer confirms the end of the WAL, which some never do.
     for (const slot of slots.filter((other) => !writesOnReceipt(other)))
-      await serverIn(upgrade, slot.database).withClient((client) => skipTo(client, slot.name, lsn));
+      await serverIn(upgrade, slot.database).withClient((client) => skipTo(client, slot.name, lsn, ctx));
     // A waiting writer could commit if the shutdown ended the locking session first.
     for (const { client, pid } of lockers)
       await client.query(

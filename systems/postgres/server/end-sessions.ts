@@ -1,5 +1,7 @@
 import { type ClientBase, escapeLiteral } from 'pg';
-import { queryValues, pollUntilEmpty } from './query.js';
+import { RollgateError } from '../../../core/index.js';
+import { type PollContext, waitUntil } from '../../../util/poll.js';
+import { hasSqlState, queryValues, pollUntilEmpty, yieldsRows } from './query.js';
 
 /**
  * Terminates the sessions that match an SQL condition on `pg_stat_activity a`, and waits until none is left.
@@ -27,18 +29,49 @@ export async function clearStatsSnapshot(client: ClientBase): Promise<void> {
   await client.query('SELECT pg_stat_clear_snapshot()');
 }
 
+/** Every field except the name is an SQL expression on `pg_replication_slots`. */
+interface SlotAction {
+  readonly name: string;
+  /** A slot that does not match is left alone. */
+  readonly condition: string;
+  readonly action: string;
+  /** Whether the action is still needed. The default suits an action that drops the slot. */
+  readonly isDue?: string;
+}
+
 /**
- * Returns a statement that terminates the readers of the slots that match `condition`, and evaluates `action` for each
- * slot that has become free. With separate statements, a consumer could reconnect in between and receive its
- * unconfirmed changes again. The wait is shorter than the statement timeout of a write pause.
+ * Terminates the reader of a slot, and evaluates `action` in the same statement. With separate statements, a consumer
+ * could reconnect in between and receive its unconfirmed changes again. Each wait is shorter than the statement timeout
+ * of a write pause.
+ * @throws SYSTEM_REFUSED if the reader does not exit
  */
-export function takeSlotsSql(condition: string, action: string): string {
-  const slots = `FROM pg_replication_slots WHERE ${condition}`;
-  return `DO ${escapeLiteral(`BEGIN
-    PERFORM pg_terminate_backend(active_pid) ${slots};
-    WHILE EXISTS (SELECT ${slots} AND active) AND clock_timestamp() < statement_timestamp() + '0.5 s' LOOP
+export async function takeSlot(
+  client: ClientBase,
+  { name, condition, action, isDue = 'true' }: SlotAction,
+  ctx: PollContext,
+): Promise<void> {
+  const slot = `FROM pg_replication_slots WHERE slot_name = ${escapeLiteral(name)} AND (${condition})`;
+  const statement = `DO ${escapeLiteral(`BEGIN
+    PERFORM pg_terminate_backend(active_pid) ${slot};
+    WHILE EXISTS (SELECT ${slot} AND active) AND clock_timestamp() < statement_timestamp() + '0.5 s' LOOP
       PERFORM pg_sleep(0.001);
     END LOOP;
-    PERFORM ${action} ${slots} AND NOT active;
+    PERFORM ${action} ${slot} AND NOT active AND ${isDue};
   END`)}`;
+  const attempt = async (): Promise<boolean> => {
+    try {
+      await client.query(statement);
+      return !(await yieldsRows(client, `SELECT ${slot} AND ${isDue}`));
+    } catch (error) {
+      // Another session acquired or dropped the slot in the meantime. The next attempt finds out which.
+      if (hasSqlState(error, 'object_in_use', 'undefined_object')) return false;
+      throw error;
+    }
+  };
+  if (await waitUntil(attempt, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `could not acquire replication slot ${name}: its WAL sender did not terminate`,
+    'Terminate the WAL sender with pg_terminate_backend(), then retry.',
+  );
 }

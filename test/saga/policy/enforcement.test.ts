@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { Client } from '@temporalio/client';
-import { Worker, type WorkerOptions } from '@temporalio/worker';
+import { type WorkerOptions } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { createActivities } from '../../../activities/index.js';
 import { createRollgateClient, type RunHandle, signControl, signStart } from '../../../client/index.js';

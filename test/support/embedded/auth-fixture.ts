@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Context } from '@temporalio/activity';
 import { Client, Connection } from '@temporalio/client';
-import { bundleWorkflowCode, DefaultLogger, Worker } from '@temporalio/worker';
+import { bundleWorkflowCode, DefaultLogger } from '@temporalio/worker';
 import { openRequestAuth } from '../../../embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { temporalAddress } from '../client/temporal.js';

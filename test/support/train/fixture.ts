@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { google } from '@temporalio/proto';
-import { type ActivityInterceptorsFactory, Worker } from '@temporalio/worker';
+import { type ActivityInterceptorsFactory } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
 import { createTrainActivities } from '../../../activities/train.js';
 import { type ClusterSpec, RollingUpgradeSpec, searchAttributes } from '../../../core/index.js';

@@ -1,11 +1,10 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
-import { waitUntil } from '../../../../util/poll.js';
 import { auditPublication, markerPublication, streamName, isOwnSlot } from '../../server/objects.js';
-import { takeSlotsSql } from '../../server/end-sessions.js';
+import { takeSlot } from '../../server/end-sessions.js';
 import { locatePrimary } from '../../server/primary.js';
-import { hasSqlState, queryValues, yieldsRows } from '../../server/query.js';
+import { queryValues } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   legacyMarkerTable,
@@ -179,21 +178,6 @@ export async function createSlot(client: ClientBase, name: string): Promise<void
  * @throws SYSTEM_REFUSED if the WAL sender does not exit
  */
 export async function dropSlot(client: ClientBase, name: string, ctx: EffectContext): Promise<void> {
-  const isSlot = isOwnSlot(escapeLiteral(name));
-  const tryDrop = async (): Promise<boolean> => {
-    try {
-      await client.query(takeSlotsSql(isSlot, 'pg_drop_replication_slot(slot_name)'));
-      return !(await yieldsRows(client, `SELECT FROM pg_replication_slots WHERE ${isSlot}`));
-    } catch (error) {
-      // Another session acquired or dropped the slot in the meantime. The next attempt finds out which.
-      if (hasSqlState(error, 'object_in_use', 'undefined_object')) return false;
-      throw error;
-    }
-  };
-  if (await waitUntil(tryDrop, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return;
-  throw new RollgateError(
-    'SYSTEM_REFUSED',
-    `could not drop replication slot ${name}: its WAL sender did not terminate`,
-    'Terminate the WAL sender with pg_terminate_backend(), then retry.',
-  );
+  const condition = isOwnSlot(escapeLiteral(name));
+  await takeSlot(client, { name, condition, action: 'pg_drop_replication_slot(slot_name)' }, ctx);
 }

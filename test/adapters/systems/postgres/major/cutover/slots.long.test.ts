@@ -1,8 +1,11 @@
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Direction, Side } from '../../../../../../core/index.js';
 import { openLink } from '../../../../../../lab/network-cut.js';
+import { isDrained, skipTo } from '../../../../../../systems/postgres/cdc/drain.js';
+import { readUserSlots } from '../../../../../../systems/postgres/cdc/slots.js';
 import { renameSlot } from '../../../../../../systems/postgres/cdc/kept-slots.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
@@ -161,4 +164,48 @@ test('a consumer that reconnects faster than the worker queries receives no chan
   await expect.soft(renameSlot(client, 'feed', 'kept_feed', ctx)).resolves.toBeUndefined();
   expect(consumer.tokens()).toEqual([1]);
   expect(await values('source', slots)).toEqual(['kept_feed']);
+});
+
+test('a slot is drained only after its last commit was sent, and is advanced despite a slow WAL sender', async () => {
+  const { sample, ctx, sql, values, write } = await replicatingPair(
+    'CREATE PUBLICATION feed FOR TABLE notes',
+    "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')",
+  );
+  const server = sample.source.connection('pg-1');
+  const client = new Client(server);
+  await client.connect();
+  onTestFinished(() => client.end());
+  await write('source', 1);
+  // Confirm the start of the commit record, as the reply to an earlier keepalive can.
+  const [commit = ''] = await values(
+    'source',
+    `SELECT encode(substr(data, 2, 4), 'hex') || '/' || encode(substr(data, 6, 4), 'hex')
+       FROM pg_logical_slot_peek_binary_changes('feed', NULL, NULL, 'proto_version', '1', 'publication_names', 'feed')
+      WHERE get_byte(data, 0) = ascii('B')`,
+  );
+  await sql('source', `SELECT pg_replication_slot_advance('feed', '${commit}')`);
+  const [lsn = ''] = await values('source', 'SELECT pg_current_wal_flush_lsn()');
+  const drained = async () =>
+    Promise.all((await readUserSlots(client)).map((slot) => isDrained(client, slot, lsn)));
+  expect.soft(await drained()).toEqual([false]);
+
+  const login = { database: 'postgres', user: 'cdc', password: 'cdc' };
+  const consumer = await startRecvlogical(
+    { servers: [server], ...login, slot: 'feed', publication: 'feed' },
+    600,
+  );
+  onTestFinished(() => consumer.stop());
+  await expect.poll(consumer.tokens, { timeout: 30_000 }).toEqual([1]);
+  await expect.poll(drained, { timeout: 30_000 }).toEqual([true]);
+
+  const [pid] = await values(
+    'source',
+    "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 'feed'",
+  );
+  process.kill(Number(pid), 'SIGSTOP');
+  await Promise.all([
+    skipTo(client, 'feed', lsn, ctx),
+    sleep(1500).then(() => process.kill(Number(pid), 'SIGCONT')),
+  ]);
+  expect(await readUserSlots(client)).toMatchObject([{ confirmed: lsn }]);
 });
