@@ -32,7 +32,7 @@ export async function clearStatsSnapshot(client: ClientBase): Promise<void> {
 /** Every field except the name is an SQL expression on `pg_replication_slots`. */
 interface SlotAction {
   readonly name: string;
-  /** A slot that does not match is left alone. */
+  /** Selects the slot. The name appears only in messages, because a slot can have a per-database suffix. */
   readonly condition: string;
   readonly action: string;
   /** Whether the action is still needed. The default suits an action that drops the slot. */
@@ -50,7 +50,7 @@ export async function takeSlot(
   { name, condition, action, isDue = 'true' }: SlotAction,
   ctx: PollContext,
 ): Promise<void> {
-  const slot = `FROM pg_replication_slots WHERE slot_name = ${escapeLiteral(name)} AND (${condition})`;
+  const slot = `FROM pg_replication_slots WHERE (${condition})`;
   const statement = `DO ${escapeLiteral(`BEGIN
     PERFORM pg_terminate_backend(active_pid) ${slot};
     WHILE EXISTS (SELECT ${slot} AND active) AND clock_timestamp() < statement_timestamp() + '0.5 s' LOOP
