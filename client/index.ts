@@ -108,3 +108,4 @@ export {
 } from '../core/index.js';
 export { signControl, signStart } from './signing.js';
 export type { Starter } from '../core/policy/state.js';
+export type { StepType } from '../core/plan/step-types.js';

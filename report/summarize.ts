@@ -53,7 +53,13 @@ export function summarize(state: RunState): Summary {
       notes: plan.notes,
       pointOfNoReturn: plan.pointOfNoReturn,
     },
-    steps: state.steps,
+    steps: state.steps.map(({ id, title, startedAt, endedAt, result }) => ({
+      id,
+      title,
+      startedAt,
+      endedAt,
+      result,
+    })),
     nodes: state.nodes.map((n) => ({ ...n, roleAfter: roleAfter(n, state) })),
     switchovers: state.switchovers.map((s) => ({
       ...s,

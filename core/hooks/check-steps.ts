@@ -4,6 +4,7 @@ import { migrationIn, type RunState } from '../run/state.js';
 import { checkSettings, configuredChecks } from './configured-checks.js';
 import type { CheckSpec } from './spec.js';
 import type { CheckPoint } from './state.js';
+import { hasEffect, isPreliminary, nodeCompletedBy } from '../plan/step-types.js';
 
 /*
  * Derives the custom checks that are due from the steps and switchovers that a run has finished. Each execution of a
@@ -64,7 +65,7 @@ export function nextCheck(state: RunState): CheckStep | undefined {
 
 /** An approval, pause or maintenance window can delay the first change by days, which makes a result outdated. */
 function beforeRun({ steps, waits = [], decisions }: RunState): Trigger {
-  const hasStarted = steps.some((s) => s.result === 'done' && s.id !== 'prepare' && !isCheckStep(s.id));
+  const hasStarted = steps.some((s) => s.result === 'done' && !isPreliminary(s));
   const release = decisions.findLast((d) => d.accepted && ['approve', 'resume'].includes(d.action));
   const at = hasStarted ? undefined : [waits.at(-1)?.to ?? '', release?.at ?? ''].sort().at(-1);
   return { id: 'before-run', when: 'before-run', text: 'before the run', at };
@@ -82,7 +83,7 @@ const afterSwitchovers = ({ switchovers }: RunState): Trigger[] =>
 
 /** A cutover that has been rolled back no longer needs its checks. */
 function afterCutover(state: RunState): Trigger[] {
-  const cutover = state.steps.findLast(({ id }) => /^cutover(\/\d+)?$/.test(id));
+  const cutover = state.steps.findLast((step) => hasEffect(step, 'cuts-over'));
   const hasCutOver =
     state.kind === 'InPlaceUpgrade'
       ? state.inPlace.stage === 'opened'
@@ -91,12 +92,9 @@ function afterCutover(state: RunState): Trigger[] {
   return [{ id: cutover.id, when: 'after-switchover', text: 'after the cutover' }];
 }
 
-/** Matches the steps of all kinds of run that finish a change to one node, and captures the node. */
-const nodeStep =
-  /^(?:replace|add|rebuild|remove|restart|restart-first|maintain|change|rejoin|serve|expand|remove-member)\/(.+)$/;
-
 const afterNodes = ({ steps }: RunState): Trigger[] =>
-  steps.flatMap(({ id, result, endedAt }) => {
-    const node = result === 'done' ? nodeStep.exec(id)?.[1] : undefined;
+  steps.flatMap((step) => {
+    const { id, result, endedAt } = step;
+    const node = result === 'done' ? nodeCompletedBy(step) : undefined;
     return node === undefined ? [] : [{ id, when: 'after-node', text: `after ${node}`, node, at: endedAt }];
   });

@@ -1,17 +1,15 @@
 import { duration } from '../format.js';
 import { type PlanInput, routersOf } from './input.js';
 import type { PlanStep } from './plan.js';
+import { hasEffect } from './step-types.js';
 
 /**
  * Returns the sentences of a plan's "Client impact" section, which tells operators what interruptions to
  * expect.
  */
 export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): string[] {
-  // A `return` step switches back to the original primary.
-  const switchovers = steps.filter(
-    ({ action }) => action.kind === 'switchover' || action.kind === 'return',
-  ).length;
-  const stopsNodes = steps.some(stopsNode);
+  const switchovers = steps.filter((step) => hasEffect(step, 'switches-over', 'switches-back')).length;
+  const stopsNodes = steps.some((step) => hasEffect(step, 'stops-node'));
   if (switchovers === 0 && !stopsNodes) return ['No interruption is expected.'];
   const routers = routersOf(input.cluster);
   return [
@@ -27,14 +25,6 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
       : 'No proxy is configured, so clients must fail over on their own.',
   ];
 }
-
-/**
- * `replace` upgrades a node in place, and `change` moves it to new storage. Rebuilds and removals are
- * recognized by step ID, because they share their action kinds with steps that only add a node.
- */
-const stopsNode = ({ id, action }: PlanStep): boolean =>
-  ['replace', 'drain', 'change', 'restart', 'restart-primary'].includes(action.kind) ||
-  /^(rebuild|remove)\//.test(id);
 
 function writePause({ capabilities, change }: PlanInput, count: number): string {
   if (capabilities.switchover === 'election')

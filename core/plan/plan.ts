@@ -5,6 +5,7 @@ import type { Capabilities } from './capabilities.js';
 import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';
 import type { UpgradeEstimate } from '../kinds/major-upgrade/migration.js';
 import type { SeedProgress } from '../ports/seed.js';
+import type { StepType } from './step-types.js';
 
 /*
  * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and
@@ -70,6 +71,8 @@ export interface PlanStep {
    * `cancel/<group>`, `switch`, `drain/<node>` or `finish`.
    */
   readonly id: StepId;
+  /** The plans of releases before 0.3.0 have no type. */
+  readonly type?: StepType;
   readonly title: string;
   /** The operation and its parameters, as structured data. */
   readonly action: StepAction;

@@ -5,6 +5,7 @@ import { choosesPrimary, switchoverRestartsPrimary } from './capabilities.js';
 import type { PlanInput } from './input.js';
 import type { PlanStep } from './plan.js';
 import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps.js';
+import { typeOf } from './step-types.js';
 
 /**
  * Returns the plan steps that restart every node of a group, one at a time, to verify that each one starts
@@ -19,6 +20,7 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   const { action, gates, effects } = draftSwitchover(input, group, primary);
   const switchover = (switchoverEffects: readonly string[], restartListed: 'above' | 'below'): Draft => ({
     id: `restart-primary/${group.id}`,
+    type: 'switchover',
     title: 'Switch over to restart the primary',
     action,
     gates,
@@ -51,6 +53,7 @@ export function switchBackStep(input: PlanInput, group: GroupView): Draft {
   const [primary = ''] = group.primaries;
   return {
     id: `return/${group.id}`,
+    type: 'switch-back',
     title: `Switch back to ${primary}`,
     gates: draftSwitchover(input, group, primary).gates,
     reversibility: 'free',
@@ -65,6 +68,7 @@ export function switchBackStep(input: PlanInput, group: GroupView): Draft {
  */
 export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
   id: `restart/${node}`,
+  type: 'restart',
   title: `Restart ${node}`,
   action: { kind: 'restart', node },
   reversibility: 'free',
@@ -96,5 +100,6 @@ export function withRestarts(input: PlanInput, steps: PlanStep[], groups: readon
   const hasSwitched = ({ id }: GroupView): boolean =>
     steps.some((s) => s.action.kind === 'switchover' && s.action.group === id);
   const restarts = groups.flatMap((group) => restartSteps(input, group, hasSwitched(group)));
-  return withApprovals(input, [...steps.slice(0, -1), ...restarts, ...steps.slice(-1)]);
+  const drafts = steps.map((step) => ({ ...step, type: typeOf(step) }));
+  return withApprovals(input, [...drafts.slice(0, -1), ...restarts, ...drafts.slice(-1)]);
 }

@@ -14,6 +14,7 @@ import { acceptedStopRisk, type PlanInput, routersOf } from './input.js';
 import type { Plan, PlanStep } from './plan.js';
 import { compareVersions, series } from './version-path.js';
 import { isSpecialReplica } from '../gates/node-traits.js';
+import { hasEffect } from './step-types.js';
 
 /*
  * Builds the plan steps that several kinds of run share. A step lists its gates (health conditions) and
@@ -30,23 +31,25 @@ export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanSt
     approval:
       requested.includes(step.id) ||
       (i === 0 && requested.includes('start')) ||
-      (['switchover', 'restart-primary'].includes(step.action.kind) && requested.includes('switchover')) ||
-      (step.action.kind === 'switch' && (input.change.switch.approval || requested.includes('switch'))),
+      (hasEffect(step, 'switches-over', 'restarts-primary') && requested.includes('switchover')) ||
+      (hasEffect(step, 'changes-level') && (input.change.switch.approval || requested.includes('switch'))),
   }));
 }
 
 /** A step before {@link withApprovals} has determined whether it requires approval. */
-export type Draft = Omit<PlanStep, 'approval'>;
+export type Draft = Required<Omit<PlanStep, 'approval'>>;
 
 /** The fields that the first and last steps have in every kind of run. */
 export const prepareStep = {
   id: 'prepare',
+  type: 'prepare',
   title: 'Prepare the cluster',
   action: { kind: 'prepare' },
   reversibility: 'free',
 } as const;
 export const finishStep = {
   id: 'finish',
+  type: 'background',
   title: 'Verify, clean up and write the report',
   action: { kind: 'finish' },
   reversibility: 'free',
@@ -142,6 +145,7 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
   const move = { group: group.id, from, candidates };
   return {
     id: `switchover/${group.id}`,
+    type: 'switchover',
     title: switchoverTitle(how, from),
     action: { kind: 'switchover', ...move },
     reversibility: 're-roll',

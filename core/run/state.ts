@@ -33,6 +33,7 @@ import type { NodeWork } from '../kinds/maintenance/next-step.js';
 import type { TaskProgress } from './task-activities.js';
 import type { SeedProgress } from '../ports/seed.js';
 import type { VersionSelection } from '../ports/node/template.js';
+import type { StepType } from '../plan/step-types.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -255,6 +256,9 @@ export interface Fault {
 
 export interface StepProgress {
   readonly id: StepId;
+  /** Releases before 0.3.0 stored neither the type nor the node. */
+  readonly type?: StepType;
+  readonly node?: NodeId;
   readonly title: string;
   readonly startedAt: string;
   endedAt?: string;

@@ -15,6 +15,7 @@ import {
   sealGrant,
 } from './grant.js';
 import { verifyStart } from './signatures.js';
+import { hasEffect } from '../../core/plan/step-types.js';
 
 /* Applies a policy to the result of a plan activity, and issues the grant of a run. */
 
@@ -53,14 +54,10 @@ const narrowTo = (call: GuardedCall, spec: RunSpec): GuardedCall => ({
 
 const isAt: Readonly<Record<ApprovalPoint, (step: PlanStep, index: number) => boolean>> = {
   start: (_, index) => index === 0,
-  // A formation transfers leadership before it removes the leader.
-  switchover: ({ action }) =>
-    action.kind === 'switchover' ||
-    action.kind === 'restart-primary' ||
-    (action.kind === 'form' && ['transfer-leader', 'remove-member'].includes(action.stage)),
-  switch: ({ action }) => action.kind === 'switch',
-  cutover: ({ id }) => id === 'cutover',
-  finalize: ({ id }) => id === 'accept',
+  switchover: (step) => hasEffect(step, 'switches-over', 'restarts-primary', 'removes-member'),
+  switch: (step) => hasEffect(step, 'changes-level'),
+  cutover: (step) => hasEffect(step, 'cuts-over'),
+  finalize: (step) => hasEffect(step, 'finalizes'),
 };
 
 const gatedSteps = ({ steps }: Plan, policies: readonly Policy[]): GatedStep[] =>

@@ -9,7 +9,7 @@ import type { ClusterSpec } from '../../core/spec.js';
 import { valueOf } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
+import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
@@ -28,6 +28,7 @@ import {
   transferLeadership,
   verifyMembers,
 } from './steps.js';
+import { stageTypes } from '../../core/kinds/cluster-formation/plan.js';
 
 /*
  * The workflow of `rollgate form`. The seed's mode determines the next stage:
@@ -95,7 +96,7 @@ async function planRun(run: FormationRun, expectedHash: string | undefined): Pro
 
 async function iterate(run: FormationRun): Promise<StepResult | 'complete'> {
   const { formation: spec } = run.state.spec;
-  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const decision = await attemptObserve(run, async () => {
     const inspect = (): Promise<FormationView> => {
       targetNodes(run, undefined);
       const summary = 'Check the formation state and the member list';
@@ -131,7 +132,7 @@ function runStage(
 ): Promise<StepResult> {
   const id = `${next.stage}/${next.node}`;
   const title = titles[next.stage](next.node);
-  return attemptInWindow(run, id, title, next.node, async () => {
+  return attempt(run, { id, type: stageTypes[next.stage], title, node: next.node }, async () => {
     switch (next.stage) {
       case 'init':
         return initSeed(run);
@@ -157,10 +158,8 @@ const titles = {
 
 /** Runs the final approval and health checks after the last requested stage. */
 const verify = (run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
+  attemptFinish(run, async () => {
     if (valueOf(view.mode)?.mode === 'cluster') await verifyMembers(run, view);
-    return 'complete';
   });
 
 /**
@@ -187,29 +186,39 @@ function recordProgress(run: FormationRun, view: FormationView): void {
 async function restoreStandalone(run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> {
   const state = run.state.formation;
   const { seed } = run.state.spec.formation;
-  return attempt(run, `rollback/${seed}`, `Restore ${seed} as a standalone node`, seed, async () => {
-    const mode = valueOf(view.mode)?.mode ?? 'standalone';
-    if (view.mode.kind === 'unknown' || (mode !== 'standalone' && mode !== 'preparing')) {
-      failStep(
-        'STUCK',
-        `cannot restore ${seed} as a standalone node without risking the loss of recent writes: ${view.mode.kind === 'unknown' ? 'the progress of its conversion is unknown' : `it has already been converted (formation mode "${mode}")`}`,
-        'Abort the run, which leaves the current members in place. To remove a member, use `rollgate form remove-member`.',
-      );
-    }
-    targetNodes(run, [seed]);
-    // Do not start a node that is already running.
-    const isRunning = view.standalone && valueOf(view.standalone.running) === true;
-    await act('restoreStandalone', `Restore ${seed} as a standalone node`, {
-      ...run.target,
-      seed,
-      start: state.wasRunning === true && isRunning !== true,
-      timeoutMs: run.settings.timeouts.start,
-      pollMs: run.settings.poll,
-    });
-    state.mode = 'standalone';
-    state.checkpoint = '';
-    return 'complete';
-  });
+  return attempt(
+    run,
+    {
+      id: `rollback/${seed}`,
+      type: 'stop',
+      title: `Restore ${seed} as a standalone node`,
+      node: seed,
+      start: 'immediately',
+    },
+    async () => {
+      const mode = valueOf(view.mode)?.mode ?? 'standalone';
+      if (view.mode.kind === 'unknown' || (mode !== 'standalone' && mode !== 'preparing')) {
+        failStep(
+          'STUCK',
+          `cannot restore ${seed} as a standalone node without risking the loss of recent writes: ${view.mode.kind === 'unknown' ? 'the progress of its conversion is unknown' : `it has already been converted (formation mode "${mode}")`}`,
+          'Abort the run, which leaves the current members in place. To remove a member, use `rollgate form remove-member`.',
+        );
+      }
+      targetNodes(run, [seed]);
+      // Do not start a node that is already running.
+      const isRunning = view.standalone && valueOf(view.standalone.running) === true;
+      await act('restoreStandalone', `Restore ${seed} as a standalone node`, {
+        ...run.target,
+        seed,
+        start: state.wasRunning === true && isRunning !== true,
+        timeoutMs: run.settings.timeouts.start,
+        pollMs: run.settings.poll,
+      });
+      state.mode = 'standalone';
+      state.checkpoint = '';
+      return 'complete';
+    },
+  );
 }
 
 const rollBack = (run: FormationRun): void => startRollback(run, 'Rolling back to a standalone node');

@@ -6,13 +6,7 @@ import type { GrowthRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
-import {
-  type StepResult,
-  awaitStepApproval,
-  attempt,
-  attemptApproved,
-  attemptInWindow,
-} from '../engine/attempt.js';
+import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -154,7 +148,7 @@ async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
   const startStep = stepSeed(run) ?? stepResume(run);
   if (startStep) return startStep;
   if (needsPrepare(run)) return attemptPrepare(run);
-  const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
+  const view = await attemptObserve(run, () => observe(run));
   if (typeof view === 'string') return view;
   if (state.plan?.growth?.joinsAs !== 'replica' && state.enrolling === undefined)
     state.membership = membershipOf(view, state.members);
@@ -165,8 +159,10 @@ async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
 function stepResume(run: GrowthRun): Promise<StepResult> | undefined {
   const node = run.state.open.find((id) => isStepPending(run, `resume/${id}`));
   if (node === undefined || run.state.direction === 'back') return undefined;
-  return attemptApproved(run, `resume/${node}`, `Finish the join of ${node}`, node, () =>
-    resumeJoin(run, node),
+  return attempt(
+    run,
+    { id: `resume/${node}`, type: 'background', title: `Finish the join of ${node}`, node },
+    () => resumeJoin(run, node),
   );
 }
 
@@ -218,8 +214,9 @@ function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | u
     const primaryStays = run.state.plan?.growth?.primaryStays === true && patched('growth-keeps-the-primary');
     return (primaryStays ? testReplicaRestarts : testRestarts)(run, view);
   }
-  const id = `${joinMethod(run, node)}/${node}`;
-  return attemptInWindow(run, id, `Join ${node} to the cluster`, node, async () => {
+  const type = joinMethod(run, node);
+  const id = `${type}/${node}`;
+  return attempt(run, { id, type, title: `Join ${node} to the cluster`, node }, async () => {
     await joinNode(run, node);
     open.shift();
   });
@@ -240,22 +237,34 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | unde
   if (repair || node === undefined) return repair;
   if (view.groups.some((g) => g.primaries.includes(node)) && !state.plan?.growth?.removesPrimary) {
     const id = `return/${progressOf(run, node).group}`;
-    return attempt(run, id, `Switch over from ${node}`, node, () => movePrimary(run, node, view));
+    return attempt(
+      run,
+      { id, type: 'switch-back', title: `Switch over from ${node}`, node, start: 'immediately' },
+      () => movePrimary(run, node, view),
+    );
   }
-  return attempt(run, `remove/${node}`, `Remove ${node} from the cluster`, node, async () => {
-    await removeJoiner(run, node);
-    state.open = state.open.filter((id) => id !== node);
-  });
+  return attempt(
+    run,
+    {
+      id: `remove/${node}`,
+      type: 'remove',
+      title: `Remove ${node} from the cluster`,
+      node,
+      start: 'immediately',
+    },
+    async () => {
+      await removeJoiner(run, node);
+      state.open = state.open.filter((id) => id !== node);
+    },
+  );
 }
 
 const verify = (run: GrowthRun): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
+  attemptFinish(run, async () => {
     const { members, direction } = run.state;
-    await awaitStepApproval(run, 'finish', 'Finish');
     // No version or feature level changes, so there are no targets to pass.
     await verifyFinalState(run, {}, undefined, members);
     if (direction === 'forward') await recordRestartTests(run);
-    return 'complete';
   });
 
 async function recordRestartTests(run: GrowthRun): Promise<void> {

@@ -3,7 +3,7 @@ import { type SeedCheckpoint, seedGates, seedOrder } from '../../core/kinds/clus
 import type { NotAfter } from '../../core/run/activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
-import { attempt, attemptInWindow, type StepResult } from '../engine/attempt.js';
+import { attempt, type StepResult } from '../engine/attempt.js';
 import { now, toRunFailure } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
@@ -51,15 +51,27 @@ export function stepSeed(run: GrowthRun): Promise<StepResult | 'complete'> | und
   if (seed === undefined || !run.state.seed) return undefined;
   if (run.state.direction === 'back') {
     if (run.state.seed.mode === 'cluster') return undefined;
-    return attempt(run, `rollback/${seed}`, `Return ${seed} to service`, seed, async () => {
-      await restore(run, seed);
-      return 'complete';
-    });
+    return attempt(
+      run,
+      {
+        id: `rollback/${seed}`,
+        type: 'stop',
+        title: `Return ${seed} to service`,
+        node: seed,
+        start: 'immediately',
+      },
+      async () => {
+        await restore(run, seed);
+        return 'complete';
+      },
+    );
   }
   if (isStepPending(run, `init/${seed}`))
-    return attemptInWindow(run, `init/${seed}`, `Convert ${seed}`, seed, () => convert(run, seed));
+    return attempt(run, { id: `init/${seed}`, type: 'stop', title: `Convert ${seed}`, node: seed }, () =>
+      convert(run, seed),
+    );
   if (!isStepPending(run, `serve/${seed}`)) return undefined;
-  return attemptInWindow(run, `serve/${seed}`, `Start ${seed}`, seed, async () => {
+  return attempt(run, { id: `serve/${seed}`, type: 'add', title: `Start ${seed}`, node: seed }, async () => {
     await lockNodes(run);
     await act('startNode', `Start ${seed}`, { ...run.target, node: seed });
     await awaitServing(run, seed);

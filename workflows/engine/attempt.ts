@@ -13,6 +13,7 @@ import { setFailure } from './status.js';
 import { awaitWindow, isProceeding } from './windows.js';
 import { unblockWrites } from './writers.js';
 import { skipFailedCheck } from '../../core/hooks/check-steps.js';
+import { affectsClients, type StepType } from '../../core/plan/step-types.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -42,18 +43,61 @@ const unrecordedIds: readonly string[] = ['plan', 'observe'];
  */
 export type StepResult = 'done' | 'abort' | 'give-up';
 
-type StepArgs = [run: Run, id: string, title: string, node: NodeId | undefined];
+interface Step {
+  readonly id: string;
+  readonly type: StepType;
+  readonly title: string;
+  readonly node?: NodeId;
+  /**
+   * By default, a step starts after any planned approval and, if it affects clients, within a maintenance window.
+   *
+   * - `after-approval`: the step ignores the window, because it belongs to a drain or completes a partial change.
+   * - `immediately`: it also needs no approval of its own.
+   * - `in-body`: the body has work to do first, and then calls `awaitStepApproval` and `awaitWindow` as needed.
+   */
+  readonly start?: 'after-approval' | 'immediately' | 'in-body';
+}
 
 /**
- * Runs `body` once as a step and records its progress.
+ * Runs `body` once as a step. If the step has to wait first, `body` does not run, because the wait can take a day and
+ * the loop must observe the cluster again.
  * @returns The value of `body` if it succeeds and returns one, otherwise a `StepResult`.
  */
 export function attempt<T extends object | 'complete'>(
-  ...step: [...StepArgs, body: () => Promise<T>]
+  run: Run,
+  step: Step,
+  body: () => Promise<T>,
 ): Promise<StepResult | T>;
-export function attempt(...step: [...StepArgs, body: () => Promise<void>]): Promise<StepResult>;
-export async function attempt(
-  ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<unknown>]
+export function attempt(run: Run, step: Step, body: () => Promise<void>): Promise<StepResult>;
+export function attempt(run: Run, step: Step, body: () => Promise<unknown>): Promise<unknown> {
+  if (step.start === 'immediately' || step.start === 'in-body') return execute(run, step, body);
+  if (needsApproval(run, step.id)) return attemptApproval(run, step);
+  if (step.start === 'after-approval' || !affectsClients(step)) return execute(run, step, body);
+  return execute(run, step, async () => {
+    await awaitWindow(run, step.node);
+    return body();
+  });
+}
+
+/** Observes the cluster to select the next step. A failure is handled like that of a step. */
+export const attemptObserve = <T extends object>(
+  run: Run,
+  observe: () => Promise<T>,
+): Promise<StepResult | T> => attempt(run, { id: 'observe', type: 'background', title: 'Observe' }, observe);
+
+/** Executes the last step of a run. */
+export const attemptFinish = (run: Run, verify: () => Promise<void>): Promise<StepResult | 'complete'> =>
+  attempt(run, { id: 'finish', type: 'background', title: 'Finish', start: 'in-body' }, async () => {
+    await awaitStepApproval(run, 'finish', 'Finish');
+    await verify();
+    return 'complete';
+  });
+
+/** Runs `body`, records the progress of the step and handles its failure. */
+async function execute(
+  run: Run,
+  { id, type, title, node }: Step,
+  body: () => Promise<unknown>,
 ): Promise<unknown> {
   const { state } = run;
   const planned = state.plan?.steps.find((s) => s.id === id);
@@ -64,6 +108,8 @@ export async function attempt(
   const open = state.steps.slice(-1).find((s) => s.id === id && s.endedAt === undefined);
   const progress: RunState['steps'][number] = open ?? {
     id,
+    type,
+    node,
     // The titles in the plan do not apply to a rollback.
     title: state.direction === 'forward' ? (planned?.title ?? title) : title,
     startedAt: now(),
@@ -250,28 +296,12 @@ export async function awaitStepApproval(run: Run, id: string, title: string): Pr
   if (needsApproval(run, id)) await awaitApproval(run, id, title);
 }
 
-/**
- * Attempts a step that may need approval. If it has to wait, it returns without running `body`, because the
- * wait can take a day and the loop must observe the cluster again.
- */
-export async function attemptApproved(
-  ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<void>]
-): Promise<StepResult> {
-  if (!needsApproval(run, id)) return attempt(run, id, title, node, body);
-  return attemptApproval(run, id, title, node);
-}
-
 /** Waits for the approval of a step without executing the step. */
-export async function attemptApproval(...[run, id, title, node]: StepArgs): Promise<StepResult> {
-  const result = await attempt(run, id, title, node, () => awaitApproval(run, id, title));
+export async function attemptApproval(run: Run, step: Step): Promise<StepResult> {
+  const result = await attempt(run, { ...step, start: 'in-body' }, () =>
+    awaitApproval(run, step.id, step.title),
+  );
   // Only the approval has finished, so remove the step's record.
   if (run.state.steps.at(-1)?.result === 'done') run.state.steps.pop();
   return result;
 }
-
-/** Attempts a step that affects clients, after its approval and within a maintenance window. */
-export const attemptInWindow: typeof attemptApproved = (run, id, title, node, body) =>
-  attemptApproved(run, id, title, node, async () => {
-    await awaitWindow(run, node);
-    await body();
-  });

@@ -60,7 +60,9 @@ async function attemptCheck(run: Run, step: CheckStep): Promise<StepResult> {
     onFailure: canRollBack ? (step.check.onFailure ?? settings.onFailure) : 'wait',
   };
   try {
-    return await attempt(run, step.id, step.title, undefined, () => requirePass(run, step));
+    return await attempt(run, { id: step.id, type: 'check', title: step.title }, () =>
+      requirePass(run, step),
+    );
   } finally {
     run.settings = settings;
   }

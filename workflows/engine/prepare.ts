@@ -5,7 +5,7 @@ import type { NodeProgress, RunState } from '../../core/run/state.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
 import { counted } from '../../core/format.js';
 import { act } from './activities.js';
-import { type StepResult, attempt } from './attempt.js';
+import { attempt, type StepResult } from './attempt.js';
 import { testInitialReplication, needsInitialCanary } from './canary.js';
 import { now } from './failure.js';
 import { addEvent } from './record.js';
@@ -31,7 +31,7 @@ export const needsPrepare = ({ state }: Run): boolean =>
   state.direction === 'forward' && !state.steps.some((s) => s.id === 'prepare' && s.result === 'done');
 
 export const attemptPrepare = (run: Run): Promise<StepResult> =>
-  attempt(run, 'prepare', 'Prepare', undefined, () => prepare(run));
+  attempt(run, { id: 'prepare', type: 'prepare', title: 'Prepare', start: 'in-body' }, () => prepare(run));
 
 /**
  * Locks the nodes, fetches packages, takes a backup if supported, and starts the test writes. User data is
@@ -86,9 +86,7 @@ export async function ensurePlan(run: Run, plan: () => Promise<void>): Promise<E
   addEvent(run, 'step', 'Running preflight checks and creating the plan');
   const result = await attempt(
     run,
-    'plan',
-    'Plan',
-    undefined,
+    { id: 'plan', type: 'background', title: 'Plan' },
     beforePlan ? () => beforePlan().then(plan) : plan,
   );
   if (result !== 'done') return result === 'abort' ? 'aborted' : 'failed';

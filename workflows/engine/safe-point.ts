@@ -10,6 +10,7 @@ import { checkInterrupt, type Run } from './run.js';
 import { setWork } from './status.js';
 import { waitUntilRejoinRequested, waitWhilePaused } from './waits.js';
 import { publish } from './publish.js';
+import { typeOf } from '../../core/plan/step-types.js';
 
 /*
  * The point between two steps, at which a run pauses and continues as new.
@@ -89,7 +90,9 @@ async function resume(run: Run, wait: ParkedWait): Promise<Position> {
   }
   if (status.kind !== 'waiting-for-approval' || run.procedure.reentersWaits) return 'in-step';
   const { step, title } = status.approval;
-  if ((await attemptApproval(run, step, title, wait.node)) === 'abort') run.interrupt = 'abort';
+  const type = typeOf(run.state.steps.findLast(({ id }) => id === step) ?? { id: step });
+  const approval = { id: step, type, title, node: wait.node };
+  if ((await attemptApproval(run, approval)) === 'abort') run.interrupt = 'abort';
   return 'between-steps';
 }
 

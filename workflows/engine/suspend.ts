@@ -4,7 +4,7 @@ import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
 import { lockNodes, ensureProbe, compareAndBackUp } from './safeguards.js';
 import { hasCompensation } from './saga.js';
-import { isCheckStep } from '../../core/hooks/check-steps.js';
+import { isPreliminary } from '../../core/plan/step-types.js';
 
 /*
  * Suspends a run during a long pause or a wait for a maintenance window, and reactivates it afterward.
@@ -25,7 +25,7 @@ export const longWaitMs = 3_600_000;
 
 /** Returns whether no step other than `prepare` and custom checks has completed. */
 export const isAtStart = ({ state }: Run): boolean =>
-  state.steps.every((s) => s.id === 'prepare' || isCheckStep(s.id) || s.result !== 'done');
+  state.steps.every((s) => isPreliminary(s) || s.result !== 'done');
 
 /**
  * Stops the write probe and re-enables automatic package updates on the hosts. The nodes stay locked, and the

@@ -17,7 +17,7 @@ import { supportsIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } f
 import { nextCheck } from '../../core/hooks/check-steps.js';
 
 /*
- * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
+ * Enforces maintenance windows and change freezes. A step that affects clients starts with `awaitWindow`,
  * then waits for its gates (health checks), and makes its first change through `startChange`, which checks
  * the window again. After that change, the step continues even if the window closes.
  *
@@ -120,14 +120,14 @@ export async function startChange<T>(
   }
 }
 
-const stepType = (step: string | undefined): string | undefined => step?.split('/')[0];
+const idPrefix = (step: string | undefined): string | undefined => step?.split('/')[0];
 
 /**
- * Returns whether an operator's `proceed` request exempts this step from the schedule. Only the step type is
+ * Returns whether an operator's `proceed` request exempts this step from the schedule. Only the ID prefix is
  * compared, because the run observes again and may select a different replica.
  */
 export const isProceeding = ({ proceeding }: RunState, step: string | undefined): boolean =>
-  proceeding !== undefined && stepType(proceeding) === stepType(step);
+  proceeding !== undefined && idPrefix(proceeding) === idPrefix(step);
 
 /**
  * Checks the schedule, and repeats the check if it was replaced in the meantime. A run without calendars

@@ -3,13 +3,7 @@ import type { InPlaceInput } from '../../core/run/input.js';
 import type { InPlaceRunState, RunState } from '../../core/run/state.js';
 import { currentFailure } from '../../core/run/status.js';
 import { actToPlan } from '../engine/activities.js';
-import {
-  attempt,
-  attemptApproved,
-  attemptInWindow,
-  awaitStepApproval,
-  type StepResult,
-} from '../engine/attempt.js';
+import { attempt, attemptFinish, type StepResult } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
@@ -29,6 +23,7 @@ import { withWriteMonitor } from '../engine/writers.js';
 import { cutOver, discard, reconcile } from './cutover.js';
 import { type InPlaceRun, isStepDone, retarget, trackUpgrade } from './in-place-run.js';
 import { finalize, install, refresh, restoreRedundancy, trial, verify } from './steps.js';
+import { inPlaceStepTypes } from '../../core/kinds/in-place-upgrade/steps.js';
 
 /*
  * `state.inPlace.stage` determines the next step, and what happens if that step fails:
@@ -75,13 +70,19 @@ function iterate(run: InPlaceRun): Promise<StepResult | 'complete'> {
   const { stage } = state.inPlace;
   retarget(run);
   if (stage === 'undecided')
-    return attemptApproved(run, 'recover', 'Restore a writable primary', undefined, () => recover(run));
+    return attempt(
+      run,
+      { id: 'recover', type: 'stop', title: 'Restore a writable primary', start: 'after-approval' },
+      () => recover(run),
+    );
   const isCutoverNext = state.direction === 'forward' && stage !== 'opened' && isStepDone(run, 'trial');
   // The monitor restarts with each step, because the cluster's definition and identities change. It would report
   // the cutover as a fault.
   if (!isCutoverNext) return withWriteMonitor(run, () => attemptOnlineStep(run));
   state.stall = undefined;
-  return attemptInWindow(run, 'cutover', 'Stop and convert the cluster', undefined, () => cutOver(run));
+  return attempt(run, { id: 'cutover', type: 'convert', title: 'Stop and convert the cluster' }, () =>
+    cutOver(run),
+  );
 }
 
 async function recover(run: InPlaceRun): Promise<void> {
@@ -94,7 +95,11 @@ async function recover(run: InPlaceRun): Promise<void> {
   if (isNewRun) await createScratch(run);
 }
 
-type Step = readonly [id: string, title: string, body: (run: InPlaceRun) => Promise<void>];
+type Step = readonly [
+  id: keyof typeof inPlaceStepTypes,
+  title: string,
+  body: (run: InPlaceRun) => Promise<void>,
+];
 
 function remainingSteps(run: InPlaceRun): readonly Step[] {
   const { inPlace, direction } = run.state;
@@ -119,13 +124,9 @@ function attemptOnlineStep(run: InPlaceRun): Promise<StepResult | 'complete'> {
   const [next] = remainingSteps(run);
   if (next) {
     const [id, title, body] = next;
-    return attemptApproved(run, id, title, undefined, () => body(run));
+    return attempt(run, { id, type: inPlaceStepTypes[id], title }, () => body(run));
   }
-  return attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
-    await verify(run);
-    return 'complete';
-  });
+  return attemptFinish(run, () => verify(run));
 }
 
 const lacksRedundancy = (run: InPlaceRun): boolean =>

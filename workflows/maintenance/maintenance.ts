@@ -13,7 +13,7 @@ import type { MaintenanceRunState, RunState } from '../../core/run/state.js';
 import { markSpecialReplicas } from '../../core/special-replicas.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { attempt, attemptInWindow, awaitStepApproval, type StepResult } from '../engine/attempt.js';
+import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -98,7 +98,7 @@ const plannedNodes = (plan: Plan | undefined): NodeId[] => [
 async function iterate(run: MaintenanceRun): Promise<StepResult | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return attemptPrepare(run);
-  const observed = await attempt(run, 'observe', 'Observe', undefined, async () => ({
+  const observed = await attemptObserve(run, async () => ({
     view: await reconcileAndObserve(run),
     first: await nodeToRestartFirst(run),
   }));
@@ -107,7 +107,11 @@ async function iterate(run: MaintenanceRun): Promise<StepResult | 'complete'> {
   const { current, spec, direction } = state;
   if (current && nodesOutOfService(state).includes(current.node)) {
     const title = `Return ${current.node} to service`;
-    return attempt(run, stepIdOf(current), title, current.node, () => resumeNode(run, current, view));
+    return attempt(
+      run,
+      { id: stepIdOf(current), type: 'restart', title, node: current.node, start: 'immediately' },
+      () => resumeNode(run, current, view),
+    );
   }
   if (first !== undefined) return attemptWork(run, { kind: 'restart-first', node: first }, view);
   return (
@@ -140,12 +144,16 @@ function attemptNext(run: MaintenanceRun, view: ClusterView): Promise<StepResult
     if (node === undefined) continue;
     if (!group.primaries.includes(node))
       return attemptWork(run, workOn(run.state.spec.maintenance, node), view);
-    return attemptInWindow(run, `switchover/${group.id}`, `Switch over from ${node}`, node, async () => {
-      await movePrimary(run, node, view);
-      if (!isDoneByElection(run.state.spec.maintenance, run.state.plan?.means)) return;
-      recordWork(run, { kind: 'restart', node });
-      setNodeStatus(run, node, 'complete');
-    });
+    return attempt(
+      run,
+      { id: `switchover/${group.id}`, type: 'switchover', title: `Switch over from ${node}`, node },
+      async () => {
+        await movePrimary(run, node, view);
+        if (!isDoneByElection(run.state.spec.maintenance, run.state.plan?.means)) return;
+        recordWork(run, { kind: 'restart', node });
+        setNodeStatus(run, node, 'complete');
+      },
+    );
   }
   return undefined;
 }
@@ -153,8 +161,9 @@ function attemptNext(run: MaintenanceRun, view: ClusterView): Promise<StepResult
 function attemptWork(run: MaintenanceRun, work: NodeWork, view: ClusterView): Promise<StepResult> {
   const { node } = work;
   const document = run.state.spec.maintenance;
-  return attemptInWindow(run, stepIdOf(work), titleOf(document, work), node, async () => {
-    if (!view.groups.some(({ primaries }) => primaries.includes(node))) return maintainNode(run, work, view);
+  const type = view.groups.some(({ primaries }) => primaries.includes(node)) ? 'restart-primary' : 'restart';
+  return attempt(run, { id: stepIdOf(work), type, title: titleOf(document, work), node }, async () => {
+    if (type === 'restart') return maintainNode(run, work, view);
     await restartPrimary(run, node, view);
     recordWork(run, work);
     // Without a task, this restart is all that the primary needs.
@@ -164,9 +173,8 @@ function attemptWork(run: MaintenanceRun, work: NodeWork, view: ClusterView): Pr
 }
 
 const verify = (run: MaintenanceRun): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
+  attemptFinish(run, async () => {
     const { state, settings, target } = run;
-    await awaitStepApproval(run, 'finish', 'Finish');
     await verifyFinalState(run, {}, undefined);
     if (state.direction === 'forward' && !settings.accept.includes('pending-restart'))
       await act('verifySettingsApplied', 'Verify that no restart is pending', {
@@ -175,7 +183,6 @@ const verify = (run: MaintenanceRun): Promise<StepResult | 'complete'> =>
         timeoutMs: settings.timeouts.rejoin,
       });
     await reportDrift(run);
-    return 'complete';
   });
 
 /** An unfinished task may have left the host half updated, so an abort does not start its node. */

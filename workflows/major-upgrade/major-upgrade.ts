@@ -3,7 +3,7 @@ import { countCutovers } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationInput } from '../../core/run/input.js';
 import type { MigrationRunState, RunState } from '../../core/run/state.js';
 import { actLong, actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt } from '../engine/attempt.js';
+import { attempt, type StepResult, awaitStepApproval } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
@@ -67,8 +67,10 @@ async function planRun(run: MigrationRun, expectedHash: string | undefined): Pro
 function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
   const situation = situationOf(run);
   if (situation === 'finalized' || situation === 'discarded') return Promise.resolve('complete');
-  const [id, title, body] = stepsBySituation(run)[situation];
-  return attempt(run, id, title, undefined, () => body(run, () => awaitStepApproval(run, id, title)));
+  const [id, type, title, body] = stepsBySituation(run)[situation];
+  return attempt(run, { id, type, title, start: 'in-body' }, () =>
+    body(run, () => awaitStepApproval(run, id, title)),
+  );
 }
 
 /** Lists the steps in their usual order. Each one ends by storing the progress that selects the next. */
@@ -79,42 +81,80 @@ function stepsBySituation(run: MigrationRun): Record<Exclude<Situation, 'finaliz
   // A target that is built from a physical standby with pg_upgrade has its own seeding steps.
   const seeding = (...byCopy: Step): Step => afterApproval(...(nextStandbyStep(run) ?? byCopy));
   return {
-    preparing: afterApproval('prepare', 'Prepare the cluster', prepare),
-    exporting: seeding('export', 'Take a snapshot of the source and copy its schema', exportSource),
-    copying: seeding('bootstrap', 'Copy the data to the target', copyInitialData),
-    'validating-copy': seeding('validate/export', 'Validate the copy against the snapshot', compareExport),
-    'starting-replication': seeding('dual-write', 'Start forward replication', replicateChanges),
+    preparing: afterApproval('prepare', 'prepare', 'Prepare the cluster', prepare),
+    exporting: seeding(
+      'export',
+      'background',
+      'Take a snapshot of the source and copy its schema',
+      exportSource,
+    ),
+    copying: seeding('bootstrap', 'background', 'Copy the data to the target', copyInitialData),
+    'validating-copy': seeding(
+      'validate/export',
+      'background',
+      'Validate the copy against the snapshot',
+      compareExport,
+    ),
+    'starting-replication': seeding(
+      'dual-write',
+      'background',
+      'Start forward replication',
+      replicateChanges,
+    ),
     'validating-before-cutover': afterApproval(
       forNext('validate/cutover'),
+      'compare',
       'Validate both clusters before cutover',
       validateBeforeCutover,
     ),
-    'cutting-over': [forNext('cutover'), 'Cut over to the target', cutOver],
-    'validating-after-cutover': [forLast('observe'), 'Monitor the target', monitorTarget],
-    'monitoring-target': [forLast('observe'), 'Monitor the target', monitorTarget],
-    finalizing: ['accept', 'Finalize the upgrade', finalizeUpgrade],
+    'cutting-over': [forNext('cutover'), 'cutover', 'Cut over to the target', cutOver],
+    'validating-after-cutover': [forLast('observe'), 'compare', 'Monitor the target', monitorTarget],
+    'monitoring-target': [forLast('observe'), 'compare', 'Monitor the target', monitorTarget],
+    finalizing: ['accept', 'finalize', 'Finalize the upgrade', finalizeUpgrade],
 
     // The rollback. Before a cutover has started, it consists only of discarding.
-    'resolving-cutover': ['cutover/settle', 'Determine which cluster is accepting writes', resolveCutover],
-    'starting-failback': [forLast('cut-back'), 'Roll back to the source', failBack],
-    'completing-failback': [forLast('cut-back'), 'Roll back to the source', failBack],
-    'stopping-reverse-replication': [forLast('cut-back/end'), 'Stop reverse replication', finishFailback],
+    'resolving-cutover': [
+      'cutover/settle',
+      'switch-back',
+      'Determine which cluster is accepting writes',
+      resolveCutover,
+    ],
+    'starting-failback': [forLast('cut-back'), 'switch-back', 'Roll back to the source', failBack],
+    'completing-failback': [forLast('cut-back'), 'switch-back', 'Roll back to the source', failBack],
+    'stopping-reverse-replication': [
+      forLast('cut-back/end'),
+      'background',
+      'Stop reverse replication',
+      finishFailback,
+    ],
     'validating-failback': afterApproval(
       forLast('validate/cut-back'),
+      'compare',
       'Validate both clusters after the rollback',
       validateFailback,
     ),
-    discarding: [discardStep, 'Discard the major upgrade', discardUpgrade],
+    discarding: [discardStep, 'discard', 'Discard the major upgrade', discardUpgrade],
 
     // An operator has declared a cluster lost, because the failback could not reach it.
-    'source-lost': ['alone', 'Continue without the lost cluster', () => continueWithout(run, 'source')],
-    'target-lost': ['alone', 'Continue without the lost cluster', () => continueWithout(run, 'destination')],
+    'source-lost': [
+      'alone',
+      'switch-back',
+      'Continue without the lost cluster',
+      () => continueWithout(run, 'source'),
+    ],
+    'target-lost': [
+      'alone',
+      'switch-back',
+      'Continue without the lost cluster',
+      () => continueWithout(run, 'destination'),
+    ],
   };
 }
 
 /** Makes a step start by waiting for an operator's approval, if the plan requires one. */
-const afterApproval = (...[id, title, body]: Step): Step => [
+const afterApproval = (...[id, type, title, body]: Step): Step => [
   id,
+  type,
   title,
   async (run, approval) => {
     await approval();

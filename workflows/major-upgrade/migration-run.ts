@@ -16,6 +16,7 @@ import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import { isInLedger, type LedgerEntry } from '../engine/saga.js';
+import type { StepType } from '../../core/plan/step-types.js';
 
 /*
  * Shared helpers for the steps of a major upgrade (stored as `migration`): creating the run, changing phases,
@@ -33,7 +34,7 @@ export const toSource = 'back';
 
 /** `approval` waits for an operator if the plan requires that for this step. */
 type StepBody = (run: MigrationRun, approval: () => Promise<void>) => Promise<void>;
-export type Step = readonly [id: string, title: string, body: StepBody];
+export type Step = readonly [id: string, type: StepType, title: string, body: StepBody];
 
 /** Numbers the ID of a step that repeats after a failback: `cutover`, then `cutover/2`. */
 export const numberedStep = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);

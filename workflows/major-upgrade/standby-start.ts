@@ -48,20 +48,21 @@ import { requireReplicas } from './move-writes.js';
 export function nextStandbyStep(run: MigrationRun): Step | undefined {
   const { spec, state } = migrationParts(run);
   if (spec.copy.from !== 'standby') return undefined;
-  if (state.phase === 'exporting') return ['export', 'Clone the source to the target hosts', cloneSource];
+  if (state.phase === 'exporting')
+    return ['export', 'background', 'Clone the source to the target hosts', cloneSource];
   if (state.phase === 'bootstrapping')
-    return ['bootstrap', 'Upgrade a clone to become the target primary', upgrade];
+    return ['bootstrap', 'background', 'Upgrade a clone to become the target primary', upgrade];
   if (state.phase !== 'dual-writing') return undefined;
   switch (standbyOf(run).reached) {
     case 'following':
     case 'upgraded':
-      return ['dual-write', 'Start forward replication', startReplication];
+      return ['dual-write', 'background', 'Start forward replication', startReplication];
     case 'flowing':
-      return ['indexes', 'Check indexes for collation changes', checkIndexes];
+      return ['indexes', 'background', 'Check indexes for collation changes', checkIndexes];
     case 'checked':
-      return ['validate/first', 'Validate the target against the source', compare];
+      return ['validate/first', 'compare', 'Validate the target against the source', compare];
     case 'compared':
-      return ['replicas', 'Create the target replicas', addReplicas];
+      return ['replicas', 'background', 'Create the target replicas', addReplicas];
   }
 }
 

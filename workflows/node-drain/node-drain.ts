@@ -5,7 +5,7 @@ import type { DrainInput } from '../../core/run/input.js';
 import type { DrainRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type StepResult, attempt, attemptApproved } from '../engine/attempt.js';
+import { attempt, attemptObserve, type StepResult } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
@@ -78,12 +78,20 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   if (needsPrepare(run)) return attemptPrepare(run);
   const step = sameVersionStep(run, node);
   if (isUnderMaintenance(progress)) {
-    const result = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
-      rejoinAfterMaintenance(run, step),
+    const result = await attempt(
+      run,
+      {
+        id: `rejoin/${node}`,
+        type: 'rejoin',
+        title: `Return ${node} to service`,
+        node,
+        start: 'immediately',
+      },
+      () => rejoinAfterMaintenance(run, step),
     );
     return result === 'done' && progress.status === 'complete' ? 'complete' : result;
   }
-  const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const view = await attemptObserve(run, async () => {
     await reconcileGroups(run);
     await confirmSwitchover(run);
     const observed = await act('observeCluster', 'Check the cluster status', run.target);
@@ -92,11 +100,15 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   });
   if (typeof view === 'string') return view;
   if (view.groups.some((g) => g.primaries.includes(node))) return movePrimary(run, step, view);
-  return attempt(run, `drain/${node}`, `Drain ${node}`, node, async () => {
-    await takeOutOfService(run, step, view);
-    // From here on, the drain is no longer undone automatically.
-    handOver(run, node);
-  });
+  return attempt(
+    run,
+    { id: `drain/${node}`, type: 'stop', title: `Drain ${node}`, node, start: 'immediately' },
+    async () => {
+      await takeOutOfService(run, step, view);
+      // From here on, the drain is no longer undone automatically.
+      handOver(run, node);
+    },
+  );
 }
 
 /** Switches over from the node to drain, in the same way as a rolling upgrade. */
@@ -107,8 +119,16 @@ function movePrimary(run: DrainRun, { node, group }: NodeStep, view: ClusterView
     : { version: '', candidates: [] };
   const step = { kind: 'switchover', group, from: node, candidates } as const;
   const gates = switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
-  return attemptApproved(run, `switchover/${group}`, `Switch over from ${node}`, node, () =>
-    switchOver(run, step, view, gates),
+  return attempt(
+    run,
+    {
+      id: `switchover/${group}`,
+      type: 'switchover',
+      title: `Switch over from ${node}`,
+      node,
+      start: 'after-approval',
+    },
+    () => switchOver(run, step, view, gates),
   );
 }
 

@@ -6,7 +6,7 @@ import { choosesPrimary, switchoverRestartsPrimary } from '../../core/plan/capab
 import type { UpgradeRunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type StepResult, attempt, attemptInWindow } from '../engine/attempt.js';
+import { attempt, type StepResult } from '../engine/attempt.js';
 import { now } from '../engine/failure.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
@@ -29,7 +29,7 @@ import { acceptedRisks } from './accepted-risks.js';
  * the replicas, switches over to restart the primary, and switches back. See R-PROOF 3 in test/RULES.md.
  *
  * The run's control loop calls these functions with a fresh observation (`view`), and each call executes at
- * most one step. `attempt` handles the step's failure, and `attemptInWindow` also waits for approval and a
+ * most one step. `attempt` handles the step's failure, and waits for approval and a
  * maintenance window. `takeOutOfService` drains a node, and `rejoin` restores its traffic after it has caught
  * up. Special replicas, such as delayed ones, are never promoted.
  */
@@ -49,21 +49,32 @@ export function testRestarts(run: Run, view: ClusterView): Promise<StepResult> |
     if (replica !== undefined) return restartReplica(run, replica, view);
     const [primary] = remaining;
     if (primary === undefined) continue;
-    return attemptInWindow(run, `restart-primary/${id}`, `Switch over from ${primary}`, primary, async () => {
-      progressOf(run, primary).startedAt ??= now();
-      await preflightRestart(run, primary);
-      await movePrimary(run, primary, view);
-      // A switchover by fencing or election has already restarted the previous primary as a replica.
-      if (!switchoverRestartsPrimary(run.state.plan?.means)) return;
-      recordRestart(run, primary);
-      setNodeStatus(run, primary, 'complete');
-    });
+    return attempt(
+      run,
+      {
+        id: `restart-primary/${id}`,
+        type: 'switchover',
+        title: `Switch over from ${primary}`,
+        node: primary,
+      },
+      async () => {
+        progressOf(run, primary).startedAt ??= now();
+        await preflightRestart(run, primary);
+        await movePrimary(run, primary, view);
+        // A switchover by fencing or election has already restarted the previous primary as a replica.
+        if (!switchoverRestartsPrimary(run.state.plan?.means)) return;
+        recordRestart(run, primary);
+        setNodeStatus(run, primary, 'complete');
+      },
+    );
   }
   return switchBack(run, view);
 }
 
 const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<StepResult> =>
-  attemptInWindow(run, `restart/${node}`, `Restart ${node}`, node, () => restart(run, node, view));
+  attempt(run, { id: `restart/${node}`, type: 'restart', title: `Restart ${node}`, node }, () =>
+    restart(run, node, view),
+  );
 
 /** Executes the next planned replica restart, if any. A node that has become the primary is left running. */
 export function testReplicaRestarts(run: Run, view: ClusterView): Promise<StepResult> | undefined {
@@ -89,13 +100,23 @@ export function testRestartsIfRequested(
 export function recoverNode(run: Run, view: ClusterView): Promise<StepResult> | undefined {
   const node = nodesOutOfService(run.state).find((id) => findNode(view, id));
   if (node === undefined) return undefined;
-  return attempt(run, `restart/${node}`, `Return ${node} to service`, node, async () => {
-    const nodeView = findNode(view, node);
-    // A reachable node may never have stopped, so it does not count as restarted and is tested later.
-    if (nodeView && whyUnreachable(nodeView)) await stopAndStart(run, node);
-    else await attachToPrimary(run, sameVersionStep(run, node), run.settings.timeouts.start);
-    await rejoin(run, sameVersionStep(run, node));
-  });
+  return attempt(
+    run,
+    {
+      id: `restart/${node}`,
+      type: 'restart',
+      title: `Return ${node} to service`,
+      node,
+      start: 'immediately',
+    },
+    async () => {
+      const nodeView = findNode(view, node);
+      // A reachable node may never have stopped, so it does not count as restarted and is tested later.
+      if (nodeView && whyUnreachable(nodeView)) await stopAndStart(run, node);
+      else await attachToPrimary(run, sameVersionStep(run, node), run.settings.timeouts.start);
+      await rejoin(run, sameVersionStep(run, node));
+    },
+  );
 }
 
 /**
@@ -109,8 +130,10 @@ export function switchBack(run: Run, view: ClusterView): Promise<StepResult> | u
     const last = run.state.switchovers.findLast((s) => s.group === id && s.result === 'done');
     if (original === undefined || primary === undefined || !last || [primary, last.to].includes(original))
       continue;
-    return attemptInWindow(run, `return/${id}`, `Switch back to ${original}`, primary, () =>
-      movePrimary(run, primary, view),
+    return attempt(
+      run,
+      { id: `return/${id}`, type: 'switch-back', title: `Switch back to ${original}`, node: primary },
+      () => movePrimary(run, primary, view),
     );
   }
   return undefined;

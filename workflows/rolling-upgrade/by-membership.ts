@@ -8,7 +8,13 @@ import type { UpgradeRunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
+import {
+  attempt,
+  attemptFinish,
+  attemptObserve,
+  type StepResult,
+  awaitStepApproval,
+} from '../engine/attempt.js';
 import { failStep } from '../engine/failure.js';
 import { verifyFinalState } from '../engine/finish.js';
 import { targetNodes, loop, memberTimeoutMs } from '../engine/loop.js';
@@ -22,7 +28,7 @@ import { confirmSwitchover } from '../nodes/switchover.js';
 
 /*
  * `loop` calls `iterate` until the run ends. `attempt` executes one step and handles its failure, in which
- * case it returns a string that tells the loop how to continue. `attemptInWindow` also waits for approval and
+ * case it returns a string that tells the loop how to continue. It also waits for approval and
  * a maintenance window. `targetNodes` changes `run.target`, so that later activities see only the given
  * nodes. `undefined` selects all configured nodes.
  *
@@ -42,7 +48,7 @@ export const rollByMembership = (run: Run<UpgradeRunState>): Promise<Ending> => 
 async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complete'> {
   const { state } = run;
   const pairs = replacementPairs(run);
-  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const decision = await attemptObserve(run, async () => {
     const observe = async (): Promise<MembersView> => {
       targetNodes(run, undefined);
       const joining = pairs.map((p) => p.fresh);
@@ -87,30 +93,41 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
   const learnerLag = run.state.spec.upgrade.learnerLag;
   switch (next.kind) {
     case 'add':
-      return attemptInWindow(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
-        addMember(run, next.node, membership, {
-          version: versionFor(run, next.node),
-          learnerLag,
-          level: downgradeLevel(run),
-        }),
+      return attempt(
+        run,
+        { id: `add/${next.node}`, type: 'add', title: `Add ${next.node}`, node: next.node },
+        () =>
+          addMember(run, next.node, membership, {
+            version: versionFor(run, next.node),
+            learnerLag,
+            level: downgradeLevel(run),
+          }),
       );
     case 'remove':
-      return attemptInWindow(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
-        await routeToNewMembers(run);
-        await removeMember(run, next.node, membership);
-        const remaining = membersOf(membership).filter((id) => id !== next.node);
-        // The feature level (cluster-wide protocol version) may not change until the last old member is gone.
-        if (replacementPairs(run).some((p) => remaining.includes(p.old))) return;
-        await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), remaining);
-      });
+      return attempt(
+        run,
+        { id: `remove/${next.node}`, type: 'remove', title: `Remove ${next.node}`, node: next.node },
+        async () => {
+          await routeToNewMembers(run);
+          await removeMember(run, next.node, membership);
+          const remaining = membersOf(membership).filter((id) => id !== next.node);
+          // The feature level (cluster-wide protocol version) may not change until the last old member is gone.
+          if (replacementPairs(run).some((p) => remaining.includes(p.old))) return;
+          await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), remaining);
+        },
+      );
     case 'switchover': {
       const { group, from, candidates } = next;
       const [first] = candidates;
       const version = first === undefined ? '' : versionFor(run, first);
-      return attemptInWindow(run, `switchover/${group}`, `Switch over from ${from}`, from, async () => {
-        await routeToNewMembers(run);
-        await moveLeader(run, { candidates, from, version }, membership);
-      });
+      return attempt(
+        run,
+        { id: `switchover/${group}`, type: 'switchover', title: `Switch over from ${from}`, node: from },
+        async () => {
+          await routeToNewMembers(run);
+          await moveLeader(run, { candidates, from, version }, membership);
+        },
+      );
     }
     case 'switch': {
       const id = switchStepId(next.how, next.group);
@@ -118,7 +135,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
       const { view } = membership;
       // The members did not respond, so let the loop observe again.
       if (!view) return Promise.resolve('done');
-      return attempt(run, id, title, undefined, () =>
+      return attempt(run, { id, type: 'change-level', title, start: 'in-body' }, () =>
         switchLevel(run, next, view, () => awaitStepApproval(run, id, title), expectedVersions(run, view)),
       );
     }
@@ -158,13 +175,11 @@ function expectedVersions(run: Run<UpgradeRunState>, view: ClusterView): Record<
 }
 
 const verify = (run: Run<UpgradeRunState>, membership: MembersView): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
+  attemptFinish(run, async () => {
     const members = membersOf(membership);
     targetNodes(run, members);
     const view = requireView(membership);
     const level = targetLevel(run.state);
     await verifyFinalState(run, expectedVersions(run, view), level, members);
     if (level !== undefined) recordLevelReached(run, level, members);
-    return 'complete';
   });

@@ -10,7 +10,13 @@ import type { RunState, UpgradeRunState } from '../../core/run/state.js';
 import { type Ending, currentFailure } from '../../core/run/status.js';
 import type { ClusterView } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
+import {
+  attempt,
+  attemptFinish,
+  attemptObserve,
+  type StepResult,
+  awaitStepApproval,
+} from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -128,7 +134,7 @@ function failAsIncomplete(run: Run): Ending {
 async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return attemptPrepare(run);
-  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const decision = await attemptObserve(run, async () => {
     const view = await reconcileAndObserve(run);
     adoptRecreatedNodes(run, view);
     return { view, next: selectStep(run, view) };
@@ -164,8 +170,7 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
 
 /** Runs the final approval and health checks. */
 const verify = (run: Run): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
+  attemptFinish(run, async () => {
     const { state } = run;
     const level = levelAtEnd(state);
     const skippedVersions = Object.fromEntries(state.skipped.map((id) => [id, progressOf(run, id).from]));
@@ -173,7 +178,6 @@ const verify = (run: Run): Promise<StepResult | 'complete'> =>
     await verifyFinalState(run, { ...targetVersions(state), ...skippedVersions }, level);
     if (level !== undefined) recordLevelReached(run, level);
     await reportDrift(run);
-    return 'complete';
   });
 
 /**
@@ -197,7 +201,7 @@ async function executeStep(
   if (next.kind === 'replace') {
     const id = `replace/${next.node}`;
     const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;
-    return attemptInWindow(run, id, title, next.node, async () => {
+    return attempt(run, { id, type: 'restart', title, node: next.node }, async () => {
       await (isMaintainedExternally(run) ? upgradeExternally : upgradeNode)(run, next, view);
       const hasRemaining = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
       if (!hasRemaining) await awaitLevel(run, next.group, levelAtEnd(state));
@@ -206,13 +210,13 @@ async function executeStep(
   if (next.kind === 'switch') {
     const id = switchStepId(next.how, next.group);
     const title = switchTitles[next.how](next.to);
-    return attempt(run, id, title, undefined, () =>
+    return attempt(run, { id, type: 'change-level', title, start: 'in-body' }, () =>
       switchLevel(run, next, view, () => awaitStepApproval(run, id, title)),
     );
   }
   const id = `switchover/${next.group}`;
   const title = `Switch over from ${next.from}`;
-  return attemptInWindow(run, id, title, next.from, async () => {
+  return attempt(run, { id, type: 'switchover', title, node: next.from }, async () => {
     // A switchover can be irreversible, so the version must not have been withdrawn from the template.
     if (hasTemplate(run, next.from) && !isMaintainedExternally(run))
       await selectVersion(run, next.from, targetVersions(state)[next.from] ?? '');

@@ -6,13 +6,7 @@ import type { RunState, StorageRunState } from '../../core/run/state.js';
 import { type Ending, currentFailure } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';
-import {
-  type StepResult,
-  awaitStepApproval,
-  attempt,
-  attemptApproved,
-  attemptInWindow,
-} from '../engine/attempt.js';
+import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
 import { verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
@@ -132,7 +126,7 @@ async function changeAllNodes(run: StorageRun): Promise<Ending> {
 async function iterate(run: StorageRun): Promise<StepResult | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return attemptPrepare(run);
-  const observed = await attempt(run, 'observe', 'Observe', undefined, async () => ({
+  const observed = await attemptObserve(run, async () => ({
     view: await reconcileAndObserve(run),
     storages: await observeStorage(run),
   }));
@@ -191,21 +185,47 @@ function executeStep(run: StorageRun, next: PendingNode, view: ClusterView): Pro
   const isForward = run.state.direction === 'forward';
   // Discard a leftover partial copy. It is unverified and may keep the node paused at the export position.
   if (isForward && serves === 'old' && hasOther && !nodesOutOfService(run.state).includes(id))
-    return attempt(run, `discard/${id}`, `Discard the incomplete new storage on ${id}`, id, async () => {
-      await dropStorage(run, id, 'new');
-      await rejoin(run, sameVersionStep(run, id));
-      setNodeStatus(run, id, 'pending');
-    });
+    return attempt(
+      run,
+      {
+        id: `discard/${id}`,
+        type: 'discard',
+        title: `Discard the incomplete new storage on ${id}`,
+        node: id,
+        start: 'immediately',
+      },
+      async () => {
+        await dropStorage(run, id, 'new');
+        await rejoin(run, sameVersionStep(run, id));
+        setNodeStatus(run, id, 'pending');
+      },
+    );
   if (next.cutsOver && valueOf(role) === 'primary')
-    return attemptInWindow(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
-      movePrimary(run, id, view),
+    return attempt(
+      run,
+      { id: `switchover/${group}`, type: 'switchover', title: `Switch over from ${id}`, node: id },
+      () => movePrimary(run, id, view),
     );
   const step = `change/${id}`;
   if (!isForward)
-    return attempt(run, step, `Switch ${id} back to the old storage`, id, () => revertNode(run, next, view));
+    return attempt(
+      run,
+      {
+        id: step,
+        type: 'restart',
+        title: `Switch ${id} back to the old storage`,
+        node: id,
+        start: 'immediately',
+      },
+      () => revertNode(run, next, view),
+    );
   // A node that has already cut over does not wait for a maintenance window.
-  const attemptChange = next.cutsOver ? attemptInWindow : attemptApproved;
-  return attemptChange(run, step, `Change the storage on ${id}`, id, () => changeNode(run, next, view));
+  const start = next.cutsOver ? undefined : 'after-approval';
+  return attempt(
+    run,
+    { id: step, type: 'restart', title: `Change the storage on ${id}`, node: id, start },
+    () => changeNode(run, next, view),
+  );
 }
 
 /** Executes the finalize step, which removes the old storage. Returns `undefined` if none remains. */
@@ -216,22 +236,22 @@ function finalize(run: StorageRun, storages: StorageViews): Promise<StepResult> 
   const hasFailed =
     state.acceptedAt !== undefined && state.steps.findLast((s) => s.id === 'accept')?.result !== 'done';
   if (nodes.length === 0 && !hasFailed) return undefined;
-  return attemptApproved(run, 'accept', 'Remove the old storage', undefined, async () => {
-    await verifyFinalState(run, {}, undefined);
-    await verifyWritesBeforeDeleting(run, 'the old storage');
-    // This is the last chance to apply a pending rollback or abort request.
-    checkInterrupt(run);
-    state.acceptedAt ??= now();
-    for (const node of state.changed) await dropStorage(run, node, 'old');
-  });
+  return attempt(
+    run,
+    { id: 'accept', type: 'delete-old-data', title: 'Remove the old storage' },
+    async () => {
+      await verifyFinalState(run, {}, undefined);
+      await verifyWritesBeforeDeleting(run, 'the old storage');
+      // This is the last chance to apply a pending rollback or abort request.
+      checkInterrupt(run);
+      state.acceptedAt ??= now();
+      for (const node of state.changed) await dropStorage(run, node, 'old');
+    },
+  );
 }
 
 const verify = (run: StorageRun): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
-    await verifyFinalState(run, {}, undefined);
-    return 'complete';
-  });
+  attemptFinish(run, () => verifyFinalState(run, {}, undefined));
 
 /**
  * The hooks for the shared engine. `reconcileGroups` ensures a writable primary, and with `[]` exempts no

@@ -5,7 +5,13 @@ import type { SwitchInput } from '../../core/run/input.js';
 import { groupsOf } from '../../core/run/members.js';
 import type { RunState, SwitchRunState } from '../../core/run/state.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt } from '../engine/attempt.js';
+import {
+  attempt,
+  attemptFinish,
+  attemptObserve,
+  type StepResult,
+  awaitStepApproval,
+} from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
@@ -82,7 +88,7 @@ async function planRun(run: SwitchRun, expectedHash: string | undefined): Promis
 async function iterate(run: SwitchRun): Promise<StepResult | 'complete'> {
   if (needsPrepare(run)) return attemptPrepare(run);
   const levels = levelChange(run.state);
-  const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const view = await attemptObserve(run, async () => {
     const observed = await act('observeCluster', 'Check the cluster status', run.target);
     recordView(run, observed);
     const mismatch = levels && whyLevelUnexpected(observed, [levels.from, levels.to]);
@@ -98,7 +104,7 @@ async function iterate(run: SwitchRun): Promise<StepResult | 'complete'> {
   if (typeof view === 'string') return view;
   if (!levels || isAtLevel(view, levels.to)) return verify(run, levels?.to);
   const title = `Switch the feature level to ${levels.to}`;
-  return attempt(run, commandStep, title, undefined, () =>
+  return attempt(run, { id: commandStep, type: 'change-level', title, start: 'in-body' }, () =>
     switchByCommand(run, levels, view, () => awaitStepApproval(run, commandStep, title)),
   );
 }
@@ -111,15 +117,13 @@ function levelChange(state: SwitchRunState): Plan['levels'] {
 }
 
 const verify = (run: SwitchRun, level: string | undefined): Promise<StepResult | 'complete'> =>
-  attempt(run, 'finish', 'Finish', undefined, async () => {
-    await awaitStepApproval(run, 'finish', 'Finish');
+  attemptFinish(run, async () => {
     const view = await passGates(run, {
       what: 'the cluster passes its final health checks',
       gates: groupsOf(run.state).flatMap((group) => healthyAtLevelGates(group, level)),
     });
     await compareAtEnd(run);
     if (level !== undefined && view) recordSwitchComplete(run, level, view);
-    return 'complete';
   });
 
 function rollBack(run: SwitchRun): void {

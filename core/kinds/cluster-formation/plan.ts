@@ -17,6 +17,7 @@ import type { ClusterSpec, FormationStage } from '../../spec.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, formationRefusals } from './refusals.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
+import type { StepType } from '../../plan/step-types.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -143,8 +144,22 @@ function pendingSteps(input: FormationPlanInput): PlanStep[] {
   ];
 }
 
-function step(stage: FormationStage, node: NodeId, rest: Omit<Draft, 'id' | 'action'>): PlanStep {
-  return { id: `${stage}/${node}`, action: { kind: 'form', stage, node }, approval: false, ...rest };
+export const stageTypes: Readonly<Record<FormationStage, StepType>> = {
+  init: 'stop',
+  serve: 'add',
+  expand: 'add',
+  'transfer-leader': 'switchover',
+  'remove-member': 'remove',
+};
+
+function step(stage: FormationStage, node: NodeId, rest: Omit<Draft, 'id' | 'type' | 'action'>): PlanStep {
+  return {
+    id: `${stage}/${node}`,
+    type: stageTypes[stage],
+    action: { kind: 'form', stage, node },
+    approval: false,
+    ...rest,
+  };
 }
 
 const init = ({ formation }: FormationPlanInput): PlanStep =>

@@ -290,6 +290,7 @@ function buildSteps(
   const routers = routersOf(cluster).join(', ');
   const join = (action: 'add' | 'rebuild', node: NodeId): Draft => ({
     id: `${action}/${node}`,
+    type: action,
     title: action === 'add' ? `Add ${node}` : `Rebuild ${node}`,
     action: { kind: 'join', node },
     reversibility: action === 'add' ? 'take-out' : 'none',

@@ -43,6 +43,7 @@ export const seedGates = (node: NodeId, group: GroupId, version: string, accepte
 export function seedSteps(node: NodeId, mode: DataMode): Draft[] {
   const init: Draft = {
     id: `init/${node}`,
+    type: 'stop',
     title: `Convert ${node} into the first cluster member`,
     action: { kind: 'form', stage: 'init', node },
     reversibility: 'none',
@@ -56,6 +57,7 @@ export function seedSteps(node: NodeId, mode: DataMode): Draft[] {
   };
   const serve: Draft = {
     id: `serve/${node}`,
+    type: 'add',
     title: `Start ${node} as a single-member cluster`,
     action: { kind: 'form', stage: 'serve', node },
     reversibility: 'restore',

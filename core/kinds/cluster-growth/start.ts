@@ -26,6 +26,7 @@ export function startSteps({ seed, resumes }: GrowthStart, seedNode = ''): Draft
   return [
     {
       id: `resume/${resumes}`,
+      type: 'background',
       title: `Finish the interrupted join of ${resumes}`,
       action: { kind: 'join', node: resumes },
       reversibility: 'take-out',

@@ -7,17 +7,30 @@ import { type Draft, draftFinish, draftPrepare, withApprovals } from '../../plan
 import type { ClusterSpec, InPlaceUpgradeSpec } from '../../spec.js';
 import { groupsIn } from '../../with-only.js';
 import type { InPlacePlan } from './state.js';
+import type { StepType } from '../../plan/step-types.js';
 
 /** Returns the gates that must pass before the cutover and before the old data is deleted. */
 export const inPlaceGates = (cluster: ClusterSpec): Gate[] => groupsIn(cluster).flatMap(healthGates);
 
+export const inPlaceStepTypes = {
+  recover: 'stop',
+  discard: 'discard',
+  install: 'background',
+  trial: 'background',
+  cutover: 'convert',
+  'restore-redundancy': 'background',
+  refresh: 'background',
+  accept: 'delete-old-data',
+} as const satisfies Record<string, StepType>;
+
 const step = (
-  id: string,
+  id: keyof typeof inPlaceStepTypes,
   title: string,
   reversibility: Reversibility,
   effects: readonly string[],
 ): Draft => ({
   id,
+  type: inPlaceStepTypes[id],
   title,
   action: { kind: 'migrate', step: id },
   reversibility,

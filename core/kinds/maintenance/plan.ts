@@ -277,6 +277,7 @@ function nodeStep(
 const inPlaceStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
   ...restartStep(input, group, node),
   id: stepIdOf({ kind: 'restart-first', node }),
+  type: 'restart-primary',
   title: `Restart primary ${node} in place`,
   gates: gateNames(
     primaryRestartGates({ node, group: group.id, to: '', replicas: [], versions: [] }, input.change),

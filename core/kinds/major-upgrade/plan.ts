@@ -170,6 +170,7 @@ function rowCopySteps({ source, destination }: Pair, migration: StorageMigration
   return [
     {
       id: 'export',
+      type: 'background',
       title: `Take a snapshot of ${from} and copy its schema`,
       reversibility: 'free',
       gates: [],
@@ -180,6 +181,7 @@ function rowCopySteps({ source, destination }: Pair, migration: StorageMigration
     },
     {
       id: 'bootstrap',
+      type: 'background',
       title: `Copy the data to ${to}`,
       reversibility: 'free',
       gates: [],
@@ -190,6 +192,7 @@ function rowCopySteps({ source, destination }: Pair, migration: StorageMigration
     },
     {
       id: 'validate/export',
+      type: 'background',
       title: 'Validate the copy against the snapshot',
       reversibility: 'free',
       gates: ['copies-equal'],
@@ -199,6 +202,7 @@ function rowCopySteps({ source, destination }: Pair, migration: StorageMigration
     },
     {
       id: 'dual-write',
+      type: 'background',
       title: `Start replication from ${from} to ${to}`,
       reversibility: 'free',
       gates: gateNames({ stream: streamGates('forward', migration) }),
@@ -225,6 +229,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
     ...(isFromStandby ? stepsFromStandby(pair, migration) : rowCopySteps(pair, migration)),
     {
       id: 'validate/cutover',
+      type: 'compare',
       title: 'Validate both clusters before cutover',
       reversibility: 'free',
       gates: gateNames({ ...driftGates, copies: 'copies-equal' }),
@@ -240,6 +245,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
     },
     {
       id: 'cutover',
+      type: 'cutover',
       title: `Cut over to ${to}`,
       reversibility: 'cut-back',
       gates: gateNames(driftGates, {
@@ -258,6 +264,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
     },
     {
       id: 'observe',
+      type: 'compare',
       title: `Monitor ${to} for ${duration(observe.for)} with reverse replication`,
       reversibility: 'cut-back',
       gates: gateNames({ copies: 'copies-equal', stream: streamGates('back', migration) }),
@@ -269,6 +276,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
     },
     {
       id: 'accept',
+      type: 'finalize',
       title: `Finalize the upgrade and retire ${from}`,
       reversibility: 'none',
       gates: gateNames({ replicas: replicaGates(migration) }),

@@ -4,7 +4,7 @@ import type { StorageMigrationSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import type { Pair } from './migration.js';
 
-export type Draft = Omit<PlanStep, 'approval' | 'action'>;
+export type Draft = Required<Omit<PlanStep, 'approval' | 'action'>>;
 
 /**
  * Returns the plan steps of a major upgrade that build the target cluster (`destination`) from a physical
@@ -20,6 +20,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
   const drafts: Omit<Draft, 'reversibility'>[] = [
     {
       id: 'export',
+      type: 'background',
       title: `Clone ${from} to the target hosts`,
       gates: [],
       effects: [
@@ -29,6 +30,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'bootstrap',
+      type: 'background',
       title: `Upgrade a clone to become the primary of ${to}`,
       gates: [],
       effects: [
@@ -42,6 +44,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'dual-write',
+      type: 'background',
       title: `Start replication from ${from} to ${to}`,
       gates: [],
       effects: [
@@ -51,6 +54,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'indexes',
+      type: 'background',
       title: `Check the indexes of ${to}`,
       gates: [],
       effects: [
@@ -59,6 +63,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'validate/first',
+      type: 'compare',
       title: `Validate ${to} against ${from}`,
       gates: gateNames({ stream, copies: 'copies-equal' }),
       effects: [
@@ -68,6 +73,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'replicas',
+      type: 'background',
       title: `Create the replicas of ${to}`,
       gates: gateNames({ replicas: replicaGates(migration) }),
       effects: [

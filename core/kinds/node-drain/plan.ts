@@ -113,6 +113,7 @@ function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[
   const { caughtUp, canary } = rejoinGates({ node, to: change.to, soak: 0 });
   const drain: Draft = {
     id: `drain/${node}`,
+    type: 'stop',
     title: `Drain ${node}`,
     action: { kind: 'drain', node },
     reversibility: 'free',
@@ -126,6 +127,7 @@ function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[
   };
   const rejoin: Draft = {
     id: `rejoin/${node}`,
+    type: 'rejoin',
     title: `Return ${node} to service`,
     reversibility: 'free',
     action: { kind: 'rejoin', node },

@@ -160,6 +160,7 @@ const groupOf = ({ view }: Input): GroupId => view.groups[0]?.id ?? 'default';
 
 const add = (input: Input, node: NodeId): Draft => ({
   id: `add/${node}`,
+  type: 'add',
   title: `Add ${node} with version ${input.change.to}`,
   action: { kind: 'form', stage: 'expand', node },
   reversibility: 're-roll',
@@ -199,6 +200,7 @@ function addGates(input: Input, node: NodeId): StepGates {
 /** If `active` is set, the group must reach that feature level after the removal. */
 const remove = (input: Input, node: NodeId, active?: string): Draft => ({
   id: `remove/${node}`,
+  type: 'remove',
   title: `Remove ${node}`,
   action: { kind: 'form', stage: 'remove-member', node },
   reversibility: 're-roll',
@@ -220,6 +222,7 @@ const transferStep = (
   candidates: readonly NodeId[],
 ): Draft => ({
   id: `switchover/${group.id}`,
+  type: 'switchover',
   title: `Transfer leadership from ${from}`,
   action: { kind: 'switchover', group: group.id, from, candidates },
   reversibility: 're-roll',

@@ -82,6 +82,7 @@ export function draftLevelRise(input: PlanInput, group: GroupView, lastNode: Nod
   const { burnIn } = change.switch;
   return {
     id: switchStepId('by-last-node', group.id),
+    type: 'change-level',
     title: `Allow the feature level to rise from ${from} to ${to}`,
     action: { kind: 'switch', group: group.id, from, to, how: 'by-last-node', last: lastNode },
     reversibility: isReversible ? 're-roll' : 'none',
@@ -105,6 +106,7 @@ export function draftInitialLevelChange(input: PlanInput, group: GroupView, how:
   const to = series(change.to, rules);
   return {
     id: switchStepId(how, group.id),
+    type: 'change-level',
     title:
       how === 'cancel'
         ? `Cancel the downgrade of group ${group.id}`
@@ -173,6 +175,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
   );
   return {
     id: `replace/${node}`,
+    type: 'restart',
     title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
     action: { kind: 'replace', node, from, to },
     reversibility: 're-roll',

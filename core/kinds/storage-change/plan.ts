@@ -162,6 +162,7 @@ function buildSteps(
   const changed = pending.map((o) => o.node.id).sort();
   const accept: Draft = {
     id: 'accept',
+    type: 'delete-old-data',
     title: 'Delete the old storage',
     action: { kind: 'accept' },
     reversibility: 'none',
@@ -203,6 +204,7 @@ function changeStep(
   ];
   return {
     id: `change/${id}`,
+    type: 'restart',
     title: `Change the storage of ${id}`,
     action: { kind: 'change', node: id },
     // A rollback skips a node whose old storage is partially deleted, so this step has nothing to undo.

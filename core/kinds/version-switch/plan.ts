@@ -84,6 +84,7 @@ function command(input: PlanInput, from: string): Draft {
   return {
     id: commandStep,
     title: `Change the feature level from ${from} to ${to}`,
+    type: 'change-level',
     action: { kind: 'switch', how: 'by-command', from, to },
     reversibility: isReversible ? 're-roll' : 'none',
     gates: gateNames(

@@ -534,6 +534,14 @@ function hostOf(models: Map<string, ActivityDependencies>, node: { host: Record<
 /** This timeout is long enough that only a hung run reaches it, even on a busy host. */
 const pollTimeoutMs = 240_000;
 
+/** Policy reads the type of a planned step, and the engine that of the executed one. */
+function requirePlannedTypes({ plan, steps }: RunState): void {
+  for (const { id, type } of steps) {
+    const planned = plan?.steps.find((step) => step.id === id)?.type ?? type;
+    if (planned !== type) throw new Error(`step ${id} was planned as ${planned}, but executed as ${type}`);
+  }
+}
+
 function testRun(handle: Handle): TestRun {
   const status = (): Promise<RunState> => queryStatus<RunState>(handle);
   return {
@@ -554,6 +562,7 @@ function testRun(handle: Handle): TestRun {
     },
     result: async () => {
       const state = await stateAtEnd(handle.result() as Promise<RunState>);
+      requirePlannedTypes(state);
       if (isRemote(handle))
         await recordHistory(handle.workflowId.replace('rollgate/', ''), () => handle.fetchHistory());
       return state;
