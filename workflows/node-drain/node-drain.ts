@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { markSpecialReplicas } from '../../core/special-replicas.js';
 import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
@@ -100,9 +101,10 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   });
   if (typeof view === 'string') return view;
   if (view.groups.some((g) => g.primaries.includes(node))) return movePrimary(run, step, view);
+  const start = patched('drain-awaits-its-approval') ? 'after-approval' : 'immediately';
   return attempt(
     run,
-    { id: `drain/${node}`, type: 'stop', title: `Drain ${node}`, node, start: 'immediately' },
+    { id: `drain/${node}`, type: 'stop', title: `Drain ${node}`, node, start },
     async () => {
       await takeOutOfService(run, step, view);
       // From here on, the drain is no longer undone automatically.

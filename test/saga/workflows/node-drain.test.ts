@@ -47,6 +47,17 @@ describe.concurrent('draining a node', () => {
     expect(model.reports).toHaveLength(1);
   });
 
+  it('waits for the planned approval of the drain', async () => {
+    const model = new Model();
+    const run = await harness.drain(model, 'b', { approvals: { before: ['drain/b'] } });
+    const { plan } = await run.until('waits', (s) => phaseOf(s).startsWith('waiting'));
+    expect(onNodes(model)).toEqual([]);
+    await run.update('approve', { step: 'drain/b', planHash: plan?.hash });
+    await drained(run);
+    await run.update('rejoin', { node: 'b' });
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
   it('R-ROLL-7: switches over before draining a primary', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'a');
