@@ -113,6 +113,9 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       return sampleWal ? watchReplication(deps, sampleWal, input, ctx) : null;
     },
 
+    verifyTargetArchiving: async ({ pair }, ctx) =>
+      (await facetOf(deps, pair).verifyArchiving?.(pair, ctx)) ?? [],
+
     // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.
     auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),
     watchFence: (input, ctx) => watchFence(deps, facetOf(deps, input.pair), input, ctx),

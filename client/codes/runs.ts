@@ -325,8 +325,8 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   },
   ARCHIVING_FAILED: {
     means:
-      'An in-place major upgrade kept the data of the previous version, because the new version did not archive a WAL segment.',
-    help: 'Fix archiving, take a base backup, and run `rollgate retry CLUSTER`. To finalize without point-in-time recovery, run `rollgate skip CLUSTER`.',
+      'The new version did not archive a WAL segment. This blocks the finalization of a major upgrade, and the cutover of a blue/green upgrade.',
+    help: 'Fix archiving, take a base backup, and run `rollgate retry CLUSTER`. To continue without point-in-time recovery, run `rollgate skip CLUSTER`.',
   },
   NOT_LINEARIZABLE: {
     means:

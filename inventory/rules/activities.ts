@@ -84,6 +84,7 @@ const runActivities = [
   'verifyArtifact',
   'verifyInPlaceArchiving',
   'verifyRequest',
+  'verifyTargetArchiving',
   'verifyTaskHost',
   'watchFence',
   'watchPrimaries',

@@ -70,6 +70,11 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         return model.inTheWay[direction];
       }),
 
+    verifyArchiving: () =>
+      Promise.resolve(
+        model.isArchiving ? [] : [{ code: 'ARCHIVING_FAILED', what: 'no archive', command: 'fix it' }],
+      ),
+
     ...(model.foreignWrites && {
       auditFence: (_pair, side) => {
         model.onCall(`audit ${side}`);

@@ -20,6 +20,7 @@ const synchronousSetting = 'b1/synchronous';
  * Clients write before and after each operation.
  */
 export class MigrationModel {
+  isArchiving = true;
   readonly copies = new ModelCopies();
   readonly clusters: Record<Side, Model> = {
     source: new Model('17.10', ['a1', 'a2']),

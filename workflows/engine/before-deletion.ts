@@ -5,16 +5,42 @@ import type { WriteLedger } from '../../core/run/ledger.js';
 import { actOnProbeHost } from './activities.js';
 import { failStep, toRunFailure } from './failure.js';
 import { addEvent } from './record.js';
-import { type Run, writableCluster } from './run.js';
+import { interruptible, type Run, writableCluster } from './run.js';
+import { capitalized } from '../../core/format.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 
 /** Fails the step, unless an operator has skipped this check. */
-export function blockDeletion(run: Run, code: DeletionCheck, message: string, remedy: string): void {
+function blockDeletion(
+  run: Run,
+  code: DeletionCheck,
+  message: string,
+  remedy: string,
+  action = 'delete the data',
+): void {
   const { state } = run;
   if (state.skippedDeletionChecks?.includes(code) !== true) {
-    const override = `To delete the data regardless, run \`rollgate skip ${clusterOfRun(state)}\`.`;
+    const override = `To ${action} regardless, run \`rollgate skip ${clusterOfRun(state)}\`.`;
     failStep(code, message, `${remedy} ${override}`);
   }
   addEvent(run, 'step', `Continuing because an operator skipped the check for ${code}: ${message}`);
+}
+
+/**
+ * Fails the step unless the new version archives its WAL. Without point-in-time recovery, the old data is still needed.
+ * @param action Names what the check blocks, as in "cut over".
+ * @returns The tasks that remain because an operator skipped the check.
+ */
+export async function requireArchiving(
+  run: Run,
+  verify: () => Promise<readonly FollowUp[]>,
+  action?: string,
+): Promise<readonly FollowUp[]> {
+  const tasks = await interruptible(run, verify);
+  for (const { what, command } of tasks)
+    blockDeletion(run, 'ARCHIVING_FAILED', what, `${capitalized(command)}. Then retry the step.`, action);
+  if (tasks.length === 0)
+    run.state.followUps &&= run.state.followUps.filter(({ code }) => code !== 'ARCHIVING_FAILED');
+  return tasks;
 }
 
 /** Compares the probe's journal with the cluster that accepts writes. The probe may still be running. */

@@ -1,8 +1,8 @@
 import { patched } from '@temporalio/workflow';
-import { capitalized, duration, formatMs } from '../../core/format.js';
+import { duration, formatMs } from '../../core/format.js';
 import { isOfMajor } from '../../core/kinds/in-place-upgrade/state.js';
 import { act, actLong } from '../engine/activities.js';
-import { blockDeletion, verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
+import { requireArchiving, verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
 import { failStep } from '../engine/failure.js';
 import { verifyFinalState } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
@@ -64,19 +64,10 @@ export async function refresh(run: InPlaceRun): Promise<void> {
   addTasks(run, tasks);
 }
 
-/** Without archived WAL, the new version has no point-in-time recovery, so the old data is still needed. */
-async function requireArchiving(run: InPlaceRun): Promise<void> {
-  const [task] = await interruptible(run, () =>
-    act('verifyInPlaceArchiving', 'Verify WAL archiving', inputOf(run)),
-  );
-  if (task)
-    blockDeletion(run, 'ARCHIVING_FAILED', task.what, `${capitalized(task.command)}. Then retry the step.`);
-  else run.state.followUps &&= run.state.followUps.filter(({ code }) => code !== 'ARCHIVING_FAILED');
-}
-
 export async function finalize(run: InPlaceRun): Promise<void> {
   await verify(run);
-  if (patched('archiving-is-verified-before-deletion')) await requireArchiving(run);
+  if (patched('archiving-is-verified-before-deletion'))
+    await requireArchiving(run, () => act('verifyInPlaceArchiving', 'Verify WAL archiving', inputOf(run)));
   await verifyWritesBeforeDeleting(run, 'the data of the previous version');
   checkInterrupt(run);
   addEvent(run, 'migration', 'Deleting the data of the previous version');

@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { counted } from '../../core/format.js';
 import {
   preCutoverValidationName,
@@ -24,6 +25,9 @@ import {
 } from './migration-run.js';
 import { moveWrites } from './move-writes.js';
 import { requireFullyReplicable } from './monitor-clusters.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
+import { act } from '../engine/activities.js';
+import { requireArchiving } from '../engine/before-deletion.js';
 
 /*
  * The steps of a major upgrade that validate the target cluster and move writes to it. Until then, the target
@@ -31,10 +35,24 @@ import { requireFullyReplicable } from './monitor-clusters.js';
  * throwing makes the run resume with the validation.
  */
 
+export async function requireTargetArchiving(
+  run: MigrationRun,
+  action: string,
+): Promise<readonly FollowUp[]> {
+  if (!patched('target-archiving-is-verified')) return [];
+  const { pairInput } = migrationParts(run);
+  return requireArchiving(
+    run,
+    () => act('verifyTargetArchiving', 'Verify WAL archiving on the target', pairInput),
+    action,
+  );
+}
+
 export async function validateBeforeCutover(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   await requireFenceIntact(run);
   await requireFullyReplicable(run, toTarget);
+  await requireTargetArchiving(run, 'cut over');
   // A recent validation, such as the one after a rollback, is reused. After a failure it is repeated, because
   // data may have been repaired.
   const isRecent = scheduleCutover(cutoverValidation(state), undefined, now()).kind === 'now';
@@ -76,6 +94,8 @@ export async function cutOver(run: MigrationRun, approval: () => Promise<void>):
   }
   if (state.phase === 'awaiting-approval') enterPhase(run, 'cutting-over');
   await moveWrites(run, toTarget);
+  // A check that an operator skipped for the cutover applies again at finalization.
+  run.state.skippedDeletionChecks = undefined;
   state.observedSince = state.observedUntil = undefined;
   enterPhase(run, 'observing');
 }

@@ -22,6 +22,9 @@ import {
 import { endStream, releaseFenceSnapshots, requireReplicas } from './move-writes.js';
 import { withClusterMonitors, withCommitMonitor } from './monitor-clusters.js';
 import { sleepInStep } from '../engine/waits.js';
+import { addFollowUps } from '../engine/follow-ups.js';
+import { requireTargetArchiving } from './cutover.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 
 /*
  * The steps after the cutover of a major upgrade: validating and monitoring the target cluster, and
@@ -90,8 +93,10 @@ async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
 /** Finalizes the upgrade and retires the source. This is the point of no return. */
 export async function finalizeUpgrade(run: MigrationRun, approval: () => Promise<void>): Promise<void> {
   const { state } = migrationParts(run);
+  let tasks: readonly FollowUp[] = [];
   await withClusterMonitors(run, async () => {
     await withFenceAudit(run, approval);
+    tasks = await requireTargetArchiving(run, 'finalize');
     // `retireSource` checks again, but by then a rollback is no longer possible.
     await requireFenceIntact(run);
   });
@@ -106,6 +111,7 @@ export async function finalizeUpgrade(run: MigrationRun, approval: () => Promise
     await restoreSettings(run);
     await retireSource(run);
   });
+  addFollowUps(run, tasks);
   for (const id of [streamId(toSource), streamId(toTarget), fenceId(toTarget), migrationId])
     forgetChange(run, id);
   enterPhase(run, 'accepted');

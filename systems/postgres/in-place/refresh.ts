@@ -5,8 +5,9 @@ import { queryPrimary } from '../clone/members.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { hasSqlState, queryValues } from '../server/query.js';
-import { archiverOf, isPgBackRest, testArchiving } from './checks/archive.js';
+import { archiverOf, isPgBackRest } from './checks/archive.js';
 import { allFinished, type Upgrade } from './state.js';
+import { testArchiving } from '../server/test-archiving.js';
 
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
 interface Pass {

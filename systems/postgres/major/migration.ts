@@ -37,7 +37,7 @@ import { createInspect } from './inspect.js';
 import { checkPgDump } from './pg-dump.js';
 import { createRecheck } from './obstacles/recheck.js';
 import { requireEmpty } from './obstacles/destination.js';
-import { durabilityFollowUps } from './obstacles/durability.js';
+import { durabilityFollowUps, verifyTargetArchiving } from './obstacles/durability.js';
 import { createWalLimit, checkTargetDisks, checkSourceWalSpace } from './obstacles/server.js';
 import { finishSchema, isSchemaCopied } from './schema.js';
 import { restoreWalLimit } from './stream/wal-retention.js';
@@ -218,6 +218,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         });
       return audit && drainedSlots.length > 0 ? { ...audit, drainedSlots } : audit;
     },
+    verifyArchiving: (pair, ctx) => verifyTargetArchiving(sessions, pair, ctx),
     followUps: async (pair, ctx) => [
       ...(await durabilityFollowUps(sessions, pair)),
       ...(await finishSourceSlots(sessions, await locatePrimary(sessions, pair.source), ctx)),

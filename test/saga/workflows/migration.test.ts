@@ -24,6 +24,30 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 describe.concurrent('R-MIG-1: migration phases', () => {
+  it.each(['retry', 'skip'] as const)(
+    'blocks the cutover and finalization while archiving fails, until a %s',
+    async (control) => {
+      const model = new MigrationModel();
+      model.isArchiving = false;
+      const run = await harness.migrate(model, { onFailure: 'rollback' });
+      const blockedAt = async (step: string) => {
+        const state = await run.until(
+          step,
+          (s) => s.status.kind === 'blocked' && s.status.failure.step === step,
+        );
+        expect(currentFailure(state)?.code).toBe('ARCHIVING_FAILED');
+      };
+      await blockedAt('validate/cutover');
+      await run.update('skip');
+      await blockedAt('accept');
+      model.isArchiving = control === 'retry';
+      await run.update(control);
+      const state = await run.result();
+      expectAccepted(model, state);
+      expect(state.followUps ?? []).toHaveLength(model.isArchiving ? 0 : 1);
+    },
+  );
+
   it('migrates a live source through all phases and approvals', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...withApprovals, approvals: { before: ['start'] } });

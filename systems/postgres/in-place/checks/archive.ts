@@ -1,10 +1,9 @@
-import { type EffectContext, listed, type Obstacle } from '../../../../core/index.js';
+import { listed, type Obstacle } from '../../../../core/index.js';
 import { compareVersions } from '../../../../core/plan/version-path.js';
-import { waitUntil } from '../../../../util/poll.js';
 import { type HostContext, runUnchecked } from '../../clone/host-context.js';
 import type { Member, Members } from '../../clone/members.js';
 import type { Findings } from '../../scratch/restore.js';
-import { scalar, yieldsRows } from '../../server/query.js';
+import { yieldsRows } from '../../server/query.js';
 import { archivingWorks } from '../../upgrade/promotion/consumers.js';
 
 /*
@@ -100,27 +99,4 @@ export async function checkPgBackRest(host: HostContext, archiver: string, to: s
     remedy: 'Upgrade pgBackRest on all database and repository hosts first.',
   };
   return { obstacles: compareVersions(version, minimum) < 0 ? [outdated] : [], notes: [] };
-}
-
-const archiveTimeoutMs = 60_000;
-
-/** Completes a WAL segment, and waits until the server has archived it. */
-export async function testArchiving(
-  primary: Member,
-  ctx: EffectContext,
-): Promise<{ segment: string; isArchived: boolean }> {
-  const read = (statement: string) => primary.withClient((client) => scalar<string>(client, statement));
-  const archiverHas = (condition: string, value: unknown) =>
-    primary.withClient((client) =>
-      yieldsRows(client, `SELECT FROM pg_stat_archiver WHERE ${condition}`, [value]),
-    );
-  const failures = await read('SELECT failed_count::text FROM pg_stat_archiver');
-  const segment = await read("SELECT pg_walfile_name(pg_create_restore_point('rollgate'))");
-  await read('SELECT pg_switch_wal()');
-  const isArchived = () => archiverHas('last_archived_wal >= $1 COLLATE "C"', segment);
-  // The archiver pauses after three failed attempts.
-  const hasEnded = async () =>
-    (await isArchived()) || archiverHas('failed_count >= $1::bigint + 3', failures);
-  await waitUntil(hasEnded, { timeoutMs: archiveTimeoutMs, pollMs: 250 }, ctx);
-  return { segment: segment ?? '', isArchived: await isArchived() };
 }

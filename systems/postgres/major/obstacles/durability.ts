@@ -1,11 +1,12 @@
 import type { ClientBase } from 'pg';
-import type { Obstacle, Pair } from '../../../../core/index.js';
+import type { EffectContext, Obstacle, Pair } from '../../../../core/index.js';
 import { orAccept } from '../../../../core/plan/input.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
-import { onPrimary } from '../../server/primary.js';
+import { locatePrimary, onPrimary } from '../../server/primary.js';
 import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { type Inspected, serverLabel } from './check.js';
+import { testArchiving } from '../../server/test-archiving.js';
 
 /*
  * Reports WAL archiving and synchronous replication that a major upgrade would lose, both in the plan and at
@@ -47,6 +48,25 @@ export async function archiveObstacles(source: Inspected, destination: Inspected
     ? `WAL archiving is enabled on ${serverLabel(source)} but not on ${serverLabel(destination)}, so point-in-time recovery would not cover writes after the cutover`
     : `${serverLabel(destination)} has the same archive command as ${serverLabel(source)}, so their WAL file names would collide in a shared archive`;
   return [{ code, node, message, remedy: orAccept(remedy, acceptAs), acceptAs }];
+}
+
+/** Returns a task if the target has an archiver that does not work. */
+export async function verifyTargetArchiving(
+  sessions: Sessions,
+  { destination }: Pair,
+  ctx: EffectContext,
+): Promise<FollowUp[]> {
+  const primary = await locatePrimary(sessions, destination);
+  if ((await primary.withClient(readDurability)).archiver === '') return [];
+  const { isArchived } = await testArchiving(primary, ctx);
+  if (isArchived) return [];
+  return [
+    {
+      code: 'ARCHIVING_FAILED',
+      what: `WAL archiving on ${primary.node} is failing or more than a minute behind, so point-in-time recovery does not cover new writes to ${destination.name}`,
+      command: `check pg_stat_archiver and the server log on ${primary.node}, fix any error, and wait until the backlog is archived`,
+    },
+  ];
 }
 
 /** Only a note, because synchronous reverse replication can require an empty `synchronous_standby_names` until finalization. */

@@ -54,6 +54,16 @@ it('R-MIG-4: if the source archives its WAL, the destination needs a separate ar
   expect(await followUps()).toEqual([]);
 });
 
+it('R-MIG-4: the archiver of the destination is tested', async () => {
+  const verifyWith = async (command: string) => {
+    await restartWith('destination', 'archive_mode = on', `archive_command = '${command}'`);
+    return createMigration(two.sessions).verifyArchiving?.(two.pair, two.ctx);
+  };
+  for (const command of ['false', 'cp %p missing/%f'])
+    expect(await verifyWith(command)).toMatchObject([{ code: 'ARCHIVING_FAILED' }]);
+  expect(await verifyWith('cp %p archived-%f')).toEqual([]);
+});
+
 it('R-MIG-4: the plan and the summary name a streaming backup of the source', async () => {
   const { host, port, password } = two.sample.source.connection('pg-1');
   await two.sql('source', `ALTER ROLE replicator PASSWORD '${password}'`);
