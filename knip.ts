@@ -25,6 +25,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'test/{adapters,random,setup,support}/**/*.mjs',
     'test/setup/*.ts',
     'test/support/train/plugin.ts',
+    'test/support/client/waiting-workflow.ts',
     'test/support/policy/foreign-workflow.ts',
     // This fake replaces @temporalio/workflow, so knip cannot see which of its exports are used.
     'test/fakes/temporal/workflow.ts',
