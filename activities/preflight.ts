@@ -287,7 +287,7 @@ export async function requireNoBlockers(
   throw new RollgateError(
     isErrorCode(first.code) ? first.code : 'REHEARSAL_FAILED',
     blockers.map((o) => o.message).join('; '),
-    `${blockers.map((o) => o.remedy).join(' ')} Then retry the step. The failed check made no changes, and the primary was not stopped.`,
+    `${blockers.map((o) => o.remedy).join(' ')} The failed check made no changes, and the primary was not stopped.`,
   );
 }
 

@@ -67,21 +67,23 @@ export async function watchWriters(
       return [];
     }
   };
-  const clients = { waiting: [] as readonly WaitingWriter[], nextAt: 0, soonUntil: known ? Infinity : 0 };
-  const pollRouter = async (): Promise<readonly WaitingWriter[]> => {
+  const clients = { nextAt: 0, soonUntil: known ? Infinity : 0 };
+  /** Between polls, the last result stands, even if it is an error. */
+  let routerResult: Promise<readonly WaitingWriter[]> | undefined;
+  const pollRouter = (): typeof routerResult => {
     const now = performance.now();
     if (now >= clients.nextAt) {
       clients.nextAt = now + routerPollMs[now < clients.soonUntil ? 'soon' : 'usually'];
-      clients.waiting = await tryRead(() => router.waiting?.(cluster, ctx));
+      routerResult = router.waiting?.(cluster, ctx);
     }
-    return clients.waiting;
+    return routerResult;
   };
 
   let diagnosedAt = -Infinity;
   let since = new Map<string, number>();
   for (let knownSince = known && Date.parse(known.since); ; knownSince = undefined) {
     errors.length = 0;
-    const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), pollRouter()]);
+    const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), tryRead(pollRouter)]);
     const now = Date.now();
     const waiting = results.flat();
     // Another worker's switchover shows as an entry without a node, such as a missing primary.

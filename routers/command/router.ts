@@ -110,7 +110,7 @@ function pauseMethods(
         throw pauseFailed(
           holdLabel,
           'the watchdog is currently resuming clients after an earlier pause',
-          'rollgate retries automatically.',
+          'Retry when the clients have resumed.',
         );
       }
       try {

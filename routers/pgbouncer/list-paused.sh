@@ -4,3 +4,4 @@
 . ./state.sh
 # shellcheck disable=SC2119 # This script sends no additional admin commands.
 refresh_state; paused_entries | sed "s/^$FALLBACK_PROBE\$/*/" | sort -u | join_lines
+has_paused_entries || [ -z "$unresponsive_sockets" ] || require_all_processes_reached

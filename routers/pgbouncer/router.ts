@@ -99,7 +99,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
     if (!(await armWatchdog(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
-      throw pauseFailed(name, reason, 'rollgate retries the pause automatically.');
+      throw pauseFailed(name, reason, 'Retry when the clients have resumed.');
     }
     const args = [String(pauseTimeoutMs / 1000), watchdogName(cluster)];
     const { code, stdout, stderr } = await host.run(scripts.pause, [...commonArgs(cluster), ...args], ctx);
@@ -125,8 +125,12 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
         'Terminate any long-running transaction or raise routing.hold.within, then retry.',
       );
     }
+    // SHOW DATABASES does not reveal a global pause.
+    const remedy = stderr.includes('already suspended/paused')
+      ? 'PgBouncer was paused as a whole outside rollgate. When that pause is no longer needed, run RESUME in its console, then retry.'
+      : consoleRemedy;
     const warning = isUndone ? '' : 'Clients may remain paused until routing.hold.limit expires. ';
-    throw pauseFailed(name, `PAUSE failed: ${stderr || `exit code ${code}`}`, warning + consoleRemedy);
+    throw pauseFailed(name, `PAUSE failed: ${stderr || `exit code ${code}`}`, warning + remedy);
   };
 
   return {

@@ -100,3 +100,15 @@ test.each(['this', 'another'])(
     expect(elapsedMs).toBeLessThanOrEqual(3000);
   },
 );
+
+test('R-SAGA-7: a stall does not end while the router cannot be queried', async () => {
+  const model = new Model();
+  const waiting = vi.fn().mockRejectedValueOnce(new Error('no response')).mockResolvedValue([]);
+  const router = { waiting } as unknown as Router;
+  const deps = { system: () => modelSystem(model), router: () => router, secrets: createSecretResolver() };
+  const known = { since: new Date(0).toISOString(), what, causes: [] };
+  expect(await watchWriters(deps, { cluster: model.cluster('c'), runId: 'r', known }, ctx)).toEqual({
+    kind: 'pass',
+  });
+  expect(waiting).toHaveBeenCalledTimes(2);
+});

@@ -238,6 +238,18 @@ test("R-ROUTE-2: keeps an operator's pause that a brief console outage hides", a
   expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of app are/);
 });
 
+test('R-ROUTE-2: an unresponsive console is no evidence that clients have resumed', async () => {
+  stub.write('p2/down', 'timeout expired\n');
+  await expect(router().waiting?.(cluster, ctx)).rejects.toMatchObject({ code: 'ROUTER_REFUSED' });
+});
+
+test('R-ROUTE-2: suggests RESUME if PgBouncer is paused as a whole', async () => {
+  stub.write('p2/on-pause', 'echo "ERROR:  already suspended/paused" >&2; exit 1');
+  await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
+    remedy: expect.stringContaining('RESUME') as unknown,
+  });
+});
+
 test('R-ROUTE-2: continues the pause of a worker that has other settings', async () => {
   const [first, second] = [router(), router({ hold: { within: '9s', limit: '1m' } })];
   await first.hold?.(cluster, old, ctx);
