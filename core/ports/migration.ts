@@ -214,6 +214,7 @@ export interface MigrationFacet {
       maxWritePauseMs: number;
       timeoutMs: number;
       hold?: ((primary: NodeId) => Promise<void>) | undefined;
+      accept?: readonly string[];
     },
     ctx: EffectContext,
   ): Promise<SideFence>;

@@ -658,6 +658,7 @@ export interface MigrationChangingActivities {
       maxWritePauseMs: number;
       timeoutMs: number;
       validation?: PassedValidation;
+      accept?: readonly string[];
     },
   ): Promise<SideFence>;
   unfenceSide(

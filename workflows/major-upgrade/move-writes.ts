@@ -234,6 +234,7 @@ async function fenceSender(
         ...limit,
         direction,
         validation,
+        accept: spec.accept,
         maxWritePauseMs: state.maxWritePauseMs ?? spec.cutover.maxWritePause,
         timeoutMs: spec.timeouts.switchover,
       }),

@@ -30,6 +30,8 @@ export interface Primaries {
 export interface Limits {
   readonly timeoutMs: number;
   readonly maxWritePauseMs: number;
+  /** The acknowledged risks. */
+  readonly accept?: readonly string[];
 }
 
 /** Lists the `pgoutput` slots that had no consumer when the run started, which the operator has acknowledged. */
@@ -40,11 +42,12 @@ export async function requireReadyConsumers(
   primaries: Primaries,
   onSender: ClientBase,
   direction: Direction,
-  { timeoutMs, maxWritePauseMs }: Limits,
+  limits: Limits,
   ctx: EffectContext,
 ): Promise<void> {
   const { sender, receiver } = primaries;
-  const late = await awaitCaughtUp(primaries, onSender, direction, timeoutMs, ctx);
+  const { timeoutMs, maxWritePauseMs } = limits;
+  const late = await awaitCaughtUp(primaries, onSender, direction, limits, ctx);
   if (late.length > 0)
     throw new RollgateError(
       'GATE_HELD',
@@ -71,7 +74,7 @@ async function awaitCaughtUp(
   { sender, receiver }: Primaries,
   onSender: ClientBase,
   direction: Direction,
-  timeoutMs: number,
+  { timeoutMs, accept = [] }: Limits,
   ctx: EffectContext,
 ): Promise<string[]> {
   const idle = (await readFact<string[]>(onSender, idleFact)) ?? [];
@@ -87,7 +90,9 @@ async function awaitCaughtUp(
     const mayWait = (slot: UserSlot): boolean =>
       usesPublications(slot) &&
       !unmoved.includes(slot.name) &&
-      (direction === 'back' || idle.includes(slot.name));
+      (direction === 'back' ||
+        idle.includes(slot.name) ||
+        (slot.consumer === null && accept.includes('idle-consumers')));
     const late = (await readUserSlots(onSender)).filter(
       (slot) => !mayWait(slot) && (slot.consumer === null || !wasSent(slot, lsn)),
     );

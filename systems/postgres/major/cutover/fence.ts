@@ -70,6 +70,7 @@ export interface FenceOptions {
   readonly timeoutMs: number;
   /** Pauses the clients in the connection poolers. See {@link MigrationFacet.fence}. */
   readonly hold?: ((primary: string) => Promise<void>) | undefined;
+  readonly accept?: readonly string[];
   readonly onStep?: (step: FenceStep) => Promise<void>;
 }
 

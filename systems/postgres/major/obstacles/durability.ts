@@ -30,7 +30,8 @@ const readDurability = (client: ClientBase): Promise<Durability> =>
                  ELSE concat(current_setting('archive_library', true), current_setting('archive_command')) END AS archiver,
             current_setting('synchronous_standby_names') <> '' AS "isSynchronous",
             ARRAY(SELECT DISTINCT application_name FROM pg_stat_replication
-                   WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)') AS receivers`,
+                   WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)'
+                     AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_type = 'logical')) AS receivers`,
   );
 
 export async function archiveObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {

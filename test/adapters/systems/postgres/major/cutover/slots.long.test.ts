@@ -10,6 +10,7 @@ import { renameSlot } from '../../../../../../systems/postgres/cdc/kept-slots.js
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
 import { createCutoverPair, mutedPublications, validated } from './cutover-pair.js';
+import { durabilityFollowUps } from '../../../../../../systems/postgres/major/obstacles/durability.js';
 
 async function replicatingPair(...setup: string[]) {
   const two = await createCutoverPair();
@@ -167,7 +168,7 @@ test('a consumer that reconnects faster than the worker queries receives no chan
 });
 
 test('a slot is drained only after its last commit was sent, and is advanced despite a slow WAL sender', async () => {
-  const { sample, ctx, sql, values, write } = await replicatingPair(
+  const { sample, sessions, pair, ctx, sql, values, write } = await replicatingPair(
     'CREATE PUBLICATION feed FOR TABLE notes',
     "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')",
   );
@@ -197,6 +198,8 @@ test('a slot is drained only after its last commit was sent, and is advanced des
   onTestFinished(() => consumer.stop());
   await expect.poll(consumer.tokens, { timeout: 30_000 }).toEqual([1]);
   await expect.poll(drained, { timeout: 30_000 }).toEqual([true]);
+  // A logical consumer is not a streaming backup.
+  expect(await durabilityFollowUps(sessions, pair)).toEqual([]);
 
   const [pid] = await values(
     'source',
@@ -208,4 +211,12 @@ test('a slot is drained only after its last commit was sent, and is advanced des
     sleep(1500).then(() => process.kill(Number(pid), 'SIGCONT')),
   ]);
   expect(await readUserSlots(client)).toMatchObject([{ confirmed: lsn }]);
+});
+
+test('idle-consumers covers a slot that was not idle when the run started', async () => {
+  const { pair, change, ctx, sql, fence } = await replicatingPair('CREATE PUBLICATION feed FOR TABLE notes');
+  await sql('source', "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')");
+  await expect(fence('forward', 500)).rejects.toMatchObject({ code: 'GATE_HELD' });
+  const options = { maxWritePauseMs: 10_000, timeoutMs: 20_000, accept: ['idle-consumers'] };
+  expect(await change.fence(pair, 'forward', options, ctx)).toMatchObject({ side: 'source' });
 });
