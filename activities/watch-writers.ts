@@ -33,7 +33,7 @@ const diagnoseEveryMs = 5000;
 /**
  * Monitors the servers and routers for blocked writers, and returns when the situation differs from `known`.
  * The workflow calls it repeatedly to learn that a stall has started, what caused it, and that it has ended.
- * Writers found by the first poll count as blocked from `known.since`, because nothing polled between the
+ * Writers found by the first complete poll count as blocked from `known.since`, because nothing polled between the
  * calls.
  *
  * `known` is the stall that the workflow last recorded. Successive calls return:
@@ -81,7 +81,8 @@ export async function watchWriters(
 
   let diagnosedAt = -Infinity;
   let since = new Map<string, number>();
-  for (let knownSince = known && Date.parse(known.since); ; knownSince = undefined) {
+  let knownSince = known && Date.parse(known.since);
+  for (;;) {
     errors.length = 0;
     const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), tryRead(pollRouter)]);
     const now = Date.now();
@@ -92,8 +93,10 @@ export async function watchWriters(
       clients.soonUntil = switchoverAt + fastPollingMs;
       clients.nextAt = Math.min(clients.nextAt, performance.now() + routerPollMs.soon);
     }
-    // Track when each writer was first seen waiting, and forget those that no longer wait.
-    since = new Map(waiting.map(({ key }) => [key, since.get(key) ?? knownSince ?? now]));
+    // Track when each writer was first seen waiting. Only a complete poll shows that one no longer waits.
+    const seen = waiting.map(({ key }) => [key, since.get(key) ?? knownSince ?? now] as const);
+    since = new Map(errors.length > 0 ? [...since, ...seen] : seen);
+    if (errors.length === 0) knownSince = undefined;
     const sinceOf = ({ key }: WaitingWriter): number => since.get(key) ?? now;
     const stalled = waiting.find((w) => now - sinceOf(w) >= reportAfterMs);
     // A failed poll is no evidence that the stall has ended.

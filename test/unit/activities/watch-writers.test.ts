@@ -103,12 +103,14 @@ test.each(['this', 'another'])(
 
 test('R-SAGA-7: a stall does not end while the router cannot be queried', async () => {
   const model = new Model();
-  const waiting = vi.fn().mockRejectedValueOnce(new Error('no response')).mockResolvedValue([]);
+  const waiting = vi.fn().mockResolvedValue([]);
+  for (let i = 0; i < 2; i++)
+    waiting.mockRejectedValueOnce(new Error('no response')).mockResolvedValueOnce([{ key: 'router', what }]);
   const router = { waiting } as unknown as Router;
   const deps = { system: () => modelSystem(model), router: () => router, secrets: createSecretResolver() };
   const known = { since: new Date(0).toISOString(), what, causes: [] };
   expect(await watchWriters(deps, { cluster: model.cluster('c'), runId: 'r', known }, ctx)).toEqual({
     kind: 'pass',
   });
-  expect(waiting).toHaveBeenCalledTimes(2);
+  expect(waiting).toHaveBeenCalledTimes(5);
 });
