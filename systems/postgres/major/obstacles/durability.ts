@@ -65,7 +65,7 @@ export async function verifyTargetArchiving(
     {
       code: 'ARCHIVING_FAILED',
       what: `WAL archiving on ${primary.node} is failing or more than a minute behind, so point-in-time recovery does not cover new writes to ${destination.name}`,
-      command: `check pg_stat_archiver and the server log on ${primary.node}, fix any error, and wait until the backlog is archived`,
+      command: `check pg_stat_archiver and the server log on ${primary.node}, fix any error, wait until the backlog is archived, and take a base backup`,
     },
   ];
 }
