@@ -1,14 +1,27 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
-import { createTemporalHarness, type Harness } from '../../saga/workflows/harness.js';
-import { outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { createTemporalHarness, type TestRun } from '../../saga/workflows/harness.js';
+import { outcomeOf, awaitedApproval, searchAttributes } from '../../../core/index.js';
 
-let harness: Harness;
+let harness: Awaited<ReturnType<typeof createTemporalHarness>>;
 beforeAll(async () => {
   harness = await createTemporalHarness({ maxCachedWorkflows: 0 });
 });
 afterAll(() => harness.close());
+
+/** Queries only a waiting run. Each query replays the history too, and can time out behind the tasks of a busy one. */
+async function expectApproval(run: TestRun, step: string): Promise<void> {
+  const awaitedStep = async () => {
+    const { raw, typedSearchAttributes } = await harness.client.workflow
+      .getHandle(run.handle.workflowId)
+      .describe();
+    const phase = typedSearchAttributes.get({ name: searchAttributes.phase, type: 'KEYWORD' });
+    if (phase !== 'waiting-for-approval' || raw.pendingWorkflowTask) return undefined;
+    return awaitedApproval(await run.status())?.step;
+  };
+  await vi.waitUntil(async () => (await awaitedStep()) === step, { timeout: 400_000, interval: 500 });
+}
 
 describe.concurrent('R-SAGA-1: without a workflow cache, every task replays the whole history', () => {
   it('completes a rolling upgrade', async () => {
@@ -32,11 +45,11 @@ describe.concurrent('R-SAGA-1: without a workflow cache, every task replays the 
   it('completes a migration with a failback and a second cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
-    await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
+    await expectApproval(run, 'accept');
     await run.handle.signal('rollback', { by: 'ann' });
-    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
+    await expectApproval(run, 'cutover/2');
     await run.handle.signal('approve', { by: 'ann' });
-    await run.until('acceptance waits again', (s) => awaitedApproval(s)?.step === 'accept');
+    await expectApproval(run, 'accept');
     await run.handle.signal('approve', { by: 'ann' });
     expect(outcomeOf(await run.result())).toBe('completed');
     expect(model.effects.filter((e) => e === 'open destination')).toHaveLength(2);
