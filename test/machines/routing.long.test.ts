@@ -215,6 +215,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     await haproxyCommand('disable health replicas/n2');
     // Health checks may already have found the new primary, which would leave rollgate nothing to change.
     await haproxyCommand('set server primary/n2 health down');
+    await haproxyCommand('set server replicas/n2 health up');
     await createRouters()({ ...cluster, routing: haproxy }).release?.(cluster, second, ctx);
     expect(await haproxyCommand('show stat')).toMatch(/^replicas,n2,.*,NOLB,/m);
     await haproxyCommand('enable health replicas/n2');
