@@ -22,7 +22,7 @@ export interface Clients {
   prepareRelease(candidate: NodeId): Promise<void>;
   /**
    * Pauses the clients, and keeps renewing the pause.
-   * @throws `CLIENTS_NOT_HELD`, `ROUTER_UNREACHABLE` or `ROUTER_REFUSED`, in which case no client is paused.
+   * @throws `CLIENTS_NOT_HELD`, `ROUTER_UNREACHABLE` or `ROUTER_REFUSED`. A watchdog ends any partial pause.
    */
   hold(primary: NodeId): Promise<void>;
   /**

@@ -205,6 +205,8 @@ test('a slot is drained only after its last commit was sent, and is advanced des
     'source',
     "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 'feed'",
   );
+  // A null PID would signal the whole process group.
+  expect(Number(pid)).toBeGreaterThan(0);
   process.kill(Number(pid), 'SIGSTOP');
   await Promise.all([
     skipTo(client, 'feed', lsn, ctx),
