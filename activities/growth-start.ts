@@ -1,3 +1,4 @@
+import type { Code } from '../core/codes.js';
 import { hasReached, isPartiallyJoined } from '../core/kinds/cluster-growth/checkpoints.js';
 import type { JoinersView } from '../core/kinds/cluster-growth/classify-nodes.js';
 import type { GrowthStart } from '../core/kinds/cluster-growth/start.js';
@@ -30,7 +31,7 @@ export async function inspectStart(
   const mode = await observed(() => deps.host(node).data.readMode(ctx), ctx);
   const record = valueOf(mode);
   const seed = seedProgressOf(record);
-  const blocked = (code: string, message: string, remedy: string) => ({
+  const blocked = (code: Code, message: string, remedy: string) => ({
     seed,
     obstacles: [{ code, node: id, message, remedy }],
   });

@@ -1,3 +1,5 @@
+import type { Code, RiskName } from './codes.js';
+
 /*
  * The system-independent model of an observed cluster. `DataSystem.observe` produces it, and gates and
  * planners read it. Observations are stored in workflow histories, so their properties cannot be renamed.
@@ -45,7 +47,7 @@ export interface OverrideRequest {
    * The risk name (`acceptAs`) of a blocker that the override causes. Gates ignore that blocker during the
    * override.
    */
-  readonly opens?: string;
+  readonly opens?: RiskName;
   /** The command that restores the setting manually, if it needs a special one. */
   readonly restoreBy?: string;
 }
@@ -65,7 +67,7 @@ export interface StopSafety {
    */
   readonly acknowledgesWrites?: true;
   readonly window?: {
-    readonly name: string;
+    readonly name: RiskName;
     readonly risk: string;
     readonly borrow: readonly OverrideRequest[];
   };
@@ -174,11 +176,11 @@ export interface GroupView {
  * risk under that name.
  */
 export interface Obstacle {
-  readonly code: string;
+  readonly code: Code;
   readonly node?: NodeId;
   readonly message: string;
   readonly remedy: string;
-  readonly acceptAs?: string;
+  readonly acceptAs?: RiskName;
   /** Distinguishes the cases of one code, so that programs need not match the message. */
   readonly cause?: string;
   /** The name of the replication slot, setting or other object concerned. */

@@ -123,7 +123,9 @@ export const plan = z.looseObject({
   ...verdict,
   cluster: z.string(),
   target: z.string(),
-  refusals: z.array(problem.extend({ acceptAs: z.string().optional() })).describe('The failed checks.'),
+  refusals: z
+    .array(problem.extend({ acceptAs: z.string().optional() }))
+    .describe('The failed checks.') as ZodType<Plan['refusals']>,
   notes: z.array(z.string()),
 } satisfies Partial<Fields<Plan>>);
 

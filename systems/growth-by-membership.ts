@@ -212,7 +212,7 @@ async function inspect(
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError)) throw error;
-    const obstacle = { code: 'MEMBERS_UNKNOWN', message: error.message, remedy: error.remedy };
+    const obstacle: Obstacle = { code: 'MEMBERS_UNKNOWN', message: error.message, remedy: error.remedy };
     return { ...preflight, obstacles: [...preflight.obstacles, obstacle] };
   }
   const specific = await deps.inspect?.(cluster, request, state, ctx);

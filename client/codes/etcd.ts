@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of etcd upgrades and cluster formation. */
-export const etcdCodes: Codes = {
+export const etcdCodes = {
   FOREIGN_MEMBER: {
     means: 'The member list contains a member that is not declared in the cluster file.',
     help: 'Add the member to the cluster file, using the peer address from the member list, or remove it with `etcdctl member remove`.',
@@ -159,4 +159,4 @@ export const etcdCodes: Codes = {
       'There is not enough free disk space. Converting a single node to a cluster requires three times the data size. A new node requires space for one copy of the data.',
     help: 'Free up disk space or enlarge the volume.',
   },
-};
+} as const satisfies Codes;

@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of hosts. */
-export const hostCodes: Codes = {
+export const hostCodes = {
   HOST_RIGHTS: {
     means:
       'The SSH user lacks a permission that the run needs on a host, or sudo would prompt for a password. This code is also reported if the upgrade would remove a package hold that the user has no permission to restore.',
@@ -94,4 +94,4 @@ export const hostCodes: Codes = {
     help: 'Move the other clusters to different hosts first, or acknowledge the risk.',
     accept: 'package-shared',
   },
-};
+} as const satisfies Codes;

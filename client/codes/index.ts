@@ -1,5 +1,4 @@
 import { etcdCodes } from './etcd.js';
-import type { Codes } from './explanation.js';
 import { hostCodes } from './hosts.js';
 import { majorUpgradeCodes } from './migrations.js';
 import { patroniCodes } from './patroni.js';
@@ -13,8 +12,9 @@ import { vaultCodes } from './vault.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
+ * `catalog.d.ts` derives the types `Code` and `RiskName` from these entries.
  */
-export const codes: Codes = {
+export const codes = {
   ...runCodes,
   ...planCodes,
   ...hostCodes,

@@ -58,4 +58,4 @@ export const kubernetesCodes = {
       'A PodDisruptionBudget forbids the eviction, another pod is terminating, or Kubernetes would not recreate the pod.',
     help: 'Wait until all pods are ready. Make sure that at most one budget selects the pods, and that it allows one disruption.',
   },
-} satisfies Codes;
+} as const satisfies Codes;

@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of PostgreSQL major upgrades. */
-export const majorUpgradeCodes: Codes = {
+export const majorUpgradeCodes = {
   NO_MIGRATION: {
     means:
       'The source and target clusters run different database systems, or a system for which major upgrades are not supported.',
@@ -110,7 +110,7 @@ export const majorUpgradeCodes: Codes = {
   PG_COLLATION_VERSION: {
     means:
       "A collation's recorded version differs from the installed library version, or the source and target have different library versions. Text may sort differently as a result.",
-    help: 'If a recorded version is outdated, run `REINDEX` and then `ALTER DATABASE … REFRESH COLLATION VERSION`. If the clusters differ, install the same library version on both, or acknowledge the risk.',
+    help: 'If a recorded version is outdated, run `REINDEX` and then `ALTER DATABASE … REFRESH COLLATION VERSION`. If the clusters differ, install the same library version on both, or acknowledge the risk. The similar name `collation-versions` applies to the nodes of one cluster and does not acknowledge this risk.',
     accept: 'collation-version',
   },
   PG_WAL_LEVEL: {
@@ -378,4 +378,4 @@ export const majorUpgradeCodes: Codes = {
       'A preflight check could not be completed, because a query failed or rollgate could not connect to a database.',
     help: 'Fix the error shown in the message, then run the plan again.',
   },
-};
+} as const satisfies Codes;

@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of clusters that Patroni manages. */
-export const patroniCodes: Codes = {
+export const patroniCodes = {
   PATRONI_UNKNOWN: {
     means: 'The Patroni REST API of a node is unreachable, or Patroni cannot reach its DCS.',
     help: 'Check that Patroni and the DCS are running, and that `settings.patroni` has the correct API addresses.',
@@ -121,4 +121,4 @@ export const patroniCodes: Codes = {
     accept: 'reverse-asynchronous',
     see: 'docs/systems/patroni.md#major-version-upgrades',
   },
-};
+} as const satisfies Codes;

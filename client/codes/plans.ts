@@ -3,7 +3,7 @@ import type { Codes } from './explanation.js';
 /**
  * The `rollgate explain` entries for plan checks that apply to every system. These checks precede any change.
  */
-export const planCodes: Codes = {
+export const planCodes = {
   NODE_UNREACHABLE: {
     means:
       'A node did not respond or could not be checked. Typical causes are a refused connection, a wrong password, or a missing `pg_hba.conf` entry.',
@@ -103,8 +103,8 @@ export const planCodes: Codes = {
   NO_QUORUM: {
     means:
       'The cluster has no quorum, or would lose its quorum if a node were stopped. For PostgreSQL, this means that too few synchronous standbys would remain to acknowledge commits.',
-    help: 'Start any stopped nodes, wait for lagging nodes to catch up, or add a node. For PostgreSQL, you can instead acknowledge the risk that new commits exist only on the primary while the standby is down.',
-    accept: 'sole-synchronous-replica-down',
+    help: 'Start any stopped nodes, wait for lagging nodes to catch up, or add a node. For PostgreSQL, you can instead acknowledge the risk that new commits exist only on the primary while the standby is down. For Valkey and Redis, you can acknowledge that new writes exist only on the primary (`sole-replica-down`), or that `min-replicas-to-write` is lowered temporarily (`min-replicas-lowered`).',
+    accept: ['sole-synchronous-replica-down', 'sole-replica-down', 'min-replicas-lowered'],
   },
   NOT_TRIED: {
     means: 'A preflight check could not be completed because a node did not respond.',
@@ -269,4 +269,4 @@ export const planCodes: Codes = {
     help: "Include `pid` in the adapter's `observe` response. Alternatively, check manually that each node's `address` and `host` refer to the same process, then acknowledge the risk.",
     accept: 'process-unproven',
   },
-};
+} as const satisfies Codes;

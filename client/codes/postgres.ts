@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of PostgreSQL clusters. */
-export const postgresCodes: Codes = {
+export const postgresCodes = {
   PG_PRIVILEGES: {
     means: 'The role that rollgate connects as is not a superuser.',
     help: 'Set `settings.user` to a superuser, or run `ALTER ROLE … SUPERUSER`.',
@@ -169,6 +169,7 @@ export const postgresCodes: Codes = {
     means:
       'A setting differs between the primary and a promotion candidate, so the switchover would change it. Node-specific settings and performance tuning settings are not compared.',
     help: 'Use the same value on all nodes, or acknowledge the difference with `--accept setting/NAME`, where NAME is the setting in lower case.',
+    accept: 'setting/NAME',
   },
   PG_UNLOGGED_DATA: {
     means:
@@ -247,7 +248,7 @@ export const postgresCodes: Codes = {
   PG_COLLATIONS: {
     means:
       'The nodes have different versions of the C library, or of ICU while ICU collations are in use. After a switchover, indexes on text columns could return wrong results without any error.',
-    help: 'Install the same library versions on all hosts. Alternatively, acknowledge the risk and run `REINDEX` immediately after the switchover.',
+    help: 'Install the same library versions on all hosts. Alternatively, acknowledge the risk and run `REINDEX` immediately after the switchover. The similar name `collation-version` applies only to major upgrades and does not acknowledge this risk.',
     accept: 'collation-versions',
   },
   PG_READ_ONLY: {
@@ -278,4 +279,4 @@ export const postgresCodes: Codes = {
     help: 'Add `--method pg-upgrade` to upgrade in place with a short outage, or use a blue/green upgrade (`kind: MajorUpgrade`), which replicates the data to a second cluster.',
     see: 'docs/systems/postgres-major.md',
   },
-};
+} as const satisfies Codes;

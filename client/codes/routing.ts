@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of connection poolers and load balancers. */
-export const routingCodes: Codes = {
+export const routingCodes = {
   ROUTER_LACKS_NAME: {
     means:
       'The `routing` settings refer to a database entry, backend or server that does not exist in the proxy.',
@@ -25,6 +25,7 @@ export const routingCodes: Codes = {
     means:
       "PgBouncer's `query_wait_timeout` is shorter than `hold.limit` (the maximum time for which rollgate pauses clients), so paused clients could time out.",
     help: 'Increase `query_wait_timeout`, or decrease `hold.limit`. For an in-place major upgrade, this timeout and `query_timeout` must exceed `cutover.maxWritePause` by 30 seconds, and `client_login_timeout` must not be shorter than that limit, unless you acknowledge the risk `router-wait-timeout`.',
+    accept: 'router-wait-timeout',
   },
   ROUTER_ENDS_PROCESSES: {
     means:
@@ -73,4 +74,4 @@ export const routingCodes: Codes = {
     means: 'An HAProxy backend listed in `writes` has no health check, or has one that replicas also pass.',
     help: 'Configure a health check that only the primary passes, such as `option httpchk OPTIONS /primary` with Patroni.',
   },
-};
+} as const satisfies Codes;

@@ -7,7 +7,7 @@ import { kubernetesCodes } from './kubernetes.js';
  * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
  * `errorCatalogue`.
  */
-export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
+export const runCodes = {
   ...kubernetesCodes,
   SPEC_UNREADABLE: {
     means: 'An input file does not exist, is a directory, or is not readable.',
@@ -390,4 +390,4 @@ export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
     means: 'An unexpected error occurred.',
     help: 'Check the cluster with `rollgate doctor -f FILE`. Please report the error as a bug, and include the full message and the worker log.',
   },
-};
+} as const satisfies Readonly<Record<ErrorCode, CodeExplanation>>;

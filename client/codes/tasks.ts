@@ -34,10 +34,10 @@ export const taskErrorCodes = {
     help: 'Repair the host or the service, then retry the step. A host that has a new boot ID is not rebooted again.',
     see: failures,
   },
-} satisfies Codes;
+} as const satisfies Codes;
 
 /** The entries for the failed checks of maintenance tasks. */
-export const taskCodes: Codes = {
+export const taskCodes = {
   HOST_SHARED: {
     means:
       'Several nodes of the cluster share a host, so a reboot or package update would affect a node that is in service.',
@@ -70,4 +70,4 @@ export const taskCodes: Codes = {
     accept: 'dcs-unverified',
     see: sharedHosts,
   },
-};
+} as const satisfies Codes;

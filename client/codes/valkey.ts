@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of Valkey and Redis. */
-export const valkeyCodes: Codes = {
+export const valkeyCodes = {
   TOPOLOGY_MISMATCH: {
     means:
       'The cluster file does not match the Valkey or Redis deployment: it names the other product, has the wrong `settings.clusterMode`, or omits Sentinels.',
@@ -57,4 +57,4 @@ export const valkeyCodes: Codes = {
     means: 'In cluster mode, a spare replica could migrate to a shard whose only replica is stopped.',
     help: 'Set `cluster-allow-replica-migration no` on every node.',
   },
-};
+} as const satisfies Codes;

@@ -1,7 +1,7 @@
 import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of Vault. */
-export const vaultCodes: Codes = {
+export const vaultCodes = {
   VAULT_STORAGE: {
     means: 'A Vault node does not use integrated storage (Raft).',
     help: 'Migrate the cluster with `vault operator migrate`, or upgrade it manually.',
@@ -38,4 +38,4 @@ export const vaultCodes: Codes = {
     means: 'No KV secrets engine is mounted at `settings.kv.mount`, or the token has no access to it.',
     help: 'Correct the setting or the policy, or create the engine with `vault secrets enable`.',
   },
-};
+} as const satisfies Codes;

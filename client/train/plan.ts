@@ -1,3 +1,4 @@
+import type { RiskName } from '../../core/codes.js';
 import { type Plan, RollgateError } from '../../core/index.js';
 import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
@@ -172,7 +173,7 @@ const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsigne
 
 /** Rewrites a remedy for a train, which acknowledges risks in its document instead of with `--accept`. */
 function trainRemedy(remedy: string, run: TrainRunSpec): string {
-  const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
+  const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1] as RiskName | undefined;
   const setting = (name: string): string =>
     `\`${'maintenance' in run ? 'maintenance' : 'upgrade'}: { accept: [${name}] }\` in the ReleaseTrain spec`;
   // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that

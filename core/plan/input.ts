@@ -1,3 +1,4 @@
+import type { RiskName } from '../codes.js';
 import type { ClusterSpec, RollingUpgradeSpec, RunSettings } from '../spec.js';
 import type { ClusterView, GroupId, NodeId, Observed, Obstacle, StopSafety } from '../view.js';
 import { findNode, valueOf } from '../view.js';
@@ -126,7 +127,7 @@ export const acceptableNames = ({ view }: PlanInput): ReadonlySet<string> =>
   );
 
 /** Appends instructions for acknowledging the risk to a remedy, if the risk has a name. */
-export function orAccept(remedy: string, name: string | undefined, risk?: string): string {
+export function orAccept(remedy: string, name: RiskName | undefined, risk?: string): string {
   if (name === undefined) return remedy;
   const riskText = risk === undefined ? '' : ` Risk: ${risk}.`;
   return `${remedy} To proceed anyway, acknowledge the risk with \`--accept ${name}\` or in spec.accept.${riskText}`;

@@ -1,3 +1,4 @@
+import type { Code, RiskName } from '../codes.js';
 import type { GrowthPreflight } from '../ports/growth.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { SpecialReplica, GroupId, NodeId, Observed } from '../view.js';
@@ -88,12 +89,12 @@ export interface PlanStep {
 
 /** A failed check that prevents a run from starting. */
 export interface Refusal {
-  readonly code: string;
+  readonly code: Code;
   readonly node?: NodeId;
   readonly message: string;
   readonly remedy: string;
   /** The risk name for `--accept`, if the failed check can be acknowledged. */
-  readonly acceptAs?: string;
+  readonly acceptAs?: RiskName;
   /** Distinguishes the cases of one code, so that programs need not match the message. */
   readonly cause?: string;
 }
@@ -278,7 +279,7 @@ export interface VersionRules {
   readonly order?: readonly string[];
   /** The failed check to report if `step` does not allow the target. */
   readonly beyond: {
-    readonly code: string;
+    readonly code: Code;
     readonly reason: string;
     readonly remedy: string;
     readonly source: string;

@@ -72,13 +72,13 @@ export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   const missing = cluster.nodes.filter((n) => !findNode(view, n.id));
   const surplus = nodesOf(view).filter((n) => !cluster.nodes.some((declared) => declared.id === n.id));
   return [
-    ...missing.map((n) => ({
+    ...missing.map((n): Refusal => ({
       code: 'NODE_UNREACHABLE',
       node: n.id,
       message: `${n.id} (${n.address}) is listed in the cluster file but was not found in the cluster`,
       remedy: `Check that ${n.id} is running and that the worker can reach it.`,
     })),
-    ...surplus.map((n) => ({
+    ...surplus.map((n): Refusal => ({
       code: 'FOREIGN_NODE',
       node: n.id,
       message: `${n.id} (${n.address}) is part of the cluster but is not listed in the cluster file`,

@@ -1,3 +1,4 @@
+import type { Code } from '../codes.js';
 import type { ClusterSpec } from '../spec.js';
 import { type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
 import { distinctObstacles } from './distinct-obstacles.js';
@@ -43,7 +44,7 @@ function describeProblem(
   state: Exclude<ArtifactReport['state'], { kind: 'ok' }> | undefined,
   node: NodeId,
   version: string,
-): { code: string; problem: string; remedy: string } {
+): { code: Code; problem: string; remedy: string } {
   switch (state?.kind) {
     case 'absent':
       return {

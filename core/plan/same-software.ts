@@ -56,12 +56,12 @@ export function verificationRefusals(
   const { change, capabilities, view } = input;
   const running = nodes.filter((n) => nodesOf(view).some((s) => s.id === n.id && s.version.kind === 'known'));
   const versions = [...new Set(running.map((n) => n.from))];
-  const mixed = {
+  const mixed: Refusal = {
     code: 'VERSIONS_MIXED',
     message: `the nodes run different versions (${versions.join(', ')}), so switching over and back is not safe`,
     remedy: 'Upgrade all nodes to the same version first: `rollgate upgrade FILE --to VERSION`',
   };
-  const noSwitchover = {
+  const noSwitchover: Refusal = {
     code: 'SWITCHOVER_UNSUPPORTED',
     message: `the primary must be restarted, but switchover is not supported for ${view.system}`,
     remedy: 'Implement switchover in the adapter.',

@@ -1,3 +1,4 @@
+import type { Code } from '../codes.js';
 import type { GroupId, Obstacle } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { Plan, Refusal } from './plan.js';
@@ -24,7 +25,7 @@ export function decidePlan({ isDone = false, ...findings }: Findings): Findings 
 }
 
 /** The codes of the failed checks that stopped nodes or a missing primary can cause. */
-const stoppedNodeCodes: readonly string[] = [
+const stoppedNodeCodes: readonly Code[] = [
   'NO_PRIMARY',
   'NODE_UNREACHABLE',
   'NODE_NOT_SERVING',

@@ -1,3 +1,4 @@
+import type { Code } from '../codes.js';
 import type { ClusterSpec } from '../spec.js';
 import type { NodeId } from '../view.js';
 import type { EffectContext } from './context.js';
@@ -15,7 +16,7 @@ export interface FollowUp {
   readonly what: string;
   readonly command: string;
   /** The check that reported the task. If it passes later in the run, the task is removed. */
-  readonly code?: string;
+  readonly code?: Code;
 }
 
 /** The part of a `DataSystem` that verifies that consumers survive a switchover. */

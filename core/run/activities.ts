@@ -1,3 +1,4 @@
+import type { Code } from '../codes.js';
 import type { SpecialReplicas } from '../special-replicas.js';
 import type { Gate, GateVerdict, OrchestratorGate } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
@@ -160,7 +161,7 @@ export interface ReconcileResult {
   /** The reason that the group is not reconciled yet. If it is set, the workflow calls the activity again. */
   readonly waiting?: string;
   /** Why the switchover failed. It has been reverted completely, unless `waiting` is set. */
-  readonly refused?: { readonly code: string; readonly message: string; readonly remedy: string };
+  readonly refused?: { readonly code: Code; readonly message: string; readonly remedy: string };
   /** The time at which the old primary stopped accepting writes, and its final position. */
   readonly fenced?: { readonly at: string; readonly position: Position };
   /** The time at which the new primary was first observed to accept writes, in ISO 8601 format. */

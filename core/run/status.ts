@@ -1,3 +1,4 @@
+import type { Code } from '../codes.js';
 import type { StepId } from '../plan/plan.js';
 import type { NodeId } from '../view.js';
 
@@ -6,7 +7,7 @@ import type { NodeId } from '../view.js';
 /** An error that occurred during a run. */
 export interface RunFailure {
   /** The stable error code. Run `rollgate explain CODE` for a description. */
-  readonly code: string;
+  readonly code: Code;
   readonly message: string;
   /** How to fix the problem. */
   readonly remedy: string;

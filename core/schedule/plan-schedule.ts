@@ -1,5 +1,5 @@
 import { plural } from '../format.js';
-import type { PipelinePlan, Plan } from '../plan/plan.js';
+import type { PipelinePlan, Plan, Refusal } from '../plan/plan.js';
 import type { StorageMigrationSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
 import { opennessAt, formatLocalTime } from './openings.js';
@@ -29,7 +29,7 @@ export function withCalendars(plan: Plan, documents: readonly Document[], now: n
   );
   if (overlap.kind === 'open' || overlap.next)
     return { ...plan, notes: [...plan.notes, scheduleNote(calendars, now)] };
-  const refusal = {
+  const refusal: Refusal = {
     code: 'WINDOWS_NEVER_MEET',
     message: `these maintenance windows do not overlap within the next year (not counting the \`reserve\` period at the end of each window): ${windows.map(windowsText).join('; ')}`,
     remedy:

@@ -67,13 +67,13 @@ export async function restartObstacles(host: InstalledNode): Promise<Obstacle[]>
   const activeFailover = values('manager').filter((tool) => failoverManagers.includes(tool));
   const obstacles: Obstacle[] = [
     ...values('would-start').map((line) => leftoverUnitObstacle(host, line.split(' '))),
-    ...values('installing').map((service) => ({
+    ...values('installing').map((service): Obstacle => ({
       code: 'UPGRADE_UNDER_WAY',
       node,
       message: `${service} is installing packages on the host of ${node} and might restart the server`,
       remedy: 'Wait for the package installation to finish.',
     })),
-    ...activeFailover.map((tool) => ({
+    ...activeFailover.map((tool): Obstacle => ({
       code: 'FAILOVER_MANAGER',
       node,
       message: `${tool} is running on the host of ${node} and might trigger a failover or restart the server when the run stops a node`,

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { examples } from '../../client/cli/examples.js';
 import { exitCodes } from '../../client/cli/print-error.js';
 import { buildProgram } from '../../client/cli/program.js';
-import type { CodeExplanation } from '../../client/codes/explanation.js';
+import { type CodeExplanation, risksOf } from '../../client/codes/explanation.js';
 import { codes } from '../../client/codes/index.js';
 import { type ErrorCode, errorCatalogue } from '../../core/errors.js';
 import { apiSections } from './api.js';
@@ -31,20 +31,36 @@ function errorsPage(): string {
 
 This page lists every error code with its meaning and its fix. \`rollgate explain CODE\` prints the same information. To search by symptom, see [Troubleshooting](../troubleshooting.md).
 
-- In a **plan**, a code identifies a failed check, and nothing has been changed. If the entry gives a risk name, you can proceed anyway by acknowledging the risk with \`--accept NAME\` or in \`spec.accept\`. Otherwise, you must fix the cause.
+- In a **plan**, a code identifies a failed check, and nothing has been changed. If the entry gives a [risk name](#risk-names), you can proceed anyway by acknowledging the risk with \`--accept NAME\` or in \`spec.accept\`. Otherwise, you must fix the cause.
 - In a **run**, a code identifies a failed step. rollgate undoes what it can of that step, then waits for an operator or rolls back, depending on \`onFailure\`. See [Operating a run](../operate.md).
 
 ${sections.map(([code, explained]) => codeSection(code, explained)).join('\n\n')}
+
+## Risk names
+
+Each risk is described under its codes, which \`rollgate explain RISK\` also prints. \`NAME\` stands for the object that the failed check reports, as in \`setting/archive_mode\`.
+
+${riskList(sections)}
 `;
 }
 
-function codeSection(code: string, { means, help, accept, see }: CodeExplanation): string {
+function riskList(entries: readonly [string, CodeExplanation][]): string {
+  const risks = [...new Set(entries.flatMap(([, entry]) => risksOf(entry)))].sort();
+  const linksOf = (risk: string): string[] =>
+    entries.flatMap(([code, entry]) =>
+      risksOf(entry).includes(risk) ? `[${code}](#${code.toLowerCase()})` : [],
+    );
+  return risks.map((risk) => `- \`${risk}\`: ${linksOf(risk).join(', ')}`).join('\n');
+}
+
+function codeSection(code: string, entry: CodeExplanation): string {
+  const { means, help, accept, see } = entry;
   const error = code in errorCatalogue ? errorCatalogue[code as ErrorCode] : undefined;
   return [
     `## ${code}`,
     means,
     `**Fix:** ${help}${see === undefined ? '' : ` [More information](${see.replace(/^docs\/(reference\/)?/, (_, here) => (here ? '' : '../'))}).`}`,
-    ...(accept === undefined ? [] : [`**Risk name:** \`${accept}\``]),
+    ...(accept === undefined ? [] : [`**Risk name:** \`${risksOf(entry).join('`, `')}\``]),
     ...(error && error.exit !== exitCodes.failed ? [`Exit code ${error.exit}.`] : []),
   ].join('\n\n');
 }

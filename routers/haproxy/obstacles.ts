@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Code } from '../../core/codes.js';
 import { plural } from '../../core/format.js';
 import type { ClusterSpec, Obstacle } from '../../core/index.js';
 import type { NodeServer } from './match-servers.js';
@@ -27,7 +28,7 @@ export function haproxyObstacles(
   denied: readonly string[],
 ): readonly Obstacle[] {
   const obstacles: Obstacle[] = [];
-  const add = (code: string, message: string, remedy: string): void =>
+  const add = (code: Code, message: string, remedy: string): void =>
     void obstacles.push({ code, message: `${router}: ${message}`, remedy });
   if (denied.length > 0) {
     add(

@@ -1,3 +1,4 @@
+import type { Code, RiskName } from '../../core/codes.js';
 import type { Obstacle } from '../../core/index.js';
 import type { PgbouncerSettings } from './settings.js';
 
@@ -30,7 +31,7 @@ interface Inspection extends InspectionOptions {
   /** Returns the remaining words of each line that starts with `kind`. */
   rows(kind: string): string[][];
   /** Reports a failed check. Duplicates from several PgBouncer processes are dropped. */
-  add(code: string, message: string, remedy: string, acceptAs?: string): void;
+  add(code: Code, message: string, remedy: string, acceptAs?: RiskName): void;
 }
 
 /** Lists what would prevent a run from pausing and redirecting clients, given the output of `inspect.sh`. */

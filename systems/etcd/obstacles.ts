@@ -1,3 +1,4 @@
+import type { Code } from '../../core/codes.js';
 import type { Observed, Obstacle } from '../../core/index.js';
 import { type MemberReport, hasQuorum, leaderOf } from './member-reports.js';
 import { authRemedy } from './errors.js';
@@ -29,7 +30,7 @@ export function clusterObstacles(
       ? [...memberObstacles(members.value), ...wrongAddresses(reports, members.value)]
       : [
           {
-            code: 'MEMBERS_UNKNOWN',
+            code: 'MEMBERS_UNKNOWN' as const,
             message: `could not read the member list: ${members.reason}`,
             remedy: 'Restore quorum, and make sure that the etcd user has permission to list members.',
           },
@@ -188,7 +189,8 @@ function alarmObstacles(reports: readonly MemberReport[]): Obstacle[] {
       }
       const node = nodeOf(memberId);
       return {
-        code: `ALARM_${kind}`,
+        // The catalog covers NOSPACE and CORRUPT. A later etcd version can add other alarms.
+        code: `ALARM_${kind}` as Code,
         ...(node === undefined ? {} : { node }),
         message: `alarm ${kind} is active on ${node ?? `member ${memberId}`}`,
         remedy: alarmRemedies[kind] ?? 'See https://etcd.io/docs/v3.6/op-guide/maintenance/.',

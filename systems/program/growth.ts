@@ -108,7 +108,7 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
       const preflight = await growth.inspect(cluster, request, ctx);
       const missing = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
       if (missing.length === 0) return preflight;
-      const obstacle = {
+      const obstacle: Obstacle = {
         code: 'GROWTH_UNSUPPORTED',
         message: `cannot add nodes because the ${system} adapter does not implement ${missing.join(', ')}`,
         remedy:

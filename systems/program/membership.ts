@@ -1,3 +1,4 @@
+import type { Code } from '../../core/codes.js';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -22,7 +23,7 @@ const changeMs = 30_000;
  * These errors are not retried: the node to remove is the primary (NOT_PRIMARY), or a newer attempt has
  * superseded this activity's fencing token, which `requestChange` checks (EFFECT_OVERTAKEN).
  */
-const permanentCodes: readonly string[] = ['NOT_PRIMARY', 'EFFECT_OVERTAKEN'];
+const permanentCodes: readonly Code[] = ['NOT_PRIMARY', 'EFFECT_OVERTAKEN'];
 
 interface MemberList {
   readonly primary: NodeId;

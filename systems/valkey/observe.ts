@@ -137,7 +137,7 @@ function stopSafety(id: NodeId, group: readonly Server[]): StopSafety {
     ...(remaining < required ? [`${minReplicasSetting} is lowered to ${remaining}`] : []),
   ];
   const needsOverride = id !== primary.id && minReplicas(primary) > remaining;
-  const window = {
+  const window: StopSafety['window'] = {
     name: remaining === 0 ? 'sole-replica-down' : 'min-replicas-lowered',
     risk: `while a replica is stopped, ${risks.join(' and ')}`,
     borrow: needsOverride

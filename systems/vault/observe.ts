@@ -211,7 +211,7 @@ function nodeObstacles({ spec: { id, address }, seal }: NodeReport, active: Acti
 function memberObstacles(members: readonly Member[], nodeCount: number): Obstacle[] {
   const obstacles = members
     .filter((member) => !member.healthy || !isVoter(member))
-    .map(({ id, address, healthy }) => ({
+    .map(({ id, address, healthy }): Obstacle => ({
       code: 'VAULT_AUTOPILOT',
       message: `autopilot reports Raft member ${id} (${address}) as ${healthy ? 'a non-voter' : 'unhealthy'}`,
       remedy: 'Wait until `vault operator raft autopilot state` lists every member as a healthy voter.',

@@ -1,4 +1,5 @@
 import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
+import type { Code } from '../../core/codes.js';
 import type { RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import type { ParkedWait } from '../../core/run/state.js';
@@ -43,7 +44,7 @@ export class Parked extends Error {
   }
 }
 
-export function failStep(code: string, message: string, remedy: string, node?: NodeId): never {
+export function failStep(code: Code, message: string, remedy: string, node?: NodeId): never {
   throw new StepFailure({ code, message, remedy, node, at: now() });
 }
 
@@ -54,7 +55,7 @@ export function toRunFailure(error: unknown, node?: NodeId): RunFailure {
   if (cause instanceof ApplicationFailure) {
     const details = cause.details?.[0] as { remedy?: string } | undefined;
     return {
-      code: cause.type ?? 'INTERNAL',
+      code: (cause.type ?? 'INTERNAL') as Code,
       message: cause.message,
       remedy: details?.remedy ?? 'Fix the problem and retry the step, or roll back or abort the run.',
       node,

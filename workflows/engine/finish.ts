@@ -8,7 +8,7 @@ import { nextStage } from '../../core/pipeline/next-stage.js';
 import { pointOfNoReturnIn } from '../../core/pipeline/reversibility.js';
 import { pausesOf } from '../../core/run/pauses.js';
 import type { RunState, Stall } from '../../core/run/state.js';
-import { type Ending, currentFailure, isPauseRequested } from '../../core/run/status.js';
+import { type Ending, currentFailure, isPauseRequested, type RunFailure } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actOnProbeHost } from './activities.js';
@@ -77,7 +77,7 @@ export async function verifyFinalState(
   }
 }
 
-const stallFailure = ({ what: message, causes }: Stall) => ({
+const stallFailure = ({ what: message, causes }: Stall): Omit<RunFailure, 'at'> => ({
   code: 'WRITES_WAIT',
   message,
   remedy:
@@ -131,7 +131,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     }
     if (state.writes?.linearizability?.verdict === 'violated') {
       outcome = 'failed';
-      const failure = {
+      const failure: RunFailure = {
         code: 'NOT_LINEARIZABLE',
         message: `the history of ${state.writes.linearizability.operations} probe reads and writes is not linearizable${reasonSuffix(state.writes.linearizability)}`,
         remedy:

@@ -1,3 +1,4 @@
+import type { Code } from '../../core/codes.js';
 import type { Gate, GateVerdict } from '../../core/gates/gate.js';
 import { sealedGroups } from '../../core/gates/node-traits.js';
 import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
@@ -126,7 +127,7 @@ function failOnTimeout(
 }
 
 /** Records a verdict returned by an activity, and fails the step unless it is a pass. */
-export function requirePass(run: Run, verdict: GateVerdict, code: string, remedy: string): void {
+export function requirePass(run: Run, verdict: GateVerdict, code: Code, remedy: string): void {
   recordVerdicts(run, [verdict]);
   if (verdict.verdict !== 'pass') {
     failStep(code, unmetText(verdict), remedy, verdict.node);

@@ -115,7 +115,7 @@ export function acceptPlan(run: Run, result: Plan, expectedHash: string | undefi
     Object.assign(run.target.cluster.artifacts, plan.artifacts);
   }
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
-  const refused = {
+  const refused: RunFailure = {
     code: 'PLAN_REFUSED',
     message: plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; '),
     remedy: [...new Set(plan.refusals.map((r) => r.remedy))].join(' '),

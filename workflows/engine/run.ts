@@ -1,4 +1,5 @@
 import { CancellationScope, isCancellation, workflowInfo } from '@temporalio/workflow';
+import type { Code } from '../../core/codes.js';
 import { nameOfKind } from '../../core/kinds/registry.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { Target } from '../../core/run/activities.js';
@@ -76,7 +77,7 @@ export interface Procedure<S extends RunState = RunState> {
   /** Returns a reason to abandon a gate wait and reconcile the roles, or `undefined` to keep waiting. */
   whyReconcileFirst?(run: Run<S>, view: ClusterView | undefined): string | undefined;
   /** Error codes that only mean that the cluster changed. The run selects a step again instead of failing. */
-  readonly obsoleteStepCodes?: readonly string[];
+  readonly obsoleteStepCodes?: readonly Code[];
   /** Returns whether the caller (an operator or external tool) performs the maintenance on drained nodes. */
   isByCaller?(run: Run<S>): boolean;
   /** Advice for the operator when a gate times out. */

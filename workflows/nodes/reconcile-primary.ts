@@ -1,5 +1,5 @@
 import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/activities.js';
-import { currentFailure } from '../../core/run/status.js';
+import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
 import type { GroupId, NodeId } from '../../core/view.js';
 import { actPersistently, actUrgently, actWhileBlocked } from '../engine/activities.js';
@@ -132,7 +132,7 @@ function reportBlocker(run: Run, request: ReconcileRequest, result: ReconcileRes
   request.reported = message;
   const remedy =
     'Fix the problem, and the run will continue automatically. Aborting the run can leave the cluster without a primary.';
-  const failure = { code: 'NO_PRIMARY', message, remedy, at: now() };
+  const failure: RunFailure = { code: 'NO_PRIMARY', message, remedy, at: now() };
   changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
   addEvent(run, 'failure', `Group ${request.group} has no confirmed primary: ${message}`);
 }

@@ -7,7 +7,7 @@ import { isOfSeries } from '../../core/plan/version-path.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
 import type { RunState, UpgradeRunState } from '../../core/run/state.js';
-import { type Ending, currentFailure } from '../../core/run/status.js';
+import { type Ending, currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { ClusterView } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
 import {
@@ -119,7 +119,7 @@ async function rollInPlace(run: UpgradeRun): Promise<Ending> {
 }
 
 function failAsIncomplete(run: Run): Ending {
-  const failure = {
+  const failure: RunFailure = {
     code: 'STUCK',
     message: `the upgrade is incomplete because an operator skipped ${run.state.skipped.join(', ')}`,
     remedy:

@@ -1,3 +1,4 @@
+import type { Code } from '../../codes.js';
 import type { Capabilities } from '../../plan/capabilities.js';
 import type { ArtifactReport, PlanStep, Refusal, VersionRules } from '../../plan/plan.js';
 import {
@@ -200,7 +201,7 @@ function standaloneRefusals(
     ['process state', standalone.running],
   ]);
   const refusals: Refusal[] = [];
-  const refuse = (code: string, message: string, remedy: string): void =>
+  const refuse = (code: Code, message: string, remedy: string): void =>
     void refusals.push({ code, node: seed, message, remedy });
   if (unknowns.length > 0) {
     refuse(

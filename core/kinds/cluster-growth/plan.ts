@@ -223,19 +223,19 @@ function documentRefusals(input: GrowthPlanInput): Refusal[] {
   );
   return [
     ...unknownNodeRefusals(cluster, [growth.seed ?? [], growth.rebuild, growth.add].flat()),
-    ...unlistedEmptyNodes.map((node) => ({
+    ...unlistedEmptyNodes.map((node): Refusal => ({
       code: 'NODE_UNREACHABLE',
       node,
       message: `${node} is unreachable and has no data, but is not listed as a node to add or rebuild`,
       remedy: `Pass \`--add ${node}\`, or \`--rebuild ${node}\` if it was a member before. To add the node later, remove it from the cluster file for now.`,
     })),
-    ...joiningPrimaries.map((node) => ({
+    ...joiningPrimaries.map((node): Refusal => ({
       code: 'JOINER_LEADS',
       node,
       message: `cannot add or rebuild ${node}, because it accepts writes and may have data that exists on no other node`,
       remedy: `If ${node} is the primary, switch over to another node first. If it is an unused server, stop it.`,
     })),
-    ...(joiningPrimaries.length > 0 ? [] : groupsWithoutSource).map((group) => ({
+    ...(joiningPrimaries.length > 0 ? [] : groupsWithoutSource).map((group): Refusal => ({
       code: 'NO_PRIMARY',
       message: `every node in group ${group} is listed to be added or rebuilt, so there is no node to copy data from`,
       remedy: 'Leave at least the primary out of `--add` and `--rebuild`, so that its data can be copied.',
@@ -249,7 +249,7 @@ function joinerRefusals(
 ): Refusal[] {
   const { version } = wanted;
   return [
-    ...Object.entries(modes).flatMap(([node, mode]) =>
+    ...Object.entries(modes).flatMap<Refusal>(([node, mode]) =>
       mode.kind === 'known'
         ? []
         : {

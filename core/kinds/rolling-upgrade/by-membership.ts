@@ -277,19 +277,19 @@ function pairRefusals(
     ({ id }) => !named.includes(id) && reportedVersion(findNode(view, id)) !== change.to,
   );
   return [
-    ...duplicates.map((id) => ({
+    ...duplicates.map((id): Refusal => ({
       code: 'REPLACEMENT_CLASH',
       node: id,
       message: `${id} appears more than once in spec.replacements`,
       remedy: 'Map each existing member to a different new node.',
     })),
-    ...unknown.map((id) => ({
+    ...unknown.map((id): Refusal => ({
       code: 'UNKNOWN_NODE',
       node: id,
       message: `spec.replacements refers to node ${id}, which is not defined in cluster ${cluster.name}`,
       remedy: `Add ${id} to the cluster file, with its address and host.`,
     })),
-    ...missing.map((n) => ({
+    ...missing.map((n): Refusal => ({
       code: 'REPLACEMENT_MISSING',
       node: n.id,
       message: `member ${n.id} is not running ${change.to} and has no entry in spec.replacements`,

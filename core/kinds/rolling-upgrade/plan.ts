@@ -237,10 +237,10 @@ function startNotes({ view, capabilities: { switchover, attaches, startsAsReplic
 /** Reports the risks that the operator acknowledged with `--accept` but that this plan does not incur. */
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
   const offered = acceptableNames(input);
-  const used = new Set(changes.flatMap((n) => acceptedStopRisk(input, n.id)?.name ?? []));
+  const used = new Set<string>(changes.flatMap((n) => acceptedStopRisk(input, n.id)?.name ?? []));
   const obstacleRisks = input.view.obstacles.map((o) => o.acceptAs);
   return [...new Set(input.change.accept)]
-    .filter((name) => !used.has(name) && !obstacleRisks.includes(name))
+    .filter((name) => !used.has(name) && !obstacleRisks.some((risk) => risk === name))
     .map((name) =>
       offered.has(name)
         ? `risk ${name} is acknowledged but does not apply to this plan`

@@ -43,7 +43,7 @@ export async function findUnfinished(
   );
   const record = states.find((state) => state !== undefined)?.record;
   if (!record) return undefined;
-  const otherTarget = {
+  const otherTarget: Obstacle = {
     code: 'PG_UPGRADE_SOURCE',
     message: `an upgrade of ${cluster.name} to PostgreSQL ${record.to} is unfinished`,
     remedy: `Finish it or roll it back first, with --to ${record.to}.`,

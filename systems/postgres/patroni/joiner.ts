@@ -146,7 +146,7 @@ export async function joinerObstacles(
   const mismatches = await clusterMismatches(cluster, node, config, existing);
   const remedy = `Correct ${config.file ?? 'the Patroni environment variables'} on ${id}, or correct the cluster file.`;
   const message = `the Patroni configuration on ${id} does not match this cluster: ${mismatches.join('; ')}`;
-  const obstacles =
+  const obstacles: Obstacle[] =
     mismatches.length > 0
       ? [{ code: 'PATRONI_JOINER', node: id, remedy, message }]
       : await serverObstacles(deps, cluster, node, config, existing);

@@ -1,3 +1,4 @@
+import type { Code } from '../../../core/codes.js';
 import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../../core/index.js';
 import { forgetDroppedSlots, permanentSlotObstacles, protectSlots, userSlotsOf } from './consumer-slots.js';
 import { receiverOf, RollgateError, senderOf } from '../../../core/index.js';
@@ -16,7 +17,7 @@ import { isSynchronous, type DynamicConfig } from './status.js';
 import { slotNames, withAdditional } from '../major/databases/scope.js';
 
 /** These blockers concern only restarts and switchovers, so a major upgrade ignores them. */
-const rollingUpgradeCodes: readonly string[] = [
+const rollingUpgradeCodes: readonly Code[] = [
   'PATRONI_ASYNCHRONOUS',
   'PATRONI_PENDING_RESTART',
   'PATRONI_WATCHDOG',

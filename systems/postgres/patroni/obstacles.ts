@@ -15,7 +15,7 @@ export function patroniObstacles(
   );
   const reachable = nodes.flatMap(({ id, status }) => (typeof status === 'string' ? [] : [{ id, status }]));
   return [
-    ...unreachable.map(({ id, status, remedy }) => ({
+    ...unreachable.map(({ id, status, remedy }): Obstacle => ({
       code: 'PATRONI_UNKNOWN',
       node: id,
       message: status,
@@ -27,7 +27,7 @@ export function patroniObstacles(
     ...identityObstacles(reachable),
     // If no node is reachable, the blockers above already explain why `shared` is missing.
     ...(typeof shared === 'string'
-      ? reachable.slice(0, 1).map(() => ({
+      ? reachable.slice(0, 1).map((): Obstacle => ({
           code: 'PATRONI_UNKNOWN',
           message: `could not read the cluster state from Patroni: ${shared}`,
           remedy: 'Check that Patroni can reach its DCS, such as etcd or Consul.',

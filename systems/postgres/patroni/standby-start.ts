@@ -169,7 +169,7 @@ async function nodeObstacles(
   const message = `Patroni on ${id} cannot create ${destination.name} from a copy of the source cluster: ${problems.join('; ')}`;
   const remedy = `Correct ${location}, or correct the cluster file.`;
   return [
-    ...(problems.length > 0 ? [{ code: 'PATRONI_JOINER', node: id, message, remedy }] : []),
+    ...(problems.length > 0 ? [{ code: 'PATRONI_JOINER' as const, node: id, message, remedy }] : []),
     ...(await bootObstacles(node)),
     ...synchronousModeObstacles(destination, shared).map((o) => ({
       ...o,

@@ -32,7 +32,7 @@ export async function memoryObstacles(
 ): Promise<Obstacle[]> {
   const { results, unreachable } = await queryNodes(sessions, cluster, nodes, firstColumn(statement));
   const shortages = results.flatMap(([node, reasons]) =>
-    reasons.map((reason) => ({
+    reasons.map((reason): Obstacle => ({
       code: 'PG_SHARED_MEMORY',
       node,
       message: `${node} is unlikely to start with its pending settings: ${reason}`,

@@ -114,7 +114,7 @@ function interpretErrors(database: string, output: string, { major }: Installati
       ],
     };
   }
-  const obstacle = {
+  const obstacle: Obstacle = {
     code: 'PG_SCHEMA_INCOMPATIBLE',
     subject: database,
     message: `PostgreSQL ${major} rejects objects in database ${database}: ${listed(certain, 5)}`,

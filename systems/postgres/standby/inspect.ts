@@ -1,3 +1,4 @@
+import type { Code } from '../../../core/codes.js';
 import { counted } from '../../../core/format.js';
 import {
   type EffectContext,
@@ -244,7 +245,7 @@ async function cloneSourceObstacles(
 ): Promise<Obstacle[]> {
   const { node, settings, senders, slots } = primary;
   const obstacles: Obstacle[] = [];
-  const add = (code: string, message: string, remedy: string): void =>
+  const add = (code: Code, message: string, remedy: string): void =>
     void obstacles.push({ code, node, message, remedy });
   if (standbys === 0)
     add(

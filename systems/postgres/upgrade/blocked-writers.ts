@@ -73,7 +73,7 @@ function blockedCommits(
   const standbys = matchingStandbys(rule, streaming);
   const risk = `new commits may exist only on ${node} until synchronous_standby_names is restored`;
   const overrides = [
-    { node, setting: 'synchronous_standby_names', value: '', opens: 'asynchronous-replication' },
+    { node, setting: 'synchronous_standby_names', value: '', opens: 'asynchronous-replication' } as const,
   ];
   // `relief` offers a temporary override that unblocks commits. Patroni would revert that override.
   const base = { node, ...(!managed && { relief: { borrow: overrides, price: risk } }) };

@@ -4,6 +4,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { format, resolveConfig } from 'prettier';
 import { describe, expect, it } from 'vitest';
+import { type CodeExplanation, risksOf } from '../../../client/codes/explanation.js';
 import { codes } from '../../../client/codes/index.js';
 import { pages } from '../../../lab/reference/pages.js';
 import { releases } from '../../releases/release.js';
@@ -93,27 +94,19 @@ describe('the docs', () => {
 });
 
 describe('the error code catalog', () => {
-  /** Uppercase identifiers that are not error codes. */
-  const others =
-    /^(?:TEMPORAL_(?!UNREACHABLE)|(?:ROLLGATE|ETCD|SSH|XDG|SSL|LC|LD|UND_ERR|PATRONI_RESTAPI|PG_CONNINFO)_)|^(?:BAD_MERGE|DUPLICATE_KEY|NON_STRING_KEY|NON_RETRYABLE_FAILURE|ALLOW_DUPLICATE|REQUEST_CANCEL|TRY_CANCEL|CONTINUED_AS_NEW|EAI_AGAIN|IDENTIFY_SYSTEM|SQL_ASCII|BUILTIN_LOCALE|ICU_LOCALE|PGCONNECT_TIMEOUT|HOST_ADDRESS|VAULT_ADDR|VAULT_API_ADDR|REDIS_PASSWORD|SENTINEL_PASSWORD|NOT_FOUND|TIMED_OUT|WORKER_SHUTDOWN|PATRONI_CONFIGURATION)$/;
+  const entries = Object.values<CodeExplanation>(codes);
   /** Codes that are built at run time or appear only in plan notes. */
   const composed = ['ALARM_CORRUPT', 'ALARM_NOSPACE', 'UNKNOWN_ACCEPT'];
 
-  it('lists exactly the codes that the source uses', () => {
-    const quoted = [...sources.matchAll(/'([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)'/g)].map(([, code = '']) => code);
-    const found = [...new Set([...quoted, ...composed, 'INTERNAL', 'STUCK', 'USAGE'])];
-    expect(found.filter((code) => !others.test(code)).sort()).toEqual(Object.keys(codes).sort());
-  });
-
-  it('includes every --accept name', () => {
-    const offered = [...sources.matchAll(/acceptAs: '([a-z-]+)'/g)].map(([, name = '']) => name);
-    const explained = Object.values(codes).flatMap(({ accept }) => accept ?? []);
-    expect(offered.length).toBeGreaterThan(20);
-    expect(offered.filter((name) => !explained.includes(name))).toEqual([]);
+  it('has no unused codes or risk names', () => {
+    const literals = [...Object.keys(codes), ...entries.flatMap(risksOf)]
+      .filter((name) => !composed.includes(name))
+      .map((name) => (name.endsWith('/NAME') ? name.replace('NAME', '${') : `'${name}'`));
+    expect(literals.filter((literal) => !sources.includes(literal))).toEqual([]);
   });
 
   it('has no dead links', () => {
-    const places = Object.values(codes).flatMap(({ see }) => see ?? []);
+    const places = entries.flatMap(({ see }) => see ?? []);
     expect(places.filter((place) => !linkExists('README.md', place))).toEqual([]);
   });
 });

@@ -91,7 +91,7 @@ export async function checkPgBackRest(host: HostContext, archiver: string, to: s
   const requirement = `PostgreSQL ${to} requires pgBackRest ${minimum} or later`;
   if (version === undefined)
     return { obstacles: [], notes: [`${requirement}, and the version on ${host.id} could not be checked`] };
-  const outdated = {
+  const outdated: Obstacle = {
     code: 'PG_UPGRADE_SOURCE',
     cause: 'pgbackrest',
     node: host.id,

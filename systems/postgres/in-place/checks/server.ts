@@ -17,7 +17,7 @@ const keepsLogicalState =
 const logicalSlots =
   "SELECT slot_name::text FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary";
 
-const lostSlots = { code: 'PG_LOGICAL_SLOTS', acceptAs: 'logical-slots-lost' };
+const lostSlots = { code: 'PG_LOGICAL_SLOTS', acceptAs: 'logical-slots-lost' } as const;
 
 /** The idle copies that Patroni or PostgreSQL keeps of the primary's slots are synchronized again. */
 const replicaSlots = (primary: Member): ServerCheck => ({

@@ -1,3 +1,4 @@
+import type { Code } from '../../../../core/codes.js';
 import type { Obstacle } from '../../../../core/index.js';
 import type { InPlaceLayout } from '../../../../core/ports/in-place.js';
 import { pluginFileObstacles } from '../../standby/plugin-files.js';
@@ -14,7 +15,7 @@ export async function slotObstacles(
   const slots = await primary.withClient((client) => readUserSlots(client, 'server'));
   if (slots.length === 0) return [];
   const obstacles = await pluginFileObstacles(primary, old, paths.newBin);
-  const report = (code: string, { node, settings }: Member, name: string, value: string | number) =>
+  const report = (code: Code, { node, settings }: Member, name: string, value: string | number) =>
     obstacles.push({
       code,
       node,

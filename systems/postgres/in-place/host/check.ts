@@ -97,7 +97,7 @@ export async function layoutObstacles(node: UpgradeNode): Promise<Obstacle[]> {
     ],
   };
   const obstacles = Object.entries(problems).flatMap(([cause, [problem, remedy]]) =>
-    [...new Set(taggedValues(output, cause))].map((path) => ({
+    [...new Set(taggedValues(output, cause))].map((path): Obstacle => ({
       code: 'HOST_MAJOR_LAYOUT',
       node: old.id,
       cause,

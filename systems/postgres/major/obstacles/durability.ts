@@ -43,8 +43,8 @@ export async function archiveObstacles(source: Inspected, destination: Inspected
     "On every target node, set archive_mode = on and an archive_command that writes to a location separate from the source's archive.";
   const isDisabled = to.archiver === '';
   const { code, acceptAs } = isDisabled
-    ? { code: 'PG_NO_ARCHIVE', acceptAs: 'no-archive' }
-    : { code: 'PG_SAME_ARCHIVE', acceptAs: 'same-archive' };
+    ? ({ code: 'PG_NO_ARCHIVE', acceptAs: 'no-archive' } as const)
+    : ({ code: 'PG_SAME_ARCHIVE', acceptAs: 'same-archive' } as const);
   const message = isDisabled
     ? `WAL archiving is enabled on ${serverLabel(source)} but not on ${serverLabel(destination)}, so point-in-time recovery would not cover writes after the cutover`
     : `${serverLabel(destination)} has the same archive command as ${serverLabel(source)}, so their WAL file names would collide in a shared archive`;

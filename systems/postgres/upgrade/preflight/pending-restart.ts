@@ -31,7 +31,7 @@ export async function pendingRestarts(
   const pending = results.filter(([, names]) => names.length > 0);
   return [
     ...unreachable,
-    ...pending.map(([node, names]) => ({
+    ...pending.map(([node, names]): Obstacle => ({
       code: 'PG_PENDING_RESTART',
       node,
       message: `${node} has configuration changes that take effect at its next restart and may prevent it from starting: ${listed(names)}`,

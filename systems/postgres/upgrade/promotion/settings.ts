@@ -90,7 +90,7 @@ export async function settingObstacles(
   const blocking = differences.filter(({ name }) => treatmentOf(name) === 'block');
   return [
     ...unreachable,
-    ...blocking.map(({ name, values, resolvedByRestart }) => ({
+    ...blocking.map(({ name, values, resolvedByRestart }): Obstacle => ({
       code: 'PG_CANDIDATE_SETTING',
       message: `${name} differs between the primary and a promotion candidate, and would change at the switchover (${values.map(([id, setting]) => `${id}: ${describeValue(setting)}`).join('; ')})`,
       remedy: resolvedByRestart

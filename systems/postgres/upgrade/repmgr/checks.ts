@@ -48,7 +48,11 @@ export async function repmgrObstacles(
   const problems = results.flatMap(([, repmgr]) => (repmgr ? mismatches(repmgr, candidates) : []));
   return [
     ...unreachable,
-    ...problems.map((problem) => ({ ...problem, code: 'REPMGR_MISMATCH', acceptAs: 'failover-manager' })),
+    ...problems.map((problem): Obstacle => ({
+      ...problem,
+      code: 'REPMGR_MISMATCH',
+      acceptAs: 'failover-manager',
+    })),
   ];
 }
 
