@@ -99,6 +99,12 @@ const literalSpread = {
   message: 'List the elements directly instead of spreading a literal.',
 };
 
+const acceptList = '/^accept(ed)?$/';
+const acceptLookup = {
+  selector: `MemberExpression[property.name=/^(includes|indexOf|some|every|find)$/]:matches([object.name=${acceptList}], [object.property.name=${acceptList}])`,
+  message: 'Report the risk in `acceptAs`, or call `isAcknowledged` from core/risks.ts.',
+};
+
 export default tseslint.config(
   { ignores: ['dist', 'node_modules', 'artifacts', '.cache', 'test/histories', 'test/releases/*/**'] },
   ...tseslint.configs.strictTypeChecked.map((c) => ({
@@ -141,6 +147,16 @@ export default tseslint.config(
   { rules: { complexity: ['error', 25] } },
   { ignores: ['test/releases/**'], rules: { 'no-restricted-syntax': ['error', literalSpread] } },
   {
+    files: ['{core,activities,systems,hosts,routers,client}/**/*.ts'],
+    ignores: [
+      'core/risks.ts',
+      // These files do not use `isAcknowledged` yet.
+      'systems/postgres/cdc/await-consumers.ts',
+      'systems/postgres/in-place/{consumers,host/install}.ts',
+    ],
+    rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
+  },
+  {
     files: ['**/*.cts'],
     rules: { '@typescript-eslint/no-require-imports': ['error', { allowAsImport: true }] },
   },
@@ -161,6 +177,7 @@ export default tseslint.config(
       'no-restricted-syntax': [
         'error',
         literalSpread,
+        acceptLookup,
         {
           selector: "ImportDeclaration[importKind='value'][source.value=/openings|luxon|train\\u002Fdecide/]",
           message: 'Call this from an activity, so that the history records the result.',

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../core/risks.js';
 import type { ChangingActivities, EffectContext, Promotion } from '../core/index.js';
 import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { poll } from '../util/poll.js';
@@ -37,7 +38,7 @@ export async function stopLeader(
       window: risk,
       evidence = 'its status is unavailable',
     } = findNode(view, node)?.stop ?? {};
-    return verdict === 'pass' || (risk && accept.includes(risk.name)) ? undefined : evidence;
+    return verdict === 'pass' || isAcknowledged(risk?.name, accept) ? undefined : evidence;
   };
   const reason = await poll(whyUnsafe, (why) => why === undefined, { timeoutMs, pollMs }, ctx);
   if (reason !== undefined) {

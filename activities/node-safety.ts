@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../core/risks.js';
 import { whyUnhealthy, notKnown } from '../core/gates/checks.js';
 import type { ChangingActivities, ClusterView, DataSystem, EffectContext, NodeId } from '../core/index.js';
 import { findNode, otherServer, RollgateError, valueOf } from '../core/index.js';
@@ -43,7 +44,7 @@ function findStopBlocker(view: ClusterView, node: NodeId, accept: readonly strin
   }
   if (role !== undefined) requireSameIdentity(view, node);
   const { verdict, evidence, acknowledgesWrites, window: risk } = nodeView?.stop ?? {};
-  const mayStop = verdict === 'pass' || (risk !== undefined && accept.includes(risk.name));
+  const mayStop = verdict === 'pass' || isAcknowledged(risk?.name, accept);
   // A node that the worker cannot reach may still be the standby that acknowledges commits.
   if ((role !== undefined || acknowledgesWrites) && !mayStop) {
     return new RollgateError(

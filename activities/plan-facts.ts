@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { isAcknowledged } from '../core/risks.js';
 import { whyGroupUnhealthy } from '../core/gates/primary.js';
 import {
   type ClusterSpec,
@@ -236,7 +237,9 @@ export async function inspectPair(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
   );
-  const view = await facet?.inspect(pair, ctx, { allDatabases: !spec.accept.includes('other-databases') });
+  const view = await facet?.inspect(pair, ctx, {
+    allDatabases: !isAcknowledged('other-databases', spec.accept),
+  });
   const measure = system?.migration?.measure?.bind(system.migration);
   // An inspection that had to stop early lists no tables.
   const work =

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../core/risks.js';
 import { asObstacle } from '../core/as-obstacle.js';
 import {
   specialReplicasOf,
@@ -264,7 +265,8 @@ export async function requireNoBlockers(
   // A blocker without `acceptAs` always counts. A risk that has not passed through `enforceRisks` counts
   // only if it affects the upcoming switchover and is missing from `accept`.
   const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
-    acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
+    acceptAs === undefined ||
+    (blocksSwitchover === true && accept !== undefined && !isAcknowledged(acceptAs, accept));
   const findBlockers = async (): Promise<readonly Obstacle[]> => {
     const obstacles = await check();
     // Ignore unreachable nodes. The step's gates cover them, and they were checked during planning.

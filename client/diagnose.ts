@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../core/risks.js';
 import { whyUnreachable, whyUnhealthy } from '../core/gates/checks.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, searchAttributes, valueOf } from '../core/index.js';
@@ -133,7 +134,7 @@ export function clusterChecks(view: ClusterView, accepted: readonly string[] = [
     ...nodesOf(view).map((node) => nodeCheck(view, node)),
     ...view.obstacles.map(({ code, node, message, remedy, acceptAs }) => {
       const name = `${view.cluster}${node === undefined ? '' : `/${node}`}: ${code}`;
-      return acceptAs !== undefined && accepted.includes(acceptAs)
+      return acceptAs !== undefined && isAcknowledged(acceptAs, accepted)
         ? { name, ok: true, observed: `acknowledged risk ${acceptAs}: ${message}` }
         : { name, ok: false, observed: message, remedy: orAccept(remedy, acceptAs) };
     }),

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../core/risks.js';
 import { RollgateError } from '../../core/errors.js';
 import { planInPlaceUpgrade } from '../../core/kinds/in-place-upgrade/plan.js';
 import type { Plan } from '../../core/plan/plan.js';
@@ -59,7 +60,7 @@ export function checkInPlace(
         'Start the upgrade again.',
       );
     return [...obstacles, ...routing].flatMap(({ acceptAs, ...blocker }) =>
-      acceptAs !== undefined && input.inPlace.accept.includes(acceptAs) ? [] : blocker,
+      isAcknowledged(acceptAs, input.inPlace.accept) ? [] : blocker,
     );
   };
   return requireNoBlockers(findBlockers, ctx);

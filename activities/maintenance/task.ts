@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../core/risks.js';
 import { duration } from '../../core/format.js';
 import { type EffectContext, messageOf, type NodeHost, nodeSpec, RollgateError } from '../../core/index.js';
 import { dcsObstacles, locateMembers, relatedServices } from '../../core/kinds/maintenance/shared-host.js';
@@ -198,7 +199,7 @@ async function requireServices(
   const stopped = input.services.find((name) => !host.services.some((service) => service.name === name));
   if (stopped !== undefined) throw new NotYet(`${stopped} is not running`);
   const dcs = await observeDcs(deps, input, ctx);
-  if (dcs.kind !== 'known' && !input.accept.includes('dcs-unverified')) throw new NotYet(dcs.reason);
+  if (dcs.kind !== 'known' && !isAcknowledged('dcs-unverified', input.accept)) throw new NotYet(dcs.reason);
   const { local } = locateMembers(dcs, host);
   const unhealthy = local.find(({ isHealthy }) => !isHealthy);
   if (unhealthy) throw new NotYet(`DCS member ${unhealthy.name} is unhealthy`);

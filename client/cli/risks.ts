@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../core/risks.js';
 import { documentOf, type Plan, type RunSpec } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
 
@@ -5,7 +6,7 @@ import { kindOfSpec } from '../../core/kinds/registry.js';
 export function openRisks({ refusals }: Plan, input: RunSpec): readonly string[] {
   const { accept } = documentOf(input);
   const names = refusals.flatMap(({ acceptAs }) =>
-    acceptAs === undefined || accept.includes(acceptAs) ? [] : acceptAs,
+    acceptAs === undefined || isAcknowledged(acceptAs, accept) ? [] : acceptAs,
   );
   return names.length === refusals.length ? [...new Set(names)] : [];
 }

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../risks.js';
 import { namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, type NodeView, valueOf } from '../view.js';
 import {
@@ -188,7 +189,7 @@ function checkNoObstacles(
 ): Finding {
   // `primaryStays` means that the run has no switchover, so blockers of a switchover do not apply.
   const blockers = view.obstacles
-    .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
+    .filter((o) => !isAcknowledged(o.acceptAs, accepted))
     .filter((o) => !(primaryStays && o.switchoverOnly) && !(appliesSettings && o.resolvedByRestart));
   if (blockers.length > 0) return hold(blockers.map((o) => `${o.code}: ${o.message}`).join('; '));
   return everyNode(
@@ -205,7 +206,7 @@ function checkNoObstacles(
 function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Finding {
   const { verdict, evidence } = node.stop;
   const stopRisk = stopRiskOf(node);
-  if (stopRisk && accepted.includes(stopRisk.name)) {
+  if (stopRisk && isAcknowledged(stopRisk.name, accepted)) {
     return pass(`${evidence}; risk ${stopRisk.name} was acknowledged (${stopRisk.risk})`);
   }
   return { verdict, observed: evidence };

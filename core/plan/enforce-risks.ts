@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../risks.js';
 import type { Obstacle } from '../view.js';
 
 /**
@@ -12,7 +13,7 @@ export function enforceRisks(
   if (accept === undefined) return obstacles;
   return obstacles.flatMap(({ acceptAs, ...blocker }) => {
     if (acceptAs === undefined) return blocker;
-    if (accept.includes(acceptAs)) return [];
+    if (isAcknowledged(acceptAs, accept)) return [];
     const remedy = `To acknowledge this risk, end the run and start it again with \`--accept ${acceptAs}\`. Otherwise: ${blocker.remedy}`;
     return { ...blocker, remedy };
   });

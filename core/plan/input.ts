@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../risks.js';
 import type { RiskName } from '../codes.js';
 import type { ClusterSpec, RollingUpgradeSpec, RunSettings } from '../spec.js';
 import type { ClusterView, GroupId, NodeId, Observed, Obstacle, StopSafety } from '../view.js';
@@ -90,7 +91,7 @@ type StopRisk = NonNullable<StopSafety['window']>;
 /** Returns the risk of stopping a node, or `undefined` if there is none or it was not acknowledged. */
 export function acceptedStopRisk(input: PlanInput, id: NodeId): StopRisk | undefined {
   const risk = stopRiskOf(findNode(input.view, id));
-  return risk && input.change.accept.includes(risk.name) ? risk : undefined;
+  return isAcknowledged(risk?.name, input.change.accept) ? risk : undefined;
 }
 
 /** Returns the acknowledged risks that apply to this plan, from both node stops and blockers. */
@@ -107,7 +108,7 @@ export function acknowledgedRisks(
 ): Plan['windows'] {
   const risks = [
     ...obstacles.flatMap(({ acceptAs, message }) =>
-      acceptAs !== undefined && accept.includes(acceptAs) ? [{ name: acceptAs, risk: message }] : [],
+      acceptAs !== undefined && isAcknowledged(acceptAs, accept) ? [{ name: acceptAs, risk: message }] : [],
     ),
     ...others,
   ];

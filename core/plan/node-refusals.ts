@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../risks.js';
 import { whyUnreachable, whyUnhealthy, isNonNegative } from '../gates/checks.js';
 import { solePrimary } from '../gates/primary.js';
 import { type GroupView, type NodeId, type NodeView, type Observed, valueOf } from '../view.js';
@@ -126,7 +127,7 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
 function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   const { verdict, evidence, window: stopRisk } = node.stop;
   // `unknownFacts` has already reported the verdict `unknown`.
-  if (verdict !== 'hold' || (stopRisk && change.accept.includes(stopRisk.name))) return [];
+  if (verdict !== 'hold' || isAcknowledged(stopRisk?.name, change.accept)) return [];
   return [
     {
       code: 'NO_QUORUM',

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../risks.js';
 import type { Code } from '../codes.js';
 import type { ClusterSpec } from '../spec.js';
 import { type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
@@ -84,7 +85,7 @@ function describeProblem(
 /** Converts the unacknowledged blockers to failed checks. */
 export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: readonly string[]): Refusal[] =>
   distinctObstacles(obstacles)
-    .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
+    .filter((o) => !isAcknowledged(o.acceptAs, accepted))
     .map((o) => ({
       code: o.code,
       node: o.node,

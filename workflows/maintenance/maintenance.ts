@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../core/risks.js';
 import {
   isDoneByElection,
   maintenanceOrder,
@@ -176,7 +177,7 @@ const verify = (run: MaintenanceRun): Promise<StepResult | 'complete'> =>
   attemptFinish(run, async () => {
     const { state, settings, target } = run;
     await verifyFinalState(run, {}, undefined);
-    if (state.direction === 'forward' && !settings.accept.includes('pending-restart'))
+    if (state.direction === 'forward' && !isAcknowledged('pending-restart', settings.accept))
       await act('verifySettingsApplied', 'Verify that no restart is pending', {
         ...target,
         on: plannedNodes(state.plan),

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../core/risks.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep } from '../engine/failure.js';
@@ -13,7 +14,7 @@ export async function requireNoNewRisks(run: Run, node: NodeId): Promise<void> {
   const { obstacles } = await act('observeCluster', 'Check the cluster status', run.target);
   for (const { code, message, remedy, acceptAs, blocksSwitchover, followUp } of obstacles) {
     if (!blocksSwitchover || acceptAs === undefined) continue;
-    if (!settings.accept.includes(acceptAs))
+    if (!isAcknowledged(acceptAs, settings.accept))
       failStep(
         code,
         message,

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../risks.js';
 import type { RunState } from '../../run/state.js';
 import type { RunFailure } from '../../run/status.js';
 import type { StorageMigrationSpec } from '../../spec.js';
@@ -88,6 +89,6 @@ export const withoutAccepted = (
   { accept, observe }: Pick<StorageMigrationSpec, 'accept' | 'observe'>,
 ): Obstacle[] =>
   obstacles.filter(({ acceptAs }) => {
-    if (acceptAs === undefined || !accept.includes(acceptAs)) return true;
+    if (!isAcknowledged(acceptAs, accept)) return true;
     return acceptAs === reverseAsynchronous && observe.synchronousReverse;
   });

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../risks.js';
 import { gateNames, driftGates, replicaGates, streamGates } from '../../gates/step-gates.js';
 import { sortedById, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import { acknowledgedRisks } from '../../plan/input.js';
@@ -115,7 +116,7 @@ function findRefusals({ pair, migration, view, obstacles }: MigrationPlanInput):
       remedy: 'Give each target node its own ID, address and data directory.',
     });
   }
-  if (!migration.observe.synchronousReverse && !migration.accept.includes(reverseAsynchronous)) {
+  if (!migration.observe.synchronousReverse && !isAcknowledged(reverseAsynchronous, migration.accept)) {
     refusals.push({
       code: 'WINDOW_NOT_ACCEPTED',
       message:

@@ -1,3 +1,4 @@
+import { isAcknowledged } from '../../../../core/risks.js';
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
@@ -45,7 +46,9 @@ async function watchArchiving({ node, withClient }: Server, accept: readonly str
   const read = (statement: string) => withClient((client) => scalar<string>(client, statement));
   if ((await read('SHOW archive_mode')) === 'off') {
     return () =>
-      Promise.resolve(accept.includes('setting/archive_mode') ? undefined : `archive_mode is off on ${node}`);
+      Promise.resolve(
+        isAcknowledged('setting/archive_mode', accept) ? undefined : `archive_mode is off on ${node}`,
+      );
   }
   const archived = 'SELECT archived_count::text FROM pg_stat_archiver';
   const before = await read(archived);
@@ -80,7 +83,9 @@ async function watchSubscriber(
     );
     const [row] = rows;
     if (!row)
-      return accept.includes('logical-slots-lost') ? undefined : `the slot ${slot} does not exist on ${node}`;
+      return isAcknowledged('logical-slots-lost', accept)
+        ? undefined
+        : `the slot ${slot} does not exist on ${node}`;
     first ??= row.confirmed;
     if (row.current === true || row.confirmed !== first) return undefined;
     return `the subscriber of slot ${slot} ${row.active ? 'is not making progress on' : 'is not connected to'} ${node}`;
@@ -104,7 +109,9 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
 
   // Returns cleanup tasks for the slots and unarchived WAL left on the previous primaries, `nodes`.
   findAbandoned: async (cluster, { nodes, accept }) => [
-    ...(accept.includes('logical-slots-lost') ? await findAbandonedSlots(sessions, cluster, nodes) : []),
+    ...(isAcknowledged('logical-slots-lost', accept)
+      ? await findAbandonedSlots(sessions, cluster, nodes)
+      : []),
     ...(await findUnarchived(sessions, cluster, nodes)),
   ],
 
@@ -138,6 +145,6 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
       return stalled.size === 0;
     };
     await waitUntil(allAdvanced, { timeoutMs, pollMs: 250 }, ctx);
-    return [...stalled.values(), ...(gap === undefined || accept.includes(archiveGap) ? [] : [gap])];
+    return [...stalled.values(), ...(gap === undefined || isAcknowledged(archiveGap, accept) ? [] : [gap])];
   },
 });
