@@ -1,6 +1,7 @@
 /* The domain types and interfaces that `rollgate/core` publishes for plugins and client applications. */
 
 export * from './special-replicas.js';
+export type { Code, RiskName } from './codes.js';
 export * from './errors.js';
 export { listed } from './format.js';
 export * from './kinds/cluster-formation/state.js';

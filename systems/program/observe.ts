@@ -1,3 +1,4 @@
+import type { RiskName } from '../../core/codes.js';
 import { plural } from '../../core/format.js';
 import {
   type ClusterSpec,
@@ -282,7 +283,8 @@ function stopSafety(id: string, reports: readonly NodeReport[], context: Context
       };
     const { safe, why, acceptAs: name } = declared;
     // `hold` blocks the stop. `borrow` lists settings to override temporarily, which adapters do not support.
-    const acceptableRisk = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
+    const acceptableRisk =
+      safe || name === undefined ? undefined : { name: name as RiskName, risk: why, borrow: [] };
     return {
       verdict: safe ? 'pass' : 'hold',
       evidence: why,

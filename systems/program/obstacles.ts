@@ -41,7 +41,8 @@ export async function nodeObstacles(
   { spec, state }: NodeReport,
 ): Promise<Obstacle[]> {
   if (!state) return [];
-  const reported = state.obstacles.map((o) => ({ ...o, node: spec.id }));
+  // An adapter defines its own codes and risk names, which are not in the catalog.
+  const reported = state.obstacles.map((o) => ({ ...o, node: spec.id }) as Obstacle);
   // Process IDs are not unique among containers. Their host verifies the node's address instead.
   if (host(spec).has('template')) return reported;
   const { pid } = state;

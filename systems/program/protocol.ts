@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import type { Code, RiskName } from '../../core/codes.js';
 import { Name, VersionText } from '../../core/spec.js';
 
 /*
@@ -25,14 +24,13 @@ const Node = z.object({
   group: z.string().describe("The node's shard, from `group` in the cluster file."),
 });
 
-// An adapter defines its own risk names and codes, which are not in the catalog.
-const AcceptAs = (Name as z.ZodType<RiskName>)
-  .optional()
-  .describe('Risk name that an operator can acknowledge with `--accept`, such as no-persistence.');
+const AcceptAs = Name.optional().describe(
+  'Risk name that an operator can acknowledge with `--accept`, such as no-persistence.',
+);
 
 /** A service-specific condition that blocks a run. */
 const Blocker = z.strictObject({
-  code: z.string().regex(/^[A-Z][A-Z0-9_]{2,60}$/, 'a code such as DISK_FULL') as z.ZodType<Code>,
+  code: z.string().regex(/^[A-Z][A-Z0-9_]{2,60}$/, 'a code such as DISK_FULL'),
   message: Text.describe('Description of the problem, including the observed values.'),
   remedy: Text.describe('Action that fixes the problem.'),
   acceptAs: AcceptAs,

@@ -1,6 +1,7 @@
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { inCheckout } from '../../lab/checkout.js';
 import { createUserProject } from './user-project.js';
 
 it('R-KEEP-1: a plugin compiles with codes and risk names that are not in the catalog', async () => {
@@ -17,4 +18,14 @@ it('R-KEEP-1: a plugin compiles with codes and risk names that are not in the ca
     export const stopRisk: StopSafety['window'] = { name: 'last-shelf', risk: '', borrow: [] };`,
   );
   expect(await project.compile(file)).toBe('');
+});
+
+// The compiler can expand `Code` or `RiskName` in an inferred type, which would then reject custom names.
+it('R-KEEP-1: no published declaration lists the built-in names', () => {
+  const expanded = readdirSync(inCheckout('dist'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.d.ts') && !/^(client\/codes|lab)\//.test(path))
+    .filter((path) =>
+      /"(VAULT_TOKEN_TTL|short-token-ttl)"/.test(readFileSync(inCheckout('dist', path), 'utf8')),
+    );
+  expect(expanded).toEqual([]);
 });

@@ -75,7 +75,7 @@ async function readCopy(
     { directory: `${work}/copy`, quick: false },
     work,
   );
-  const blockers = enforceRisks(obstacles, accept);
+  const blockers = enforceRisks(obstacles as Obstacle[], accept);
   if (blockers.length > 0)
     throw unverified(
       blockers.map((o) => o.message).join('; '),
@@ -126,5 +126,5 @@ async function findBlockers(adapter: AdapterContext, node: NodeId): Promise<Obst
       remedy: 'Free disk space on the volume of the data directory.',
     });
   }
-  return [...obstacles, ...blockers];
+  return [...(obstacles as Obstacle[]), ...blockers];
 }
