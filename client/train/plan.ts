@@ -173,7 +173,8 @@ const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsigne
 
 /** Rewrites a remedy for a train, which acknowledges risks in its document instead of with `--accept`. */
 function trainRemedy(remedy: string, run: TrainRunSpec): string {
-  const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1] as RiskName | undefined;
+  const acceptAs = [...remedy.matchAll(/--accept ([\w-]+(?:\/[^\s`]+)?)/g)].at(-1)?.[1] as
+    RiskName | undefined;
   const setting = (name: string): string =>
     `\`${'maintenance' in run ? 'maintenance' : 'upgrade'}: { accept: [${name}] }\` in the ReleaseTrain spec`;
   // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that
@@ -186,7 +187,10 @@ function trainRemedy(remedy: string, run: TrainRunSpec): string {
           ` To proceed anyway, acknowledge the risk with ${setting(acceptAs)}.`,
         );
   // The optional suffix is the wording of released workers.
-  return adapted.replaceAll(/`?--accept ([\w-]+)`?(?:, or in spec\.accept of your file)?/g, setting('$1'));
+  return adapted.replaceAll(
+    /`?--accept ([\w-]+(?:\/[^\s`]+)?)`?(?:, or in spec\.accept of your file)?/g,
+    setting('$1'),
+  );
 }
 
 /**

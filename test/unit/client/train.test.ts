@@ -71,7 +71,13 @@ describe('R-PLAN-1: planning a release train', () => {
       steps: [],
       refusals:
         kind === 'refused'
-          ? [{ code: 'NO_QUORUM', message: 'one of two', remedy: orAccept('Start it.', 'alone') }]
+          ? [
+              {
+                code: 'NO_QUORUM',
+                message: 'one of two',
+                remedy: orAccept('Start it.', 'setting/pgaudit.log'),
+              },
+            ]
           : [],
     }) as unknown as Plan;
   const planning = (
@@ -119,7 +125,7 @@ describe('R-PLAN-1: planning a release train', () => {
     const { code, stdout } = await rollgate(['plan', ...files()], { client });
     expect(code).toBe(1);
     expect(stdout).toContain(
-      'orders, users: NO_QUORUM: one of two\n  Fix: Start it. To proceed anyway, acknowledge the risk with `upgrade: { accept: [alone] }` in the ReleaseTrain spec.\nsearch: SECRET_UNRESOLVED',
+      'orders, users: NO_QUORUM: one of two\n  Fix: Start it. To proceed anyway, acknowledge the risk with `upgrade: { accept: [setting/pgaudit.log] }` in the ReleaseTrain spec.\nsearch: SECRET_UNRESOLVED',
     );
   });
 
