@@ -13,6 +13,7 @@ import { restartPrimary } from './switchover/restart-primary.js';
 import { settlePrimary } from './settle-primary.js';
 import { awaitSafeToStop, requireServing } from './node-safety.js';
 import { withProbeRetries } from './probe-host.js';
+import { checkNodeFacts } from './safety/nodes.js';
 
 /** The default time for a node to transfer its leaderships to other nodes. */
 const leadershipTransferMs = 30_000;
@@ -180,7 +181,11 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     // Does the slow work while primary `from` still accepts writes. Replicas in `staying` will keep their
     // upstream. Returns the consumers (such as archivers and subscribers) to verify afterward, and the
     // settings to override during the switchover.
-    prepareSwitchover: async ({ cluster, from, candidates, staying, accept }, ctx) => {
+    prepareSwitchover: async ({ cluster, runId, from, candidates, staying, accept, compared }, ctx) => {
+      if (accept && !compared && deps.system(cluster).safety) {
+        const check = { node: from, candidates, accept, changes: [], appliesEdits: true };
+        await checkNodeFacts(deps, { cluster, runId, ...check }, ctx);
+      }
       const switchover = requireSwitchover('fence', deps.system(cluster));
       // The old primary will be restarted as a replica, so check those activities too.
       const restart = ['drainNode', 'stopNode', 'startNode'] as const;

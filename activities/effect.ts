@@ -215,6 +215,7 @@ export interface ActivityDependencies {
 type Facet =
   | 'backup'
   | 'consumers'
+  | 'safety'
   | 'membership'
   | 'formation'
   | 'migration'

@@ -39,6 +39,7 @@ import { routersOf } from '../core/plan/input.js';
 import { combinedCluster } from './cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
 import { inspectTemplates } from './templates.js';
+import { inspectSafety } from './safety/inspect.js';
 
 /*
  * Read-only inspections of clusters and hosts that supply the planners in `core` with their input.
@@ -70,7 +71,13 @@ export async function gatherFacts(
     runPreflight(deps, cluster, view, targets ?? [], ctx, savesBackup),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
-  const reported = [...lockConflicts, ...preflight.blockers, ...(dependents?.obstacles ?? [])];
+  const contract = await inspectSafety(deps, cluster, view, ctx);
+  const reported = [
+    ...lockConflicts,
+    ...preflight.blockers,
+    ...contract.blockers,
+    ...(dependents?.obstacles ?? []),
+  ];
   const obstacles = withoutRedundant(view, reported);
   // Record each artifact's digest, and require it to be the same on all hosts.
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
@@ -93,8 +100,9 @@ export async function gatherFacts(
     view: { ...view, obstacles: [...view.obstacles, ...obstacles, ...(templates?.obstacles ?? [])] },
     artifacts: pinned.reports,
     installed,
-    notes: [...(templates?.notes ?? []), ...(dependents?.notes ?? [])],
-    rehearsed: preflight.switchoverBlockers,
+    notes: [...(templates?.notes ?? []), ...(dependents?.notes ?? []), ...contract.notes],
+    rehearsed: [...preflight.switchoverBlockers, ...contract.switchoverBlockers],
+    safety: contract.safety,
     cutOff: await findInterruptedGroups(system, cluster, view, ctx),
     rules,
     capabilities,

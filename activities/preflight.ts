@@ -261,6 +261,7 @@ export async function requireNoBlockers(
   check: () => Promise<readonly Obstacle[]>,
   ctx: EffectContext,
   accept?: readonly string[],
+  closingRemark = 'The failed check made no changes, and the primary was not stopped.',
 ): Promise<void> {
   // A blocker without `acceptAs` always counts. A risk that has not passed through `enforceRisks` counts
   // only if it affects the upcoming switchover and is missing from `accept`.
@@ -289,7 +290,7 @@ export async function requireNoBlockers(
   throw new RollgateError(
     isErrorCode(first.code) ? first.code : 'REHEARSAL_FAILED',
     blockers.map((o) => o.message).join('; '),
-    `${blockers.map((o) => o.remedy).join(' ')} The failed check made no changes, and the primary was not stopped.`,
+    `${blockers.map((o) => o.remedy).join(' ')} ${closingRemark}`,
   );
 }
 

@@ -11,6 +11,9 @@ import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js
 import { watchWriters } from './watch-writers.js';
 import { awaitOrchestrator } from './templates.js';
 import { withProbeRetries } from './probe-host.js';
+import { inspectSafety } from './safety/inspect.js';
+import { findDamage } from './safety/health.js';
+import { checkNodeFacts, verifyNodeFacts } from './safety/nodes.js';
 
 /**
  * The activities that upgrade or restart one node. Their preflight checks run together before the first of
@@ -37,8 +40,11 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
         runPreflight(deps, cluster, view, /* target versions */ [], ctx),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
+      const contract = await inspectSafety(deps, cluster, view, ctx);
       const obstacles = withoutRedundant(view, [
         ...blockers,
+        ...contract.blockers,
+        ...contract.switchoverBlockers,
         ...(dependents?.obstacles ?? []),
         ...switchoverBlockers,
       ]);
@@ -66,6 +72,10 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
 
     identifyNodes: (input, ctx) => identifyNodes(deps, input, ctx),
+
+    checkNodeFacts: (input, ctx) => checkNodeFacts(deps, input, ctx),
+    verifyNodeFacts: (input, ctx) => verifyNodeFacts(deps, input, ctx),
+    findDamage: (input, ctx) => findDamage(deps, input, ctx),
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 

@@ -3,6 +3,7 @@ import { createClientControl } from './clients.js';
 import type { ActivityDependencies } from './effect.js';
 import { type Journal, timestamped } from './switchover/journal.js';
 import { runSwitchover } from './switchover/loop.js';
+import { limitAttempts } from './safety/single-attempt.js';
 
 /**
  * Reconciles a group so that it has one primary from which the other nodes replicate. With `input.move`, it first
@@ -49,7 +50,7 @@ export async function settlePrimary(
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));
   if (!switchover || !move) return { did: await attach() };
   // Systems such as etcd transfer leadership themselves. `epoch` is the new leader's term.
-  const options = { ...move, group, pollMs };
+  const options = { ...move, group, pollMs, beforeRepeat: await limitAttempts(system, input, ctx) };
   const { node, epoch, at, warning } = await switchover.transfer(cluster, move.from, options, ctx);
   await clients.sendTo(node);
   const caveat = warning ? `, although the transfer reported an error: ${warning}` : '';

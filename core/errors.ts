@@ -71,6 +71,11 @@ export const errorCatalogue = {
   BACKUP_UNVERIFIED: { exit: 1, retryable: false },
   // Steps of a run
   REHEARSAL_FAILED: { exit: 1, retryable: false },
+  CANDIDATE_DIFFERS: { exit: 1, retryable: false },
+  WOULD_NOT_START: { exit: 1, retryable: false },
+  RESTART_WOULD_CHANGE: { exit: 1, retryable: false },
+  RESTART_CHANGED: { exit: 1, retryable: false },
+  DAMAGE_DETECTED: { exit: 1, retryable: false },
   CHECK_FAILED: { exit: 1, retryable: false },
   GATE_HELD: { exit: 1, retryable: false },
   WINDOW_CLOSED: { exit: 1, retryable: false },

@@ -30,6 +30,7 @@ export * from './ports/node/watchdog.js';
 export * from './ports/migration.js';
 export * from './ports/probe.js';
 export * from './ports/router.js';
+export type { NodeFacts, SafetyFacet } from './ports/safety.js';
 export * from './ports/storage.js';
 export * from './run/activities.js';
 export * from './run/control.js';

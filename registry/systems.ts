@@ -1,15 +1,15 @@
 import { type DataSystem, RollgateError } from '../core/index.js';
-import type { SystemDependencies } from '../core/ports/data-system.js';
+import type { BuiltInSystem, SystemDependencies } from '../core/ports/data-system.js';
 import { createEtcdSystem } from '../systems/etcd/system.js';
 import { createPostgresSystem } from '../systems/postgres/system.js';
 import { createProgramSystem } from '../systems/program/system.js';
 import { createValkeySystem } from '../systems/valkey/system.js';
 import { createVaultSystem } from '../systems/vault/system.js';
 
-type Systems = Readonly<Record<string, (deps: SystemDependencies) => DataSystem>>;
+type Systems<S = DataSystem> = Readonly<Record<string, (deps: SystemDependencies) => S>>;
 
 /** The built-in systems. To add a system, register it here and its schema in settings.ts. */
-const systems: Systems = {
+export const builtInSystems: Systems<BuiltInSystem> = {
   postgres: createPostgresSystem,
   etcd: createEtcdSystem,
   program: createProgramSystem,
@@ -23,7 +23,7 @@ const systems: Systems = {
  * and cached. The lookup throws SPEC_INVALID for an unknown system.
  */
 export function createSystems(deps: SystemDependencies, plugins: Systems = {}): (name: string) => DataSystem {
-  const factories = new Map(Object.entries({ ...systems, ...plugins }));
+  const factories = new Map(Object.entries({ ...builtInSystems, ...plugins }));
   const instances = new Map<string, DataSystem>();
   return (name) => {
     const create = factories.get(name);

@@ -12,6 +12,7 @@ import { withStructuredFields } from './legacy-events.js';
 import { gapOfSwitchover, measurementOf, summarizeMigration, summarizeWrites } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
 import { writePauseOf } from '../core/kinds/in-place-upgrade/kind.js';
+import { unverifiedIn } from '../core/safety/unverified.js';
 
 /**
  * Builds `summary.json` from the state of a finished or running run. The text and HTML reports are rendered
@@ -90,6 +91,7 @@ export function summarize(state: RunState): Summary {
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
     followUps: state.followUps,
+    ...(unverifiedIn(state).length > 0 && { unverified: unverifiedIn(state) }),
     // These are acknowledged risks, not maintenance windows.
     windows: plan?.windows ?? [],
     failure: currentFailure(state),

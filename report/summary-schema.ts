@@ -648,6 +648,7 @@ export const Summary = z.strictObject({
     })
     .optional()
     .describe('In-place major upgrade only. The allowed, predicted and measured write pause at the cutover.'),
+  unverified: z.array(z.string()).optional().describe('What the run did not verify, each with the reason.'),
   followUps: z
     .array(z.strictObject({ what: z.string(), command: z.string(), code: z.string().optional() }))
     .readonly()

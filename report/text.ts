@@ -103,6 +103,7 @@ export function renderText(summary: Summary): string {
     textTable(shardTable(summary), shardColumns),
     labeled('Gates', unmetGates),
     labeled('Risks', acknowledgedRisks),
+    labeled('Unverified', summary.unverified ?? []),
     labeled('Requests', requests),
     labeled('Faults', injectedFaults),
     labeled('Temporary', overrides),

@@ -260,6 +260,37 @@ export const runCodes = {
       'A preflight check failed immediately before a step, so the step made no changes. The usual cause is a change to the cluster or a host after planning. An in-place major upgrade also reports a failed trial with this code, and then rolls back and must be started again.',
     help: 'Run `rollgate status CLUSTER` to see the failed check. Restore the setting, permission or installed version that changed, then run `rollgate retry CLUSTER`.',
   },
+  CANDIDATE_DIFFERS: {
+    accept: ['setting/NAME', 'user/NAME', 'module/NAME', 'path/NAME'],
+    means:
+      'A setting, user, module or path differs between the primary and a promotion candidate, or would differ after a restart.',
+    help: 'Make the nodes the same. If the difference is intended, acknowledge it with the `--accept` option that the message shows.',
+    see: 'docs/guarantees.md#safety-rules',
+  },
+  WOULD_NOT_START: {
+    accept: 'start-failure',
+    means: 'A running node would fail to start with its current files.',
+    help: 'Correct the configuration before the node is stopped.',
+  },
+  RESTART_WOULD_CHANGE: {
+    accept: ['setting/NAME', 'user/NAME', 'module/NAME', 'path/NAME'],
+    means:
+      'A restart would discard a change that was made only at runtime, or apply an edit that the plan did not list.',
+    help: 'Make the configuration files agree with the running server. To let the restart apply the files, use the `--accept` option that the message shows.',
+    see: 'docs/guarantees.md#safety-rules',
+  },
+  RESTART_CHANGED: {
+    accept: ['setting/NAME', 'user/NAME', 'module/NAME', 'path/NAME'],
+    means:
+      'A node started with a setting, user, module or path that differs from its state before the stop, and the plan did not list that change.',
+    help: 'Check whether a package, a task or configuration management changed its files. Restore the value and run `rollgate retry CLUSTER`, or roll back.',
+    see: 'docs/guarantees.md#safety-rules',
+  },
+  DAMAGE_DETECTED: {
+    means: 'Something that worked when the run was planned no longer works, or could not be checked.',
+    help: 'Repair it and run `rollgate retry CLUSTER`. To continue regardless, run `rollgate skip CLUSTER`; the report then lists the problem as a task.',
+    see: 'docs/guarantees.md#safety-rules',
+  },
   CHECK_FAILED: {
     means: 'One of the checks listed under `checks` failed, or its result could not be determined in time.',
     help: 'Fix the cause and run `rollgate retry`, or roll back or abort the run.',
@@ -320,8 +351,8 @@ export const runCodes = {
   },
   WRITES_UNVERIFIED: {
     means:
-      "The run kept data that it was about to delete, because it could not compare the probe's journal with the cluster.",
-    help: "Make sure that the primary and the worker on the probe's host are running, then run `rollgate retry CLUSTER`. If the journal is lost, verify the data yourself, then run `rollgate skip CLUSTER` to permit the deletion.",
+      "The run stopped before an irreversible step, because it could not compare the probe's journal with the cluster.",
+    help: "Make sure that the primary and the worker on the probe's host are running, then run `rollgate retry CLUSTER`. If the journal is lost, verify the data yourself, then run `rollgate skip CLUSTER` to permit the step.",
   },
   ARCHIVING_FAILED: {
     means:

@@ -6,6 +6,12 @@ export const vaultCodes = {
     means: 'A Vault node does not use integrated storage (Raft).',
     help: 'Migrate the cluster with `vault operator migrate`, or upgrade it manually.',
   },
+  VAULT_POLICY: {
+    accept: 'policy/NAME',
+    means:
+      'A stored ACL policy repeats an attribute. Vault 1.21 and later fail every request of a token that has this policy.',
+    help: 'Remove the repetition, and store the policy again with `vault policy write`.',
+  },
   VAULT_MEMBERS: {
     means: 'The number of Raft members differs from the number of nodes in the cluster file.',
     help: 'Compare the file with `vault operator raft list-peers`. Add the missing nodes, or remove obsolete members with `vault operator raft remove-peer`.',

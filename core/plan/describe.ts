@@ -154,6 +154,7 @@ function summary(plan: Plan, verbose: boolean): string[] {
       approvals.length > 0 ? `required before ${approvals.join(', ')}` : 'none required',
     ]),
     ...field('Point of no return', [pointOfNoReturn(plan)]),
+    ...(plan.safety?.unverified ?? []).flatMap((entry) => field('Not verified', [entry])),
     ...notes,
   ];
 }

@@ -5,6 +5,8 @@ import { acceptedStopRisk, type PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
 import { withoutInconclusive } from './refusals.js';
 import { checkNotes } from '../hooks/configured-checks.js';
+import { planSafety } from '../safety/kinds.js';
+import type { RunState } from '../run/state.js';
 
 /*
  * Completes a plan and computes its hash, so that an operator's approval becomes invalid if the plan changes.
@@ -72,6 +74,7 @@ export function planHash(
 
 /** Builds the final plan by adding the hash, summary and derived fields to a planner's decisions. */
 export function completePlan(
+  kind: RunState['kind'],
   input: PlanInput,
   decided: Parameters<typeof planHash>[1],
   summary: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
@@ -92,6 +95,7 @@ export function completePlan(
     system: input.cluster.system,
     observedAt: input.view.observedAt,
     ...(plan.kind === 'possible' && { clientImpact: clientImpactOf(input, plan.steps) }),
+    safety: planSafety(kind, input.change, input.safety),
     means: storedCapabilities(input.capabilities),
     pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,
   };

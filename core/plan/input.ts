@@ -6,6 +6,7 @@ import { findNode, valueOf } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 import { stopRiskOf } from '../gates/node-traits.js';
+import type { PlannedSafety } from '../safety/state.js';
 
 /*
  * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them.
@@ -45,6 +46,7 @@ export interface PlanFacts {
   readonly rehearsed?: readonly Obstacle[];
   /** The groups in which an earlier run was interrupted during a change. */
   readonly cutOff?: readonly GroupId[];
+  readonly safety?: PlannedSafety;
   readonly rules: VersionRules;
   readonly capabilities: Capabilities;
   /** Returns a cryptographic hash in hexadecimal. The caller supplies it so that planning stays pure. */

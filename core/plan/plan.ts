@@ -7,6 +7,7 @@ import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';
 import type { UpgradeEstimate } from '../kinds/major-upgrade/migration.js';
 import type { SeedProgress } from '../ports/seed.js';
 import type { StepType } from './step-types.js';
+import type { PlannedSafety } from '../safety/state.js';
 
 /*
  * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and
@@ -164,6 +165,8 @@ export interface Plan {
   readonly estimate?: Observed<UpgradeEstimate>;
   /** What clients can expect during the run, in sentences. Absent in plans from version 0.1.0. */
   readonly clientImpact?: readonly string[];
+  /** The observations for the safety rules, and what cannot be verified. Absent in plans before version 0.3.0. */
+  readonly safety?: PlannedSafety;
   /** The system capabilities available to the run. Plans from earlier releases may omit this field. */
   readonly means?: Capabilities;
   /** The feature levels of the current and target versions, if the plan involves feature levels. */

@@ -31,6 +31,7 @@ import type { ConsumersFacet } from './consumers.js';
 import type { DcsFacet } from './dcs.js';
 import type { RestartFacet } from './restart.js';
 import type { NodeChange } from './node-change.js';
+import type { SafetyFacet } from './safety.js';
 
 /**
  * The interface through which rollgate observes and controls a database or service. Related methods are
@@ -120,6 +121,8 @@ export interface DataSystem {
    * replicas are the only known consumers.
    */
   readonly consumers?: ConsumersFacet;
+  /** Reports the facts for the safety rules. If omitted, plans and reports list those rules as not verified. */
+  readonly safety?: SafetyFacet;
   /** Accesses the DCS of a cluster manager, so that a maintenance task can preserve its quorum. */
   readonly dcs?: DcsFacet;
   /**
@@ -175,6 +178,9 @@ export interface DataSystem {
   /** Moves a node's data to new storage. */
   readonly storage?: StorageFacet;
 }
+
+/** A built-in system must implement or decline each safety rule. */
+export type BuiltInSystem = DataSystem & { readonly safety: SafetyFacet };
 
 /**
  * Manages the additional consensus groups that a node leads, such as per-stream Raft groups
@@ -450,13 +456,20 @@ export interface TransferSwitchover {
    * Transfers leadership to the first candidate that has every log entry, and verifies the result on every
    * node. Idempotent.
    * @param options.epoch The epoch in which `from` was observed as the primary.
+   * @param options.beforeRepeat Call this before repeating a failed request that interrupted clients. It throws
+   * unless the run is rolling back.
    * @throws `PRIMARY_MOVED` if a node other than a candidate has become the leader, `CANDIDATE_BEHIND`,
    * `PROMOTION_UNVERIFIED` or `SYSTEM_UNREACHABLE`.
    */
   transfer(
     cluster: ClusterSpec,
     from: NodeId,
-    options: Limits & { candidates: readonly NodeId[]; group: GroupId; epoch: number },
+    options: Limits & {
+      candidates: readonly NodeId[];
+      group: GroupId;
+      epoch: number;
+      beforeRepeat?: (failure: string) => void;
+    },
     ctx: EffectContext,
   ): Promise<Promotion>;
 }

@@ -56,6 +56,7 @@ import type { MigrationFacet } from '../ports/migration.js';
 import type { InPlaceChangingActivities, InPlaceReadingActivities } from './in-place-activities.js';
 import type { TaskChangingActivities, TaskReadingActivities } from './task-activities.js';
 import type { VersionSelection } from '../ports/node/template.js';
+import type { SafetyActivities } from '../safety/state.js';
 
 /*
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
@@ -125,6 +126,8 @@ export interface ReconcileInput extends Target {
   group: GroupId;
   /** The requested switchover. `epoch` is the epoch in which `from` was observed as the primary. */
   move?: Move & { readonly epoch: number; readonly timeoutMs: number };
+  /** Set if the switchover belongs to a rollback, which may repeat a failed attempt. */
+  isRollback?: boolean;
   /** The nodes to ignore, because another step restarts them. */
   leave?: readonly NodeId[];
   /** The special-purpose replicas, which are never promoted. */
@@ -220,7 +223,7 @@ export type WatchedWriters =
 
 /** Activities that change nothing. */
 export interface ReadingActivities
-  extends NodeReadingActivities, TaskReadingActivities, InPlaceReadingActivities {
+  extends SafetyActivities<Target>, NodeReadingActivities, TaskReadingActivities, InPlaceReadingActivities {
   /**
    * Observes the cluster. With `hosts`, the result includes blockers from hosts, proxies and dependent
    * services.
@@ -384,6 +387,8 @@ export interface ChangingActivities
       candidates: readonly NodeId[];
       /** The cascading replicas, which keep their upstream node. */
       staying?: readonly NodeId[];
+      /** Set if the run has called `checkNodeFacts`. A run that 0.2.0 planned has not. */
+      compared?: boolean;
       /** The acknowledged risks. If absent, new risks do not block. */
       accept?: readonly string[];
     },

@@ -1,11 +1,11 @@
 import type { RunState } from './state.js';
 import { currentFailure } from './status.js';
 
-const deletionChecks = ['WRITES_LOST', 'WRITES_UNVERIFIED', 'ARCHIVING_FAILED'] as const;
+const deletionChecks = ['WRITES_LOST', 'WRITES_UNVERIFIED', 'ARCHIVING_FAILED', 'DAMAGE_DETECTED'] as const;
 
 /**
- * The failure codes of the checks that precede the deletion of data. Such a failure never starts a rollback, which
- * would delete the other copy. An operator can skip the check.
+ * The failure codes of the checks that precede an irreversible step. Such a failure never starts a rollback, which
+ * could delete the other copy. An operator can skip the check.
  */
 export type DeletionCheck = (typeof deletionChecks)[number];
 

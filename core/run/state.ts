@@ -34,6 +34,7 @@ import type { TaskProgress } from './task-activities.js';
 import type { SeedProgress } from '../ports/seed.js';
 import type { VersionSelection } from '../ports/node/template.js';
 import type { StepType } from '../plan/step-types.js';
+import type { SafetyState } from '../safety/state.js';
 
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
@@ -320,7 +321,7 @@ export interface Pause {
  * The state that all kinds of run share. `chapters` makes it recursive with {@link RunState}, so the state of
  * each kind is declared in this module too.
  */
-export interface RunRecord extends HookState, PolicyState {
+export interface RunRecord extends HookState, PolicyState, SafetyState {
   readonly schemaVersion: 1;
   readonly run: {
     readonly id: string;

@@ -26,6 +26,7 @@ import { followUpLine, line, type Tone, toneOfNode, type ViewBlock, type ViewLin
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 import { progressText } from './progress.js';
 import { routersOf } from '../plan/input.js';
+import { unverifiedIn } from '../safety/unverified.js';
 
 /*
  * A run is one operation on a cluster, such as an upgrade, and may be a stage of a pipeline of runs. `kindOf`
@@ -60,6 +61,7 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
     stageLines(state),
     kindOf(state).details?.(state) ?? [],
     (state.followUps ?? []).map(followUpLine),
+    state.status.kind === 'ended' ? unverifiedIn(state).map((entry) => line(`Not verified: ${entry}`)) : [],
     withShards(nodeTable(state), state),
     approvalLines(state),
     rejoinLines(state),

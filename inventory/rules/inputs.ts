@@ -24,6 +24,7 @@ import {
 } from './rule.js';
 import { issuedBy, ownNode, ownRunId, ownState } from './run-values.js';
 import type { InPlaceLayout } from '../../core/ports/in-place.js';
+import type { SafetyState } from '../../core/safety/state.js';
 
 const words = nested(word);
 const labels = nested(label);
@@ -79,6 +80,13 @@ export const inputRules = {
 
   // Other structures
   probe,
+  baseline: fields<NonNullable<SafetyState['restart']>>({
+    node: word,
+    reference: word,
+    differing: inert,
+    pending: inert,
+    hasRestarted: flag,
+  }),
   context: fields<CheckContext>({
     check: text,
     when: word,
@@ -184,6 +192,7 @@ export const inputRules = {
   timeoutMs: number,
   waitMs: number,
   accessibleOnly: flag,
+  appliesEdits: flag,
   compared: flag,
   force: flag,
   hosts: flag,
@@ -197,6 +206,8 @@ export const inputRules = {
   // Conditions and earlier observations, which are compared with new observations, and text to display
   asides: inert,
   calendars: inert,
+  changes: inert,
+  working: inert,
   gates: inert,
   held: inert,
   identities: inert,

@@ -74,6 +74,7 @@ export const hostScriptTests: readonly string[] = [
   'systems/postgres',
   'systems/program/seed-workspace',
   'systems/valkey',
+  'systems/vault',
 ].map((path) => `test/unit/${path}`);
 
 export const needsLinux = (file: string): boolean =>

@@ -1,4 +1,4 @@
-import { counted, formatCount, formatMs, plural } from '../../core/format.js';
+import { capitalized, counted, formatCount, formatMs, plural } from '../../core/format.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { lostByGroup } from '../../core/run/ledger.js';
@@ -267,3 +267,6 @@ export function followUpsBox({ followUps = [] }: Summary): Markup | undefined {
   const tasks = followUps.map(({ what, command }) => html`${what}: <code>${command}</code>`);
   return tasks.length === 0 ? undefined : callout('notice', 'To do', ...tasks);
 }
+
+export const unverifiedBox = ({ unverified }: Summary): Markup | undefined =>
+  unverified && callout('notice', 'Not verified', ...unverified.map(capitalized));

@@ -13,6 +13,7 @@ import {
   failureBox,
   figures,
   followUpsBox,
+  unverifiedBox,
   heading,
   lossAlarm,
   stallAlarm,
@@ -35,12 +36,12 @@ import { timelineSection } from './timeline/timeline.js';
 export const runSections = (summary: Summary, state: RunState): Markup =>
   html`${stallAlarm(summary)} ${lossAlarm(summary)} ${violationAlarm(summary)} ${failureBox(summary)}
   ${causeBox(summary)} ${waitingBox(summary)} ${windowsBox(summary)}
-  ${unobservedBox(summary)}${followUpsBox(summary)} ${figures(summary)}${shardsSection(summary)}
-  ${timelineSection(summary, state)} ${nodesSection(summary)} ${formationSection(summary)}
-  ${membershipSection(summary)} ${migrationSection(summary)} ${switchoversSection(summary)}
-  ${switchesSection(summary)} ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)}
-  ${overridesSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
-  ${guaranteesSection(summary)}`;
+  ${unobservedBox(summary)}${followUpsBox(summary)}${unverifiedBox(summary)}
+  ${figures(summary)}${shardsSection(summary)} ${timelineSection(summary, state)} ${nodesSection(summary)}
+  ${formationSection(summary)} ${membershipSection(summary)} ${migrationSection(summary)}
+  ${switchoversSection(summary)} ${switchesSection(summary)} ${backupsSection(summary)}
+  ${writesSection(summary)} ${gatesSection(summary)} ${overridesSection(summary)} ${planSection(summary)}
+  ${eventsSection(summary)} ${logSection(summary)} ${guaranteesSection(summary)}`;
 
 /**
  * Renders a run's `report.html`. `state` supplies the chart data that the summary omits: replication lag

@@ -1,5 +1,5 @@
-import { type DataSystem, RollgateError } from '../../core/index.js';
-import type { SystemDependencies } from '../../core/ports/data-system.js';
+import { RollgateError } from '../../core/index.js';
+import type { BuiltInSystem, SystemDependencies } from '../../core/ports/data-system.js';
 import { createBackup } from './backup/backup.js';
 import { createEtcdClient } from './client.js';
 import { type EtcdDeps, runsInContainers } from './context.js';
@@ -16,12 +16,13 @@ import { createScratch } from './scratch.js';
 import { createTransfer } from './transfer.js';
 import { versionRules } from './version-rules.js';
 import { createVersionSwitch } from './version-switch.js';
+import { createSafety } from './safety.js';
 
 /**
  * Creates the `DataSystem` for etcd 3.5 to 3.7, through which activities observe and change a cluster.
  * `rehearse` runs the preflight checks, and `dependents` reports Patroni clusters that rely on this etcd.
  */
-export function createEtcdSystem(deps: SystemDependencies): DataSystem {
+export function createEtcdSystem(deps: SystemDependencies): BuiltInSystem {
   const client = createEtcdClient(deps.secrets);
   const etcdDeps: EtcdDeps = { client, host: deps.host };
   return {
@@ -30,6 +31,7 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     versionRules,
     // The optional host interfaces (not network ports) that every node's host must implement.
     requiredPorts: (cluster) => (runsInContainers(deps, cluster) ? [] : ['files', 'data', 'exec', 'scratch']),
+    safety: createSafety(etcdDeps),
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch: (cluster, node) => (runsInContainers(deps, cluster) ? etcdProcess : launch(cluster, node)),
     // `checkNextConfig` tests the members' settings against the target versions. `rehearse` can return only

@@ -18,6 +18,8 @@ type TransferOptions = Parameters<TransferSwitchover['transfer']>[2];
 interface Transfer extends TransferOptions {
   readonly from: NodeId;
   readonly deadline: number;
+  /** The outcome of a request during which the leader may have dropped proposals. */
+  interruption?: string;
 }
 
 /** The reason why the transfer is not confirmed yet. */
@@ -86,10 +88,11 @@ async function advance(etcd: EtcdOperation, transfer: Transfer): Promise<Promoti
 /** Sends one request if a candidate has applied every committed entry. The next poll observes the outcome. */
 async function requestTransfer(
   etcd: EtcdOperation,
-  { from, candidates, epoch }: Transfer,
+  transfer: Transfer,
   { term, committed }: MemberStatus,
   timeoutMs: number,
 ): Promise<Pending> {
+  const { from, candidates, epoch, interruption } = transfer;
   if (term < epoch)
     return {
       reason: `${from} reports that it is the leader, but in outdated term ${term} (expected ${epoch} or later)`,
@@ -106,16 +109,20 @@ async function requestTransfer(
     .find((s) => s?.status?.learner === false && s.status.applied >= committed);
   if (candidate?.status === undefined)
     return { reason: describeLag(candidates, statuses, committed), candidatesBehind: true };
+  if (interruption !== undefined) transfer.beforeRepeat?.(interruption);
   const body = { targetID: candidate.status.memberId };
   await claimHosts(etcd.host, etcd.cluster, etcd.ctx);
+  const sentAt = performance.now();
   try {
     await post(etcd, from, '/v3/maintenance/transfer-leadership', body, z.looseObject({}), { timeoutMs });
+    transfer.interruption = `${from} is the leader again after a transfer to ${candidate.node}`;
     return { reason: `${from} reported that it transferred leadership to ${candidate.node}` };
   } catch (error) {
     etcd.ctx.signal.throwIfAborted();
-    return {
-      reason: `the request to transfer leadership from ${from} to ${candidate.node} failed: ${messageOf(error)}`,
-    };
+    const reason = `the request to transfer leadership from ${from} to ${candidate.node} failed: ${messageOf(error)}`;
+    // A transfer that starts and fails gets no response, whereas a rejected request fails immediately.
+    if (performance.now() - sentAt >= timeoutMs / 2) transfer.interruption = reason;
+    return { reason };
   }
 }
 

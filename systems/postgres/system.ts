@@ -9,7 +9,7 @@ import type {
 import { nodeSpec, RollgateError } from '../../core/index.js';
 import { distinctObstacles } from '../../core/plan/distinct-obstacles.js';
 import type { VersionRules } from '../../core/plan/plan.js';
-import type { SystemDependencies } from '../../core/ports/data-system.js';
+import type { BuiltInSystem, SystemDependencies } from '../../core/ports/data-system.js';
 import { DataDirectory } from '../data-directory.js';
 import { createGrowth } from './growth/growth.js';
 import { createMigration } from './major/migration.js';
@@ -30,7 +30,6 @@ import { createIcuUse } from './upgrade/collations.js';
 import { requireSyncStandbys } from './upgrade/commits.js';
 import { observe } from './upgrade/observe.js';
 import { createConsumers } from './upgrade/promotion/consumers.js';
-import { tuningNotes } from './upgrade/promotion/settings.js';
 import { foreignTimelines } from './upgrade/preflight/archived-timelines.js';
 import { connectionObstacles } from './upgrade/preflight/connections.js';
 import { controlFileObstacles } from './upgrade/preflight/control-format.js';
@@ -40,6 +39,7 @@ import { startAsReplica } from './upgrade/replica.js';
 import { clearGuard } from './upgrade/switchover/guard.js';
 import { createSwitchover } from './upgrade/switchover/switchover.js';
 import { findBlockedWriters } from './upgrade/blocked-writers.js';
+import { createSafety } from './safety.js';
 
 /**
  * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented
@@ -49,7 +49,7 @@ import { findBlockedWriters } from './upgrade/blocked-writers.js';
  * The adapter is how rollgate's system-independent workflows operate on a cluster. `deps.effect` returns the
  * current activity, whose fencing token the pooled sessions verify.
  */
-export function createPostgresSystem(deps: SystemDependencies): DataSystem {
+export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
   const sessions = createSessions(deps.secrets, deps.effect && { effect: deps.effect, host: deps.host });
   const usesIcu = createIcuUse(sessions);
   const unmanaged = {
@@ -89,7 +89,6 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([
         checkArchiving(sessions, cluster),
-        tuningNotes(sessions, cluster),
         scratchNotes(sessions, cluster),
         repmgrNotes(sessions, cluster),
       ]);
@@ -126,7 +125,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     // Performs major upgrades through logical replication.
     migration: createMigration(sessions, deps.host),
   } satisfies DataSystem;
-  return withPatroni(unmanaged, { ...deps, sessions });
+  return { ...withPatroni(unmanaged, { ...deps, sessions }), safety: createSafety(sessions) };
 }
 
 /**

@@ -236,6 +236,45 @@ export const responses = {
     ),
   promote: z.strictObject({}).describe('Promote a learner to a voting member.'),
   remove: z.strictObject({}).describe('Remove a member from the cluster.'),
+  facts: z
+    .strictObject({
+      version: VersionText.describe('Running version. Default values can differ between versions.'),
+      facts: z
+        .record(
+          z.string().regex(/^(setting|user|module|path)\/.{1,200}$/),
+          z.strictObject({
+            value: z
+              .string()
+              .optional()
+              .describe('Value in use. Omit it if only the next start creates the fact.'),
+            next: z
+              .string()
+              .nullish()
+              .describe('Value after the next start, or null if that start removes the fact.'),
+            edited: z
+              .boolean()
+              .default(false)
+              .describe('Whether `next` is known to be an intended edit. Otherwise, it blocks the plan.'),
+            default: z.boolean().default(false).describe('Whether the value is the default of this version.'),
+            public: z.boolean().default(false).describe('Whether the values may be displayed and stored.'),
+            treatment: z
+              .enum(['block', 'per-node', 'note'])
+              .default('block')
+              .describe(
+                'Whether a difference between nodes blocks a switchover, is expected, or is only mentioned.',
+              ),
+          }),
+        )
+        .describe(
+          'State that is not replicated, by name: setting/NAME, user/NAME, module/NAME or path/NAME.',
+        ),
+      startFailure: Text.optional().describe('Reason why the node would not start again.'),
+      health: z
+        .record(Id, z.union([z.literal(true), Text]))
+        .optional()
+        .describe('Maps statements such as "backups succeed" to true, or to the problem on this node.'),
+    })
+    .describe('Report the facts of one node for the safety rules. Read-only.'),
   compare: z
     .strictObject({
       at: Count.min(1).describe('Index of the log entry at which the digest was computed.'),
@@ -351,6 +390,7 @@ const EngineRequest = z.object({ engine: z.string().describe('Name of the storag
 export const requests = {
   describe: z.object({}),
   observe: z.object({}),
+  facts: z.object({}),
   write: z.object({
     entries: z
       .array(z.tuple([z.string(), z.string()]))

@@ -19,6 +19,8 @@ import { checkSessionMode } from './session.js';
 import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
+import { createSafety } from './safety.js';
+import type { BuiltInSystem } from '../../core/ports/data-system.js';
 
 /**
  * Creates the `DataSystem` for custom services, which rollgate controls through an operator-supplied adapter
@@ -27,7 +29,7 @@ import { createVersionSwitch } from './version-switch.js';
  * A `DataSystem` is the interface through which activities observe and change a cluster. `describe` returns
  * the adapter's cached capabilities.
  */
-export function createProgramSystem(deps: SystemDependencies): DataSystem {
+export function createProgramSystem(deps: SystemDependencies): BuiltInSystem {
   const describe = createDescriptions(deps);
   // Caches the process IDs that the adapter reported and the hosts confirmed.
   const verifiedPids: VerifiedPids = new Map();
@@ -43,6 +45,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     // This object has every facet (optional group of operations). `offers` tells the plan which ones the
     // adapter supports.
     offers: async (cluster, ctx) => offeredCapabilities(await describe(cluster, ctx), settingsOf(cluster)),
+    safety: createSafety(deps, describe),
     observe: (cluster, ctx) => observeCluster(cluster, ctx),
     launch,
     // A replica either finds its primary automatically or is attached after it starts.

@@ -27,7 +27,7 @@ export async function runOnHost(
   );
 }
 
-/** Returns the unquoted values of a directive in the files that match `glob`. Passwords stay on the host. */
+/** Returns the unquoted values of a directive in the files that match `glob`. */
 export async function readDirective(v: Valkey, node: NodeId, glob: string, name: string): Promise<string[]> {
   const files = ['-L', posix.dirname(glob), '-maxdepth', '1', '-type', 'f', '-name', posix.basename(glob)];
   const output = await runOnHost(

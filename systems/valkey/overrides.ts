@@ -19,8 +19,17 @@ type Kind = keyof typeof settings;
 const Override = z.object({ original: z.string(), saved: z.string().optional() });
 type Override = z.infer<typeof Override>;
 
-const readOverride = (v: Valkey, { id }: Server, kind: Kind): Promise<Override | undefined> =>
+const readOverride = (v: Valkey, { id }: Pick<Server, 'id'>, kind: Kind): Promise<Override | undefined> =>
   readRecord(v, id, recordFile(v, id, kind), Override);
+
+/** Returns the settings that are currently overridden on a node, with their original values. */
+export async function readOriginals(v: Valkey, id: NodeId): Promise<(readonly [string, string])[]> {
+  const originals = Object.entries(settings).map(async ([kind, name]) => {
+    const record = await readOverride(v, { id }, kind as Kind);
+    return record ? [[name, record.original] as const] : [];
+  });
+  return (await Promise.all(originals)).flat();
+}
 
 async function override(v: Valkey, server: Server, kind: Kind, value: string): Promise<void> {
   const { id, config } = server;

@@ -36,7 +36,12 @@ import { isStreaming, offsetOf, readReachable, readServer, type Server, solePrim
  * Each round observes the servers and does what remains, so another worker can continue at any point.
  */
 
-type Move = Parameters<TransferSwitchover['transfer']>[2] & { readonly from: NodeId; hasDisconnected?: true };
+type Move = Parameters<TransferSwitchover['transfer']>[2] & {
+  readonly from: NodeId;
+  hasDisconnected?: true;
+  /** The candidate of a request that has paused writes. */
+  requested?: NodeId | undefined;
+};
 
 /** The longest write pause of one attempt. */
 const maxPauseMs = 3000;
@@ -65,6 +70,8 @@ export async function switchOver(
       return 'FAILOVER is still in progress';
     if (primary.id === from) {
       if (lastAttempt && performance.now() - lastAttempt.at < retryAfterMs) return lastAttempt.reason;
+      if (move.requested !== undefined)
+        move.beforeRepeat?.(`${move.requested} did not take over from ${from}`);
       const to = candidates.find((id) => servers.some((s) => s.id === id && isStreaming(s, primary)));
       if (to === undefined)
         return `no promotion candidate (${candidates.join(', ')}) is in sync with ${from}`;
@@ -78,7 +85,7 @@ export async function switchOver(
         areFilesPrepared = true;
         return advance();
       }
-      const reason = await promote(v, group, primary, to, servers);
+      const reason = await promote(v, move, primary, to, servers);
       if (reason !== undefined) return reason;
       lastAttempt = { at: performance.now(), reason: `${to} did not take over from ${from}` };
       return advance();
@@ -104,7 +111,11 @@ export async function switchOver(
   // Sentinel closes the connections of each node that it reconfigures, so requests are expected to fail.
   const attempt = (): Promise<Promotion | string> =>
     advance().catch((error: unknown) => {
-      if (!(error instanceof RollgateError) || isSuperseded(error) || error.code === 'PRIMARY_MOVED')
+      if (
+        !(error instanceof RollgateError) ||
+        isSuperseded(error) ||
+        ['PRIMARY_MOVED', 'PROMOTION_UNVERIFIED'].includes(error.code)
+      )
         throw error;
       lastAttempt = { at: performance.now(), reason: error.message };
       return error.message;
@@ -123,14 +134,14 @@ export async function switchOver(
 /** Requests the promotion and waits for the attempt to end. Returns a reason if it cannot be requested yet. */
 async function promote(
   v: Valkey,
-  group: GroupId,
+  move: Move,
   primary: Server,
   to: NodeId,
   servers: readonly Server[],
 ): Promise<string | undefined> {
   if (v.settings.sentinel) await preferCandidate(v, servers, to);
   let pauseMs = maxPauseMs;
-  for (const sentinel of await readSentinels(v, group)) {
+  for (const sentinel of await readSentinels(v, move.group)) {
     if (sentinel.kind === 'unknown') return sentinel.reason;
     const reason = whyDisagrees(sentinel.value, primary.id) ?? whyNotSelected(sentinel.value, to);
     if (reason !== undefined) return reason;
@@ -146,6 +157,7 @@ async function promote(
     return `${to} has not caught up with ${primary.id}`;
   if (v.settings.clusterMode) {
     await v.onNode(to, (call) => call('CLUSTER', 'FAILOVER'));
+    move.requested = to;
     await waitUntil(
       async () => (await readInfo(to))['role'] === 'master',
       { timeoutMs: 10_000, pollMs: 10 },
@@ -155,6 +167,7 @@ async function promote(
   }
   const address = primary.replicas.find(({ node }) => node === to)?.address ?? '';
   await v.onNode(primary.id, (call) => call('FAILOVER', 'TO', ...splitAddress(address), 'TIMEOUT', pauseMs));
+  move.requested = to;
   const hasEnded = async (): Promise<boolean> => {
     await requestAcknowledgment(v, to);
     return (await readInfo(primary.id))['master_failover_state'] === 'no-failover';

@@ -1,6 +1,5 @@
 import type {
   ClusterSpec,
-  DataSystem,
   EffectContext,
   GroupId,
   GroupView,
@@ -27,9 +26,11 @@ import { readReachable, readServer, solePrimary } from './server.js';
 import { switchOver } from './switchover.js';
 import { createTestKeys } from './test-keys.js';
 import { canRead, prepareFiles, recordFiles, versionRules } from './versions.js';
+import { createSafety } from './safety.js';
+import type { BuiltInSystem } from '../../core/ports/data-system.js';
 
 /** Creates the `DataSystem` for Valkey or Redis with plain replication, Sentinel or cluster mode. See docs/systems/valkey.md. */
-export function createValkeySystem(product: Product, deps: SystemDependencies): DataSystem {
+export function createValkeySystem(product: Product, deps: SystemDependencies): BuiltInSystem {
   const open = (cluster: ClusterSpec, ctx: EffectContext): Valkey => bind(product, deps, cluster, ctx);
   const program = (cluster: ClusterSpec): ClusterSpec => asProgram(product, cluster);
   const verifiedPids: VerifiedPids = new Map();
@@ -55,6 +56,7 @@ export function createValkeySystem(product: Product, deps: SystemDependencies): 
         ...(!clusterMode && { attaches: true }),
       });
     },
+    safety: createSafety(open),
     observe: (cluster, ctx) => observe(open(cluster, ctx), verifiedPids),
     rehearse: (cluster, scope, ctx) => preflight(open(cluster, ctx), scope),
     dependents: async (cluster, targets, ctx) => ({

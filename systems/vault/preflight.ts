@@ -8,18 +8,25 @@ import { call, hasStatus, slowRequest, type Vault } from './client.js';
 import { canaryKey, findKv, probeKeyPrefix } from './kv.js';
 import { findActive, readSeal } from './status.js';
 import { resolveKeys } from './unseal.js';
+import { readServerConfig, type ServerConfig } from './server-config.js';
+import { identityObstacles } from './identity.js';
+import { breakingChanges } from './breaking-changes.js';
 
 const minTtlSeconds = 3600;
 const policyRemedy = 'Set settings.token to a valid token with the policy in docs/examples/vault-policy.hcl.';
 
-/** Checks the unseal keys, the token and the KV mount without changing anything. */
-export async function preflight(v: Vault): Promise<Obstacle[]> {
+/** Checks the unseal keys, the token, the KV mount and the server configuration without changing anything. */
+export async function preflight(v: Vault, targets: readonly string[]): Promise<Obstacle[]> {
   const active = await orUnknown(findActive(v, 0), v.ctx);
   if (active.kind === 'unknown') return [notTried(v.cluster.nodes[0]?.id ?? '', active.reason)];
   const obstacles: Obstacle[] = [];
   try {
     for (const check of [checkKeys, checkLifetime, checkCapabilities])
       obstacles.push(...(await check(v, active.value)));
+    if (obstacles.some(({ code }) => code === 'VAULT_TOKEN')) return obstacles;
+    const configs = await readServerConfigs(v);
+    obstacles.push(...(await identityObstacles(v, active.value, configs)));
+    obstacles.push(...(await breakingChanges(v, active.value, configs, targets)));
   } catch (error) {
     if (!(error instanceof RollgateError)) throw error;
     const { code, message, remedy } = error;
@@ -28,6 +35,15 @@ export async function preflight(v: Vault): Promise<Obstacle[]> {
     else obstacles.push({ code: code === 'SYSTEM_REFUSED' ? 'VAULT_KV_MOUNT' : code, message, remedy });
   }
   return obstacles;
+}
+
+/** Omits the nodes whose configuration is unreadable, which the plan lists as not verified. */
+async function readServerConfigs(v: Vault): Promise<Map<NodeId, ServerConfig>> {
+  const configs = v.cluster.nodes.map(async ({ id }) => {
+    const config = valueOf(await orUnknown(readServerConfig(v, id), v.ctx));
+    return config ? [[id, config] as const] : [];
+  });
+  return new Map((await Promise.all(configs)).flat());
 }
 
 /** A key or key share has 32 or 33 bytes, in hexadecimal or Base64. */

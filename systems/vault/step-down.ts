@@ -36,11 +36,7 @@ export async function stepDown(
         : `${node} is active, but reports the previous term ${epoch}`;
     if (requestedInTerm === epoch) return `${from} is still active after the request`;
     if (requestedInTerm !== undefined)
-      throw new RollgateError(
-        'PROMOTION_UNVERIFIED',
-        `${from} stepped down, but is active again because no standby took over`,
-        'Check the server logs of the standbys, for example for an audit device whose directory is missing. Each retry interrupts clients again.',
-      );
+      options.beforeRepeat?.(`${from} stepped down, but is active again because no standby took over`);
     const [objection] = group.nodes.flatMap(
       (n) => whyUnhealthy(n) ?? whyLagExceeds(n, 0, positionUnit) ?? [],
     );

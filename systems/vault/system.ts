@@ -10,6 +10,8 @@ import { VaultSettings } from './settings.js';
 import { saveSnapshot } from './snapshot.js';
 import { stepDown } from './step-down.js';
 import { unsealNodes } from './unseal.js';
+import { createSafety } from './safety.js';
+import type { BuiltInSystem } from '../../core/ports/data-system.js';
 
 /**
  * Upstream supports a downgrade only by restoring a snapshot, even between patch releases
@@ -27,7 +29,7 @@ const versionRules: DataSystem['versionRules'] = {
 };
 
 /** Creates the `DataSystem` for Vault with integrated storage, which needs no optional host port. See docs/systems/vault.md. */
-export function createVaultSystem(deps: SystemDependencies): DataSystem {
+export function createVaultSystem(deps: SystemDependencies): BuiltInSystem {
   const open = (cluster: ClusterSpec, ctx: EffectContext): Vault => ({
     ...deps,
     cluster,
@@ -49,8 +51,9 @@ export function createVaultSystem(deps: SystemDependencies): DataSystem {
         unseals: true,
         noReplicaReads: true,
       }),
+    safety: createSafety(open),
     observe: (cluster, ctx) => observe(open(cluster, ctx)),
-    rehearse: (cluster, _scope, ctx) => preflight(open(cluster, ctx)),
+    rehearse: (cluster, { versions }, ctx) => preflight(open(cluster, ctx), versions),
     dependents: async (cluster, targets, ctx) => ({
       obstacles: [],
       notes: await planNotes(open(cluster, ctx), targets),

@@ -6,7 +6,7 @@ import { tryReconcile } from './idle-wait.js';
 import { Deferred, toRunFailure, Interrupted, now, Parked, StepObsolete } from './failure.js';
 import { addEvent, setNodeStatus } from './record.js';
 import { tryReactivate } from './suspend.js';
-import type { Run, Unblock } from './run.js';
+import { checkInterrupt, type Run, type Unblock } from './run.js';
 import { awaitApproval, awaitUnblock } from './waits.js';
 import { compensate } from './saga.js';
 import { setFailure } from './status.js';
@@ -14,6 +14,7 @@ import { awaitWindow, isProceeding } from './windows.js';
 import { unblockWrites } from './writers.js';
 import { skipFailedCheck } from '../../core/hooks/check-steps.js';
 import { affectsClients, type StepType } from '../../core/plan/step-types.js';
+import { isAtPointOfNoReturn, requireNoDamage, requireProof, verifyWritesBeforeDeleting } from './proof.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -43,7 +44,19 @@ const unrecordedIds: readonly string[] = ['plan', 'observe'];
  */
 export type StepResult = 'done' | 'abort' | 'give-up';
 
-interface Step {
+/** A step that deletes data from which clients were served must say how to verify the data that replaces it. */
+type Step = StepDetails &
+  (
+    | { readonly type: Exclude<StepType, 'delete-old-data'> }
+    | {
+        readonly type: 'delete-old-data';
+        readonly start?: never;
+        readonly data: string;
+        verify(): Promise<void>;
+      }
+  );
+
+interface StepDetails {
   readonly id: string;
   readonly type: StepType;
   readonly title: string;
@@ -53,7 +66,7 @@ interface Step {
    *
    * - `after-approval`: the step ignores the window, because it belongs to a drain or completes a partial change.
    * - `immediately`: it also needs no approval of its own.
-   * - `in-body`: the body has work to do first, and then calls `awaitStepApproval` and `awaitWindow` as needed.
+   * - `in-body`: the body has work to do first, and then calls `awaitStepApproval`, `awaitWindow` and `requireProof`.
    */
   readonly start?: 'after-approval' | 'immediately' | 'in-body';
 }
@@ -72,9 +85,15 @@ export function attempt(run: Run, step: Step, body: () => Promise<void>): Promis
 export function attempt(run: Run, step: Step, body: () => Promise<unknown>): Promise<unknown> {
   if (step.start === 'immediately' || step.start === 'in-body') return execute(run, step, body);
   if (needsApproval(run, step.id)) return attemptApproval(run, step);
-  if (step.start === 'after-approval' || !affectsClients(step)) return execute(run, step, body);
   return execute(run, step, async () => {
-    await awaitWindow(run, step.node);
+    if (step.start !== 'after-approval' && affectsClients(step)) await awaitWindow(run, step.node);
+    if (step.type === 'delete-old-data') {
+      await step.verify();
+      await requireNoDamage(run);
+      await verifyWritesBeforeDeleting(run, step.data);
+      // This is the last chance to apply a pending rollback or abort request.
+      checkInterrupt(run);
+    } else if (run.state.step === step.id) await requireProof(run);
     return body();
   });
 }
@@ -90,13 +109,14 @@ export const attemptFinish = (run: Run, verify: () => Promise<void>): Promise<St
   attempt(run, { id: 'finish', type: 'background', title: 'Finish', start: 'in-body' }, async () => {
     await awaitStepApproval(run, 'finish', 'Finish');
     await verify();
+    await requireNoDamage(run);
     return 'complete';
   });
 
 /** Runs `body`, records the progress of the step and handles its failure. */
 async function execute(
   run: Run,
-  { id, type, title, node }: Step,
+  { id, type, title, node }: StepDetails,
   body: () => Promise<unknown>,
 ): Promise<unknown> {
   const { state } = run;
@@ -124,6 +144,8 @@ async function execute(
     // `proceeding` is an operator's override of the maintenance window. It lasts for one step, but survives
     // if that step is only selected again.
     if (isProceeding(state, id)) state.proceeding = undefined;
+    // A check that was skipped at the point of no return applies again before old data is deleted.
+    if (isStep && isAtPointOfNoReturn(run)) state.skippedDeletionChecks = undefined;
     progress.endedAt = now();
     progress.result = 'done';
     state.step = undefined;
@@ -297,10 +319,8 @@ export async function awaitStepApproval(run: Run, id: string, title: string): Pr
 }
 
 /** Waits for the approval of a step without executing the step. */
-export async function attemptApproval(run: Run, step: Step): Promise<StepResult> {
-  const result = await attempt(run, { ...step, start: 'in-body' }, () =>
-    awaitApproval(run, step.id, step.title),
-  );
+export async function attemptApproval(run: Run, step: StepDetails): Promise<StepResult> {
+  const result = (await execute(run, step, () => awaitApproval(run, step.id, step.title))) as StepResult;
   // Only the approval has finished, so remove the step's record.
   if (run.state.steps.at(-1)?.result === 'done') run.state.steps.pop();
   return result;

@@ -12,7 +12,7 @@ import { type Ending, currentFailure, isPauseRequested, type RunFailure } from '
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actOnProbeHost } from './activities.js';
-import { readWriteLedger } from './before-deletion.js';
+import { readWriteLedger } from './proof.js';
 import {
   hasConsumersToVerify,
   mayHaveAbandonedConsumers,
@@ -30,6 +30,7 @@ import { compareAtEnd } from './safeguards.js';
 import { compensate, forgetChange } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
 import { isVerifying } from './signed-requests.js';
+import { verifyEarlierRestart } from './node-facts.js';
 
 /*
  * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
@@ -68,6 +69,7 @@ export async function verifyFinalState(
   const gates = endGates(expected, level);
   await passGates(run, { what: 'the cluster passes its final health checks', gates });
   await compareAtEnd(run);
+  await verifyEarlierRestart(run);
   if (hasConsumersToVerify(run)) await verifyConsumers(run);
   const { stall } = run.state;
   // Fail on blocked writes here, while the run can still be rolled back.

@@ -22,7 +22,15 @@ import { lockNodes } from '../engine/safeguards.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import { cutOver, discard, reconcile } from './cutover.js';
 import { type InPlaceRun, isStepDone, retarget, trackUpgrade } from './in-place-run.js';
-import { finalize, install, refresh, restoreRedundancy, trial, verify } from './steps.js';
+import {
+  finalize,
+  install,
+  refresh,
+  restoreRedundancy,
+  trial,
+  verify,
+  verifyBeforeFinalizing,
+} from './steps.js';
 import { inPlaceStepTypes } from '../../core/kinds/in-place-upgrade/steps.js';
 
 /*
@@ -124,7 +132,8 @@ function attemptOnlineStep(run: InPlaceRun): Promise<StepResult | 'complete'> {
   const [next] = remainingSteps(run);
   if (next) {
     const [id, title, body] = next;
-    return attempt(run, { id, type: inPlaceStepTypes[id], title }, () => body(run));
+    const deletion = { data: 'the data of the previous version', verify: () => verifyBeforeFinalizing(run) };
+    return attempt(run, { id, type: inPlaceStepTypes[id], title, ...deletion }, () => body(run));
   }
   return attemptFinish(run, () => verify(run));
 }

@@ -2,13 +2,13 @@ import { patched } from '@temporalio/workflow';
 import { duration, formatMs } from '../../core/format.js';
 import { isOfMajor } from '../../core/kinds/in-place-upgrade/state.js';
 import { act, actLong } from '../engine/activities.js';
-import { requireArchiving, verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
+import { requireArchiving } from '../engine/proof.js';
 import { failStep } from '../engine/failure.js';
 import { verifyFinalState } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
 import { withProgress } from '../engine/progress.js';
 import { addEvent, recordView, setNodeStatus } from '../engine/record.js';
-import { checkInterrupt, interruptible } from '../engine/run.js';
+import { interruptible } from '../engine/run.js';
 import { forgetChange } from '../engine/saga.js';
 import {
   addTasks,
@@ -64,12 +64,13 @@ export async function refresh(run: InPlaceRun): Promise<void> {
   addTasks(run, tasks);
 }
 
-export async function finalize(run: InPlaceRun): Promise<void> {
+export async function verifyBeforeFinalizing(run: InPlaceRun): Promise<void> {
   await verify(run);
   if (patched('archiving-is-verified-before-deletion'))
     await requireArchiving(run, () => act('verifyInPlaceArchiving', 'Verify WAL archiving', inputOf(run)));
-  await verifyWritesBeforeDeleting(run, 'the data of the previous version');
-  checkInterrupt(run);
+}
+
+export async function finalize(run: InPlaceRun): Promise<void> {
   addEvent(run, 'migration', 'Deleting the data of the previous version');
   const tasks = await withProgress(
     run,

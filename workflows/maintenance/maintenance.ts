@@ -37,6 +37,7 @@ import { plannedSpecialReplicas } from '../nodes/upgrade-node.js';
 import { maintainNode, type MaintenanceRun, recordWork, resumeNode } from './maintain-node.js';
 import { restartPrimary } from './restart-primary.js';
 import { reportDrift } from '../nodes/template.js';
+import { verifyRestart } from '../engine/node-facts.js';
 
 /*
  * The workflow of `rollgate restart` and `rollgate maintain`. Each iteration observes the cluster and executes
@@ -170,6 +171,7 @@ function attemptWork(run: MaintenanceRun, work: NodeWork, view: ClusterView): Pr
     // Without a task, this restart is all that the primary needs.
     if (document.task === undefined) recordWork(run, workOn(document, node));
     setNodeStatus(run, node, run.state.remaining.includes(node) ? 'pending' : 'complete');
+    await verifyRestart(run, node);
   });
 }
 

@@ -13,6 +13,7 @@ import { startChange } from '../engine/windows.js';
 import { reconcilePrimary } from '../nodes/reconcile-primary.js';
 import { preflightRestart } from '../nodes/restarts.js';
 import { allowedVersions, plannedSpecialReplicas } from '../nodes/upgrade-node.js';
+import { checkNodeFacts } from '../engine/node-facts.js';
 
 /** Restarts the primary without a switchover, and verifies that it replicates to the other nodes again. */
 export async function restartPrimary(run: Run, node: NodeId, view: ClusterView): Promise<void> {
@@ -30,6 +31,7 @@ export async function restartPrimary(run: Run, node: NodeId, view: ClusterView):
   const process = primaryProcess(before ?? view, node);
   if (!process) throw new StepObsolete(`${node} is no longer the primary`);
   await preflightRestart(run, node);
+  await checkNodeFacts(run, node);
   if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
   const overrides = await act('preparePrimaryRestart', `Prepare the restart of primary ${node}`, {
     ...run.target,

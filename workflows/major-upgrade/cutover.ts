@@ -27,7 +27,7 @@ import { moveWrites } from './move-writes.js';
 import { requireFullyReplicable } from './monitor-clusters.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import { act } from '../engine/activities.js';
-import { requireArchiving } from '../engine/before-deletion.js';
+import { requireArchiving } from '../engine/proof.js';
 
 /*
  * The steps of a major upgrade that validate the target cluster and move writes to it. Until then, the target

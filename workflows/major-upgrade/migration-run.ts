@@ -34,7 +34,12 @@ export const toSource = 'back';
 
 /** `approval` waits for an operator if the plan requires that for this step. */
 type StepBody = (run: MigrationRun, approval: () => Promise<void>) => Promise<void>;
-export type Step = readonly [id: string, type: StepType, title: string, body: StepBody];
+export type Step = readonly [
+  id: string,
+  type: Exclude<StepType, 'delete-old-data'>,
+  title: string,
+  body: StepBody,
+];
 
 /** Numbers the ID of a step that repeats after a failback: `cutover`, then `cutover/2`. */
 export const numberedStep = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);

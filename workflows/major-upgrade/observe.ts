@@ -25,6 +25,7 @@ import { sleepInStep } from '../engine/waits.js';
 import { addFollowUps } from '../engine/follow-ups.js';
 import { requireTargetArchiving } from './cutover.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
+import { requireProof } from '../engine/proof.js';
 
 /*
  * The steps after the cutover of a major upgrade: validating and monitoring the target cluster, and
@@ -97,6 +98,7 @@ export async function finalizeUpgrade(run: MigrationRun, approval: () => Promise
   await withClusterMonitors(run, async () => {
     await withFenceAudit(run, approval);
     tasks = await requireTargetArchiving(run, 'finalize');
+    await requireProof(run);
     // `retireSource` checks again, but by then a rollback is no longer possible.
     await requireFenceIntact(run);
   });

@@ -2,7 +2,7 @@ import { countCutovers } from '../../core/kinds/major-upgrade/phases.js';
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
 import { currentFailure } from '../../core/run/status.js';
 import { actLong } from '../engine/activities.js';
-import { verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
+import { verifyWritesBeforeDeleting } from '../engine/proof.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
 import { enterPhase, type MigrationRun, migrationParts, stopStream } from './migration-run.js';

@@ -14,6 +14,7 @@ import { compareCopies, compareAndBackUp } from '../engine/safeguards.js';
 import { pushUndo, forgetChange } from '../engine/saga.js';
 import { awaitWindow, startChange } from '../engine/windows.js';
 import { levelChangeGates } from '../../core/gates/level-change-gates.js';
+import { requireProof } from '../engine/proof.js';
 
 /*
  * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
@@ -154,6 +155,7 @@ export async function burnIn(run: Run, to: string, gates: readonly Gate[], forMs
   state.burntIn = undefined;
   try {
     await awaitWindow(run);
+    await requireProof(run);
   } catch (error) {
     // The step restarts after a wait for a window. Remember that its burn-in is complete.
     if (error instanceof Deferred) state.burntIn = state.step;

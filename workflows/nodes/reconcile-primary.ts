@@ -103,6 +103,7 @@ function scheduleReconcile(
     ...run.target,
     ...request,
     ...(startsSwitchover && limit),
+    ...(request.move && run.state.direction === 'back' && { isRollback: true }),
     asides: plannedSpecialReplicas(run),
     stopMs: timeouts.stop,
     startMs: timeouts.start,

@@ -20,6 +20,8 @@ import { forceElection, returnPreviousLeader } from './election.js';
 import { reconcilePrimary } from './reconcile-primary.js';
 import { hasTemplate, passOrchestratorGate } from './template.js';
 import { acceptedRisks } from './accepted-risks.js';
+import { checkNodeFacts, comparesNodes, verifyRestart } from '../engine/node-facts.js';
+import { switchoverRestartsPrimary } from '../../core/plan/capabilities.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
@@ -105,6 +107,7 @@ export async function switchOver(
     record.result = resultOnError;
     throw error;
   }
+  if (switchoverRestartsPrimary(state.plan?.means)) await verifyRestart(run, from);
 }
 
 function recordResult(
@@ -139,6 +142,7 @@ async function prepareSwitchover(
   view: ClusterView,
 ): Promise<void> {
   const { settings, target } = run;
+  await checkNodeFacts(run, from, candidates);
   await overrideSettingsForStop(run, from, view);
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
@@ -158,6 +162,7 @@ async function prepareSwitchover(
       from,
       candidates,
       staying: cascadingReplicas(plannedSpecialReplicas(run)),
+      ...(comparesNodes(run) && { compared: true }),
       // A rollback must remain possible, and a running workflow cannot acknowledge a new risk.
       ...(run.state.direction === 'forward' && { accept: settings.accept }),
     });

@@ -32,6 +32,7 @@ import { drainTransfersLeadership, replicasNeedAttaching } from './capabilities.
 import { ensureProbe } from '../engine/safeguards.js';
 import { hasTemplate, passOrchestratorGate, selectVersion } from './template.js';
 import { acceptedRisks } from './accepted-risks.js';
+import { checkNodeFacts, verifyRestart } from '../engine/node-facts.js';
 
 /*
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
@@ -123,6 +124,7 @@ export async function takeOutOfService(
   }
   if (preflight) await preflight();
   else if (!isMaintainedExternally(run)) await verifyArtifact(run, node, to);
+  await checkNodeFacts(run, node);
 
   // The probe does not survive the loss of its worker's pod.
   if (isRecreated && hasCompensation(run, 'probe'))
@@ -362,6 +364,8 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   const { node } = step;
   setNodeStatus(run, node, 'rejoining');
   await catchUp(run, step);
+  // The plan does not say what an operator or external tool changes.
+  if (!isMaintainedExternally(run)) await verifyRestart(run, node);
   // After external maintenance, revert only a drain that this run recorded.
   if (!isMaintainedExternally(run) || isDrained(run, node)) {
     const staysDrained = drainRecord(run, node)?.formerValue === 'drained';

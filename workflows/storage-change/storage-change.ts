@@ -7,7 +7,6 @@ import { type Ending, currentFailure } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
-import { verifyWritesBeforeDeleting } from '../engine/before-deletion.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -15,7 +14,7 @@ import { loop } from '../engine/loop.js';
 import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
 import { progressOf, setNodeStatus, startRollback } from '../engine/record.js';
-import { checkInterrupt, newState, type Procedure, createRun } from '../engine/run.js';
+import { newState, type Procedure, createRun } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { forgetChange } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
@@ -238,12 +237,14 @@ function finalize(run: StorageRun, storages: StorageViews): Promise<StepResult> 
   if (nodes.length === 0 && !hasFailed) return undefined;
   return attempt(
     run,
-    { id: 'accept', type: 'delete-old-data', title: 'Remove the old storage' },
+    {
+      id: 'accept',
+      type: 'delete-old-data',
+      title: 'Remove the old storage',
+      data: 'the old storage',
+      verify: () => verifyFinalState(run, {}, undefined),
+    },
     async () => {
-      await verifyFinalState(run, {}, undefined);
-      await verifyWritesBeforeDeleting(run, 'the old storage');
-      // This is the last chance to apply a pending rollback or abort request.
-      checkInterrupt(run);
       state.acceptedAt ??= now();
       for (const node of state.changed) await dropStorage(run, node, 'old');
     },

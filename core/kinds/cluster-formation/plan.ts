@@ -18,6 +18,7 @@ import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, formationRefusals } from './refusals.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
 import type { StepType } from '../../plan/step-types.js';
+import { planSafety } from '../../safety/kinds.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -50,6 +51,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),
+    safety: planSafety('ClusterFormation', input.formation),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,
   };
@@ -144,7 +146,7 @@ function pendingSteps(input: FormationPlanInput): PlanStep[] {
   ];
 }
 
-export const stageTypes: Readonly<Record<FormationStage, StepType>> = {
+export const stageTypes: Readonly<Record<FormationStage, Exclude<StepType, 'delete-old-data'>>> = {
   init: 'stop',
   serve: 'add',
   expand: 'add',

@@ -108,7 +108,7 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   ];
   const summary = { target: describeGrowth(growth), notes: plan.kind === 'possible' ? notes : [] };
   const { begun } = wanted;
-  const complete = completePlan({ ...input, cluster }, plan, summary, {
+  const complete = completePlan('ClusterGrowth', { ...input, cluster }, plan, summary, {
     install,
     begun,
     joinsAs: prospect?.joinsAs,

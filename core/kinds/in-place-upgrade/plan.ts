@@ -45,7 +45,13 @@ export function planInPlaceUpgrade(observed: InPlacePlanInput): Plan {
   const plan = decidePlan({ nodes, steps, refusals, windows: applicableRisks(input, []), isDone });
   const isPossible = plan.kind === 'possible';
   return {
-    ...completePlan(input, plan, { target: inPlace.to, notes: isPossible ? notes : [] }, details),
+    ...completePlan(
+      'InPlaceUpgrade',
+      input,
+      plan,
+      { target: inPlace.to, notes: isPossible ? notes : [] },
+      details,
+    ),
     ...(isPossible && { inPlace: details, clientImpact: unfinished ? undefined : clientImpact(observed) }),
   };
 }

@@ -31,6 +31,7 @@ import { describeMaintenance } from './kind.js';
 import { isDoneByElection, maintenanceOrder, type NodeWork, stepIdOf, titleOf, workOn } from './next-step.js';
 import { choosesPrimary } from '../../plan/capabilities.js';
 import { reportedVersion } from '../../gates/checks.js';
+import { afterRestart } from '../../safety/candidate.js';
 
 /** The result of the preflight checks of a task. `effects` describes its actions on each node. */
 export interface TaskPreflight {
@@ -55,7 +56,9 @@ export function planMaintenance(observed: MaintenancePlanInput): Plan {
   const stopsPrimary = facts.view.groups.some((g) => g.primaries.some((id) => selected.includes(id)));
   const blockers = [restarts, task].flatMap((preflight) => preflight?.obstacles ?? []);
   const input = sameVersionInput(
-    stopsPrimary ? facts : { ...facts, rehearsed: [] },
+    stopsPrimary
+      ? facts
+      : { ...facts, rehearsed: facts.rehearsed?.filter((o) => o.cause === afterRestart) ?? [] },
     maintenance,
     blockers,
     (obstacle) => !obstacle.resolvedByRestart,
@@ -94,6 +97,7 @@ export function planMaintenance(observed: MaintenancePlanInput): Plan {
   const notes =
     plan.kind === 'possible' ? [facts, restarts, task].flatMap((source) => source?.notes ?? []) : [];
   return completePlan(
+    'Maintenance',
     input,
     plan,
     { target: describeMaintenance(maintenance), notes },

@@ -14,6 +14,7 @@ import type { MeasuredWork, MigrationView, Pair, Side } from './migration.js';
 import { type Draft, stepsFromStandby } from './standby-plan.js';
 import { maxValidationAgeMs } from './undo.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
+import { planSafety } from '../../safety/kinds.js';
 
 export interface MigrationPlanInput {
   readonly pair: Pair;
@@ -75,6 +76,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
     ...(view?.databases && { databases: view.databases }),
     ...(estimate && { estimate }),
     clientImpact: clientImpactOf(input),
+    safety: planSafety('StorageMigration', migration),
     pointOfNoReturn: kind === 'possible' ? 'accept' : undefined,
     observedAt: input.observedAt,
   };

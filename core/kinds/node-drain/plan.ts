@@ -57,7 +57,7 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
   const steps = refusals.length === 0 && group ? buildSteps(input, group, node) : [];
   const windows = applicableRisks(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff: interruptedGroups(input, refusals) });
-  return completePlan(input, plan, { target: node, notes: input.notes ?? [] });
+  return completePlan('NodeDrain', input, plan, { target: node, notes: input.notes ?? [] });
 }
 
 /**

@@ -92,7 +92,7 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
   const refusals = unsupported.length > 0 ? unsupported : failed;
   // `windows` lists the acknowledged risks, and `understands` the feature levels that each version supports.
   const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });
-  return completePlan(input, plan, {
+  return completePlan('RollingUpgrade', input, plan, {
     target: change.to,
     notes: [
       ...(input.notes ?? []),

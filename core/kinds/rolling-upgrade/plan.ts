@@ -59,7 +59,7 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
   const cutOff = interruptedGroups(input, refusals);
   const windows = applicableRisks(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });
-  return completePlan(input, plan, {
+  return completePlan('RollingUpgrade', input, plan, {
     target: upgrade.to,
     notes: onTarget ? upToDateNotes(input) : planNotes(input, changes, plan.steps),
     routineNotes: [

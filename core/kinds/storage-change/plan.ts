@@ -106,7 +106,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     pending.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
   );
   return {
-    ...completePlan(input, plan, summary, {
+    ...completePlan('StorageChange', input, plan, summary, {
       to: storageChange.to,
       stopsNode: prospect?.stopsNode,
       nodes: changes,

@@ -55,7 +55,7 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
     return { ...n, to: n.from, level: (level && valueOf(level)) ?? unknownLabel };
   });
   const plan = decidePlan({ nodes, steps, refusals, windows: applicableRisks(input, stoppedNodes), isDone });
-  return completePlan(input, plan, {
+  return completePlan('VersionSwitch', input, plan, {
     target: `feature level ${to}`,
     notes: planNotes(input, stoppedNodes, plan.steps),
     levels: plan.kind === 'possible' ? { from, to } : undefined,

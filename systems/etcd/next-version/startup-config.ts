@@ -41,13 +41,16 @@ export async function readStartupConfigs(
   ctx: EffectContext,
 ): Promise<StartupConfigs> {
   // Without a service manager, rollgate starts etcd itself with the command line from `launch`.
-  if (host.lifecycle.usesServiceConfig === undefined) {
-    const config = await withConfigFile(host, launch(cluster, host.node.id), ctx);
+  const own = host.lifecycle.usesServiceConfig ? undefined : launch(cluster, host.node.id);
+  if (own && (process.platform !== 'linux' || (await host.lifecycle.status(own, ctx)).kind !== 'running')) {
+    const config = await withConfigFile(host, own, ctx);
     return { next: config, current: config };
   }
   const { pid, startedAt } = await requireProcess(host, cluster, ctx);
   const running = await readProcessConfig(host, pid, ctx);
-  const { caveat, ...next } = predictConfig(running, await host.lifecycle.nextStart?.(ctx), startedAt);
+  const { caveat, ...next } = own
+    ? { ...own, caveat: undefined }
+    : predictConfig(running, await host.lifecycle.nextStart?.(ctx), startedAt);
   const file = configFilePath(running);
   const modifiedSeconds =
     file === undefined ? 0 : Number(await runOnHost(host, ['stat', '-Lc', '%Y', file], ctx));

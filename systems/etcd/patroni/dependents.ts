@@ -33,7 +33,7 @@ export async function checkDependents(etcd: EtcdContext, targets: readonly strin
   };
 }
 
-async function findPatroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
+export async function findPatroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
   const [node] = preferredNodes(await readStatuses(etcd));
   if (node === undefined) return unknown('the cluster file declares no nodes');
   return orUnknown(readPatroniClusters(etcd, node), etcd.ctx);

@@ -12,7 +12,6 @@ import type { RestartFacet } from '../../../core/ports/restart.js';
 import { repmgrObstacles } from '../upgrade/repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
-import { settingObstacles } from '../upgrade/promotion/settings.js';
 import { backlogObstacles } from '../upgrade/promotion/unarchived.js';
 import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
 import { createStandbyStart } from '../standby/standby-start.js';
@@ -123,7 +122,6 @@ export function withPatroni(
       async rehearse(cluster, candidates, ...input) {
         const obstacles = await Promise.all([
           switchover(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
-          settingObstacles(sessions, cluster, candidates),
           backlogObstacles(sessions, cluster),
           unloggedObstacles(sessions, cluster),
           repmgrObstacles(sessions, cluster, candidates),

@@ -11,8 +11,6 @@ import {
 } from '../../../core/index.js';
 import type { PendingRestarts } from '../../../core/ports/restart.js';
 import type { Sessions } from '../server/sessions.js';
-import { divergingSettingObstacles } from '../upgrade/promotion/settings.js';
-import { changeNotes } from './changes.js';
 import { loweredOn, nodesToRestartFirst, prematureLimits, type RestartNode } from '../server/limits.js';
 import { memoryObstacles } from './memory.js';
 import { readRestartNode } from './read-node.js';
@@ -53,17 +51,8 @@ export async function inspectRestarts(
     obstacles:
       changing.length === 0
         ? []
-        : [
-            ...nodes.flatMap(relocationObstacles),
-            ...(await memoryObstacles(sessions, cluster, changing)),
-            ...(await divergingSettingObstacles(sessions, cluster)),
-          ],
+        : [...nodes.flatMap(relocationObstacles), ...(await memoryObstacles(sessions, cluster, changing))],
     notes: [
-      ...(await changeNotes(
-        sessions,
-        cluster,
-        nodes.map((node) => ({ ...node, pending: pendingOn(node) })),
-      )),
       ...(primary ? orderNotes(primary, first) : []),
       ...replicas
         .filter((node) => postponedOn(node).length > 0)

@@ -8,18 +8,15 @@ import { queryRow } from './query.js';
 
 export interface Setting {
   readonly value: string;
-  /** The value for messages. `null` for free text, which may contain credentials. */
-  readonly shown: string | null;
+  /** False for free text, which may contain credentials. */
+  readonly isPublic: boolean;
   readonly isDefault: boolean;
   /** The entry in the configuration files, and whether it awaits a restart. */
   readonly configured: string | null;
   readonly isPending: boolean;
 }
 
-interface NodeSettings {
-  readonly isPrimary: boolean;
-  readonly settings: Readonly<Record<string, Setting | undefined>>;
-}
+type Settings = Readonly<Record<string, Setting>>;
 
 /** Patroni passes some settings on the command line, and writes their next values to the main configuration file. */
 export const pendingOptionsSql = `
@@ -44,17 +41,11 @@ const statement = `
            CASE WHEN hidden THEN coalesce(f.setting, s.boot_val, '') ELSE current_setting(s.name) END AS value
       FROM pg_settings s FULL JOIN files f ON f.name = lower(s.name),
            LATERAL (SELECT s.name IS NULL OR s.source IN ('global', 'database', 'user', 'database user', 'client', 'session')) h(hidden))
-  SELECT NOT pg_is_in_recovery() AS "isPrimary",
-         json_object_agg(name, json_build_object('value', value, 'isDefault', is_default,
+  SELECT json_object_agg(name, json_build_object('value', value, 'isDefault', is_default,
            'configured', configured, 'isPending', is_pending,
-           'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
+           'isPublic', is_public IS TRUE)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
 /** @param isManaged Whether Patroni starts the server, in which case a restart can also change command-line options. */
-export const readSettings = (client: ClientBase, isManaged = false): Promise<NodeSettings> =>
-  queryRow(client, statement, [isManaged]);
-
-export function describeValue(setting: Setting | undefined): string {
-  if (!setting) return 'not defined';
-  return setting.shown === null ? 'set, value not shown' : `'${setting.shown}'`;
-}
+export const readSettings = async (client: ClientBase, isManaged = false): Promise<Settings> =>
+  (await queryRow<{ settings: Settings }>(client, statement, [isManaged])).settings;

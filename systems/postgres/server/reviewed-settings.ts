@@ -1,3 +1,5 @@
+import { nameMatcher, reviewedNames } from '../../reviewed-names.js';
+
 /*
  * The settings that may differ between the primary and a promotion candidate. A difference in any other setting,
  * including one that a later version or an extension adds, blocks the plan. Names are in lower case; `*` matches any text.
@@ -38,20 +40,9 @@ const perCluster = `
   archive_* wal_level wal_log_hints max_replication_slots max_active_replication_origins max_logical_replication_workers
   max_sync_workers_per_subscription idle_replication_slot_timeout password_encryption lc_messages`;
 
-function matcher(names: string): RegExp {
-  const patterns = names.trim().split(/\s+/);
-  return new RegExp(`^(${patterns.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})$`);
-}
+export const treatmentOf = reviewedNames({ ignore: perNode + checkedElsewhere, note: tuning });
 
-const [mayDiffer, isTuning] = [matcher(perNode + checkedElsewhere), matcher(tuning)];
-
-const isPerCluster = matcher(perCluster);
+const isPerCluster = nameMatcher(perCluster);
 
 export const mayDifferBetweenClusters = (name: string): boolean =>
   isPerCluster.test(name) || treatmentOf(name) !== 'block';
-
-/** Returns how the plan treats a difference in this setting. */
-export function treatmentOf(name: string): 'ignore' | 'note' | 'block' {
-  if (mayDiffer.test(name)) return 'ignore';
-  return isTuning.test(name) ? 'note' : 'block';
-}

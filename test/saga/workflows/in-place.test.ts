@@ -166,6 +166,8 @@ describe.concurrent('an in-place major upgrade', () => {
   it('keeps the old data until each failed check has passed or was skipped', async () => {
     const model = Object.assign(new InPlaceModel(), { isArchiving: false, isJournalLost: true, lost: 1 });
     const run = await harness.upgradeInPlace(model);
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'WRITES_UNVERIFIED', step: 'cutover' });
+    await run.update('skip');
     for (const code of ['ARCHIVING_FAILED', 'WRITES_UNVERIFIED', 'WRITES_LOST']) {
       await run.until(code, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
       expect(model.effects).not.toContain('finalize');

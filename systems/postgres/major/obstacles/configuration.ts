@@ -1,8 +1,9 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryValues, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
-import { describeValue, readSettings } from '../../server/effective-settings.js';
+import { readSettings } from '../../server/effective-settings.js';
 import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './check.js';
+import { showValue } from '../../../../core/safety/facts.js';
 
 /*
  * A major upgrade moves clients to a separately configured target cluster (`destination`). These checks
@@ -110,15 +111,15 @@ async function settingObstacles(source: Inspected, destination: Inspected): Prom
  */
 export async function otherSettingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
-  const diffs = Object.entries(from.settings).flatMap(([name, original]) => {
-    const other = to.settings[name];
-    if (mustMatch.includes(name) || mayDifferBetweenClusters(name) || original?.value === other?.value)
+  const diffs = Object.entries(from).flatMap(([name, original]) => {
+    const other = to[name];
+    if (mustMatch.includes(name) || mayDifferBetweenClusters(name) || original.value === other?.value)
       return [];
     // The new version may have changed the default, or removed a built-in setting.
-    if (original?.isDefault === true && other?.isDefault !== false) return [];
+    if (original.isDefault && other?.isDefault !== false) return [];
     // Only the settings of extensions and applications have a dot in their name.
     if (!other && !name.includes('.')) return [];
-    return [`${name} (source: ${describeValue(original)}; target: ${describeValue(other)})`];
+    return [`${name} (source: ${showValue(original)}; target: ${showValue(other)})`];
   });
   return obstaclesFrom(destination, diffs.sort(), () => ({
     code: 'PG_SETTINGS_DIFFER',

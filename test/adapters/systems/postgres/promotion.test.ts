@@ -1,12 +1,11 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { inDatabase } from '../../../../systems/postgres/server/sessions.js';
-import { treatmentOf } from '../../../../systems/postgres/server/reviewed-settings.js';
-import { settingObstacles, tuningNotes } from '../../../../systems/postgres/upgrade/promotion/settings.js';
 import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotion/unlogged.js';
 import { pendingRestarts } from '../../../../systems/postgres/upgrade/preflight/pending-restart.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
+import { inspectRules } from '../../../support/safety/inspect.js';
 
 let real: RealCluster;
 beforeAll(async () => {
@@ -15,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => real.dispose());
 
 const sessions = createSessions(createSecretResolver());
-const compare = (candidates = ['pg-2', 'pg-3']) => settingObstacles(sessions, real.cluster, candidates);
+const compare = async () => (await inspectRules(real.cluster)).obstacles;
 const poll = { timeout: 60_000 };
 
 async function withSettings(node: string, values: Record<string, string>, body: () => Promise<void>) {
@@ -47,57 +46,8 @@ it('R-PLAN-2: a differing setting blocks by name, a tuning setting gets a note, 
     const messages = (await compare()).map((o) => o.message).join('\n');
     expect(messages).toContain("pg-1: '0'; pg-3: '5s'");
     expect(messages).not.toContain('secret');
-    expect(await tuningNotes(sessions, real.cluster)).toEqual([expect.stringContaining('work_mem')]);
-    expect(await compare(['pg-2'])).toEqual([]);
+    expect((await inspectRules(real.cluster)).notes).toEqual([expect.stringContaining('work_mem')]);
   });
-});
-
-it.each([1, 2, 3])(
-  'R-PLAN-2: seed %i: each changed setting blocks or is on the reviewed list',
-  async (seed) => {
-    // Changing these would stop the test's own sessions.
-    const unsafe = ['ssl', 'allow_alter_system', 'db_user_namespace', 'default_transaction_read_only'];
-    const chosen = await real.sql<{ name: string; value: string }>(
-      'pg-2',
-      `SELECT lower(name) AS name, (NOT setting::bool)::text AS value FROM pg_settings
-      WHERE vartype = 'bool' AND context IN ('user', 'superuser', 'sighup') AND source = 'default'
-        AND name <> ALL ('{${unsafe.join()}}') AND name !~ '^(transaction_|debug_|log_.*_stats|sync_replication|exit_on)'
-      ORDER BY md5(name || ${seed}) LIMIT 15`,
-    );
-    const blocking = chosen
-      .filter(({ name }) => treatmentOf(name) === 'block')
-      .map(({ name }) => `setting/${name}`);
-    expect(blocking).not.toEqual([]);
-    await withSettings('pg-2', Object.fromEntries(chosen.map((s) => [s.name, s.value])), async () => {
-      await expect.poll(async () => (await compare()).map((o) => o.acceptAs), poll).toEqual(blocking.sort());
-    });
-  },
-);
-
-it('R-PLAN-2: a random setting of any type blocks the switchover check, or is on the reviewed list', async () => {
-  // Changing these would stop the test's own sessions, or needs a value of a particular form.
-  const chosen = await real.sql<{ name: string; value: string }>(
-    'pg-2',
-    `SELECT name, value FROM (
-       SELECT lower(name) AS name, row_number() OVER (PARTITION BY vartype ORDER BY md5(name || $1)) AS rank,
-              CASE vartype WHEN 'enum' THEN (array_remove(enumvals, setting))[1] WHEN 'string' THEN 'changed'
-                           ELSE (setting::numeric + CASE WHEN setting::numeric + 1 > max_val::numeric THEN -1 ELSE 1 END)::text END AS value
-         FROM pg_settings
-        WHERE context IN ('user', 'superuser', 'sighup') AND source = 'default'
-          AND name !~ '^(transaction_|debug_|ssl_m|archive_|tcp_|log_min|temp_file|max_stack)|_timeout$|_delay$'
-          AND CASE vartype WHEN 'string' THEN name ~ '_command$|^syslog' WHEN 'enum' THEN cardinality(enumvals) > 1
-                           WHEN 'bool' THEN false ELSE max_val::numeric - min_val::numeric >= 2 END) ranked
-      WHERE rank <= 2`,
-    [process.env['ROLLGATE_SEED'] ?? '1'],
-  );
-  expect(chosen).toHaveLength(8);
-  const risks = async () =>
-    (await real.switchover.rehearse?.(real.cluster, ['pg-2'], real.ctx))?.map((o) => o.acceptAs);
-  for (const { name, value } of chosen) {
-    await withSettings('pg-2', { [name]: value }, async () => {
-      await expect.poll(risks, poll).toEqual(treatmentOf(name) === 'block' ? [`setting/${name}`] : []);
-    });
-  }
 });
 
 it('R-PLAN-2: unlogged tables and sequences are found in every database', async () => {

@@ -4,6 +4,7 @@ import { known, type Obstacle } from '../../../../core/index.js';
 import { queryEachNode, queryNode, temporarySettings } from '../../../../lab/scenario/restart.js';
 import { dropSlotWhenIdle } from '../../../support/postgres/slots.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
+import { inspectRules } from '../../../support/safety/inspect.js';
 
 const all = ['pg-1', 'pg-2', 'pg-3'];
 
@@ -66,13 +67,17 @@ describe.each(['13.23', '17.5'] as const)('PostgreSQL %s', (version) => {
     await set(['pg-2'], 'shared_buffers', '48MB');
     expect(await inspect()).toMatchObject({
       pending: { 'pg-1': known([]), 'pg-2': known(['shared_buffers']) },
-      notes: [expect.stringMatching(/32MB.*48MB.*pg-2$/)],
+    });
+    expect(await inspectRules(real.cluster)).toMatchObject({
+      notes: [expect.stringMatching(/pg-2.*32MB.*48MB/)],
       obstacles: [],
     });
     await set(['pg-2'], 'track_commit_timestamp', 'on');
-    expect(await inspect()).toMatchObject({ obstacles: [{ acceptAs: 'setting/track_commit_timestamp' }] });
+    expect(await inspectRules(real.cluster)).toMatchObject({
+      obstacles: [{ acceptAs: 'setting/track_commit_timestamp' }],
+    });
     await restart('pg-2');
-    const differences = async () => resolvable(await real.switchover.rehearse?.(real.cluster, all, real.ctx));
+    const differences = async () => resolvable((await inspectRules(real.cluster)).obstacles);
     expect(await differences()).toContainEqual(['PG_CANDIDATE_SETTING', false]);
     await queryNode(real.sample, 'pg-2', ...[...changed].map((name) => `ALTER SYSTEM RESET ${name}`));
     expect(await differences()).toContainEqual(['PG_CANDIDATE_SETTING', true]);

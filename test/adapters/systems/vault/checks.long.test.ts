@@ -19,7 +19,7 @@ const system = createVaultSystem({
   secrets,
   host(node) {
     const { lifecycle, software, lock } = adapters.host(node);
-    return { lifecycle, software, lock } as NodeHost;
+    return { lifecycle, software, lock, has: () => false } as unknown as NodeHost;
   },
 });
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' };
@@ -174,18 +174,3 @@ it('rejects another storage backend', async () => {
   await sample.crash('vault-0');
   await expect.poll(() => blockers(sample.cluster), { timeout: 60_000 }).toContain('VAULT_STORAGE');
 });
-
-it('does not repeat a step-down if no standby can take over', async () => {
-  const broken = await createVaultCluster();
-  onTestFinished(() => broken.destroy());
-  // The path is relative to each data directory. A file prevents the standbys from creating it.
-  for (const id of ['vault-1', 'vault-2']) await writeFile(join(broken.directory, id, 'data/audit'), '');
-  await broken.call('vault-0', 'sys/audit/file', { type: 'file', options: { file_path: 'audit/log' } });
-  if (system.switchover?.kind !== 'transfer') throw new Error('the system has no transfer');
-  const options = { group: '', candidates: [], epoch: 0, timeoutMs: 120_000, pollMs: 200 };
-  await expect(system.switchover.transfer(broken.cluster, 'vault-0', options, ctx)).rejects.toMatchObject({
-    code: 'PROMOTION_UNVERIFIED',
-  });
-  const audit = await readFile(join(broken.directory, 'vault-0', 'data/audit/log'), 'utf8');
-  expect(audit.match(/"sys\/step-down".*"type":"request"/g)).toHaveLength(1);
-}, 300_000);

@@ -1,0 +1,86 @@
+import {
+  type ClusterSpec,
+  type ClusterView,
+  type EffectContext,
+  nodesOf,
+  notTried,
+  type Obstacle,
+  valueOf,
+} from '../../core/index.js';
+import { whyUnreachable } from '../../core/gates/checks.js';
+import { candidateObstacles, divergenceObstacles, tuningNotes } from '../../core/safety/candidate.js';
+import { changeNotes, plannedChanges, startObstacles, unsavedObstacles } from '../../core/safety/restart.js';
+import { describeDeclined } from '../../core/safety/rules.js';
+import type { PlannedSafety } from '../../core/safety/state.js';
+import { observed } from '../observed.js';
+import { readHealth } from './health.js';
+import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
+import { nothingObserved } from '../../core/safety/kinds.js';
+
+interface SafetyInspection {
+  readonly safety: PlannedSafety;
+  readonly blockers: readonly Obstacle[];
+  /** These apply only to a run that switches over. */
+  readonly switchoverBlockers: readonly Obstacle[];
+  readonly notes: readonly string[];
+}
+
+const undeclared: SafetyInspection = {
+  safety: {
+    ...nothingObserved,
+    unverified: [
+      'settings, users, signs of damage and repeated switchover attempts: the plugin does not implement `safety`',
+    ],
+  },
+  blockers: [],
+  switchoverBlockers: [],
+  notes: [],
+};
+
+/** Applies the safety rules to a whole cluster for a plan. Other checks reject unreachable nodes and missing primaries. */
+export async function inspectSafety(
+  deps: SafetyDependencies,
+  cluster: ClusterSpec,
+  view: ClusterView,
+  ctx: EffectContext,
+): Promise<SafetyInspection> {
+  const facet = deps.system(cluster).safety;
+  if (!facet) return undeclared;
+  const reachable = nodesOf(view).filter(
+    (n) => !whyUnreachable(n) && cluster.nodes.some(({ id }) => id === n.id),
+  );
+  const [health, ...results] = await Promise.all([
+    readHealth(deps, cluster, ctx),
+    ...reachable.map(async ({ id }) => ({
+      id,
+      ...(await observed(() => readFacts(deps, cluster, id, ctx), ctx)),
+    })),
+  ]);
+  const nodes = results.flatMap((result) => valueOf(result) ?? []);
+  const groups = view.groups.flatMap((group) => {
+    const primary = nodes.find(({ id }) => id === group.primaries[0]);
+    // Every promotable node is compared, because a rollback may need a different candidate than the upgrade.
+    const candidates = nodes.filter(
+      (node) => node !== primary && group.nodes.some(({ id, aside }) => id === node.id && !aside),
+    );
+    return primary ? [[primary, candidates] as const] : [];
+  });
+  const unsaved = unsavedObstacles(nodes, facet);
+  return {
+    safety: {
+      comparesNodes: nodes.some(({ facts }) => Object.keys(facts).length > 0),
+      changes: plannedChanges(nodes),
+      working: health.checks.flatMap(({ name, problem }) => (problem ? [] : name)),
+      unverified: [...describeDeclined(facet.rules), ...describeUnread(deps, [...nodes, health])],
+    },
+    blockers: [
+      ...results.flatMap((r) => (r.kind === 'unknown' ? notTried(r.id, deps.secrets.redact(r.reason)) : [])),
+      ...startObstacles(nodes),
+      ...unsaved,
+    ],
+    switchoverBlockers: groups
+      .flatMap((group) => [...candidateObstacles(...group, facet), ...divergenceObstacles(...group, facet)])
+      .filter(({ acceptAs }) => !unsaved.some((other) => other.acceptAs === acceptAs)),
+    notes: [...changeNotes(nodes), ...new Set(groups.flatMap((group) => tuningNotes(...group)))],
+  };
+}

@@ -1,0 +1,64 @@
+import type { FollowUp } from '../ports/consumers.js';
+import type { NodeId } from '../view.js';
+
+/* What plans, runs and histories store for the safety rules. None of it contains a secret or a digest of one. */
+
+/** What a plan observed for the safety rules. The plan hash does not cover it. */
+export interface PlannedSafety {
+  /** Whether the system reports facts about its nodes. */
+  readonly comparesNodes: boolean;
+  /** The facts that a restart is expected to change, each with its current value as displayed. */
+  readonly changes: readonly string[];
+  /** The names of the health checks that pass. */
+  readonly working: readonly string[];
+  /** What the system declines or could not read, with the reasons. */
+  readonly unverified: readonly string[];
+}
+
+/**
+ * The state of a node before its restart, expressed as its differences from a node that keeps running. Secrets can
+ * therefore be compared afterward without being stored.
+ */
+export interface RestartBaseline {
+  readonly node: NodeId;
+  readonly reference: NodeId;
+  /** The displayed values of the facts that differed. */
+  readonly differing: Readonly<Record<string, string>>;
+  /** The facts that had a pending change on either node. */
+  readonly pending: readonly string[];
+}
+
+export interface SafetyState {
+  /** The restart in progress. `hasRestarted` is set from the first attempt to verify it. */
+  restart?: (RestartBaseline & { hasRestarted?: true }) | undefined;
+  /** What the run could not verify, in addition to what its plan lists. */
+  unverified?: readonly string[];
+}
+
+export interface Checked {
+  readonly unverified: readonly string[];
+}
+
+export interface Accepted {
+  readonly accept: readonly string[];
+}
+
+export interface NodeCheck extends Accepted {
+  readonly node: NodeId;
+  /** The promotion candidates, if the node is about to hand over the writes. */
+  readonly candidates: readonly NodeId[];
+  readonly changes: PlannedSafety['changes'];
+  /** Whether the purpose of the run is to apply edited files. */
+  readonly appliesEdits: boolean;
+}
+
+export interface SafetyActivities<Target> {
+  /** Throws unless the node would come back the same from a restart, and each candidate can replace it. */
+  checkNodeFacts(input: Target & NodeCheck): Promise<Checked & { baseline?: RestartBaseline | undefined }>;
+  /** Throws unless the node came back the same. */
+  verifyNodeFacts(input: Target & Accepted & { baseline: RestartBaseline }): Promise<Checked>;
+  /** Waits until the `working` checks pass, and returns those that do not. */
+  findDamage(
+    input: Target & Accepted & { working: readonly string[]; timeoutMs: number },
+  ): Promise<{ readonly unexpected: readonly FollowUp[]; readonly acknowledged: readonly FollowUp[] }>;
+}

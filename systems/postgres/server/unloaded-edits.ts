@@ -1,0 +1,56 @@
+import type { ClientBase } from 'pg';
+
+interface Entry {
+  readonly name: string;
+  readonly current: string;
+  /** `null` if the entry was removed. */
+  readonly configured: string | null;
+  readonly type: string;
+  readonly unit: string | null;
+}
+
+/** The entries that were added, removed or moved, or whose file is newer than the last reload. */
+const statement = `
+  WITH files AS (SELECT DISTINCT ON (1) lower(name) AS name, setting, sourcefile, sourceline FROM pg_file_settings ORDER BY 1, seqno DESC)
+  SELECT lower(s.name) AS name, s.setting AS current, f.setting AS configured, s.vartype AS type, s.unit
+    FROM pg_settings s LEFT JOIN files f ON f.name = lower(s.name)
+   WHERE s.context NOT IN ('internal', 'postmaster') AND s.source IN ('default', 'configuration file') AND s.setting <> '(disabled)'
+     AND ((s.sourcefile, s.sourceline) IS DISTINCT FROM (f.sourcefile, f.sourceline)
+          OR (pg_stat_file(f.sourcefile, true)).modification > pg_conf_load_time())`;
+
+/** Returns the settings that a reload would change, and that a restart therefore changes too. */
+export async function readUnloadedEdits(client: ClientBase): Promise<string[]> {
+  const { rows } = await client.query<Entry>(statement);
+  return rows.filter((entry) => !isApplied(entry)).map(({ name }) => name);
+}
+
+/** https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
+const units: Readonly<Record<string, number>> = {
+  B: 1,
+  kB: 2 ** 10,
+  '8kB': 2 ** 13,
+  MB: 2 ** 20,
+  GB: 2 ** 30,
+  TB: 2 ** 40,
+  us: 0.001,
+  ms: 1,
+  s: 1000,
+  min: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+
+function isApplied({ current, configured, type, unit }: Entry): boolean {
+  if (configured === null) return false;
+  if (type !== 'integer' && type !== 'real') return canonical(configured) === canonical(current);
+  const given = units[/[a-z]+$/i.exec(configured)?.[0] ?? ''];
+  const amount = parseFloat(configured) * (given === undefined ? 1 : given / (units[unit ?? ''] ?? 1));
+  return (type === 'integer' ? Math.round(amount) : amount) === Number(current);
+}
+
+const canonical = (text: string): string =>
+  text
+    .toLowerCase()
+    .replaceAll(' ', '')
+    .replace(/^(t|true|y|yes|1)$/, 'on')
+    .replace(/^(f|false|n|no|0)$/, 'off');

@@ -1,0 +1,29 @@
+# Starts a trial server without data on a private socket, with the directives on standard input. Prints its settings,
+# users and modules as three lines of CSV. The arguments are the product, the node's executable and PID, its ACL file
+# or an empty string, and other files that it needs.
+#
+# The exit code is 3 if a file is unreadable, and 4 if the server did not start. Its name or the log is then printed.
+umask 077
+product=$1 binary=$2 pid=$3 acl=$4; shift 3
+for file; do [ -z "$file" ] || [ -r "$file" ] || { echo "$file"; exit 3; }; done
+# A server that was started through PATH reports an executable that does not exist.
+[ -x "$binary" ] || binary=$(readlink "/proc/$pid/exe")
+cli=$(PATH=${binary%/*}:$PATH command -v "$product-cli") || { echo "$product-cli is not installed" >&2; exit 1; }
+work=$(mktemp -d /tmp/rollgate-trial.XXXXXX) && cd "$work" || exit 1
+server=
+trap '[ -z "$server" ] || kill -KILL "$server" 2>/dev/null; wait; rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT TERM
+
+{ cat; printf '\n%s\n' 'port 0' 'unixsocket socket'; } >conf
+user='user rollgate-trial on nopass +@all'
+if [ -z "$acl" ]; then echo "$user" >>conf; else { cat "$acl"; printf '\n%s\n' "$user"; } >acl; echo 'aclfile acl' >>conf; fi
+# A search for the node's process must not find this one. Debian's binary also selects its function by name.
+ln -s "$binary" rollgate-trial
+./rollgate-trial conf </dev/null >log 2>&1 &
+server=$!
+call() { "$cli" -s socket --user rollgate-trial --pass none --no-auth-warning --csv "$@" </dev/null; }
+until call INFO persistence 2>/dev/null | grep -qE '(^|n)loading:0'; do
+  kill -0 "$server" 2>/dev/null || { server=; cat log; exit 4; }
+  sleep 0.02
+done
+call CONFIG GET '*' && call ACL LIST && call INFO modules

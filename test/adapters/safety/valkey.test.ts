@@ -1,0 +1,58 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { inspectRules } from '../../support/safety/inspect.js';
+import { addLine } from '../../support/safety/subject.js';
+import { configFileOf } from '../../support/valkey-config.js';
+import { startSystem } from '../../support/valkey-system.js';
+
+const ids = ['n1', 'n2', 'n3'];
+
+it('distinguishes an edit from a value that a restart would lose, and shows no password', async () => {
+  const { sample } = await startSystem({ config: ['maxmemory 20mb', 'proc-title-template "{title} é"'] });
+  const inspect = () => inspectRules(sample.cluster);
+  for (const id of ids) await addLine(configFileOf(sample, id), 'maxmemory 1gb');
+  await sample.call('n1', 'CONFIG', 'SET', 'replica-priority', '100');
+  expect(await inspect()).toMatchObject({ risks: [], notes: [expect.stringContaining('1073741824')] });
+
+  for (const id of ids) await sample.call(id, 'CONFIG', 'SET', 'maxmemory', '2gb', 'masterauth', 'hunter2');
+  expect((await inspect()).obstacles).toMatchObject([
+    { code: 'RESTART_WOULD_CHANGE', acceptAs: 'setting/masterauth' },
+    { code: 'RESTART_WOULD_CHANGE', acceptAs: 'setting/maxmemory' },
+  ]);
+  await addLine(configFileOf(sample, 'n2'), 'user broken on hunter2');
+  expect((await inspect()).obstacles).toContainEqual(
+    expect.objectContaining({ code: 'WOULD_NOT_START', node: 'n2' }),
+  );
+  expect(JSON.stringify(await inspect())).not.toMatch(/hunter2|sample-admin/);
+});
+
+it('compares the users in ACL files with the permissions of 0.2.0, and names the permission to add', async () => {
+  const { sample } = await startSystem({});
+  for (const id of ids) {
+    await sample.call(id, 'ACL', 'SETUSER', 'rollgate', '-acl|list');
+    await writeFile(join(sample.directory, id, 'data', 'users.acl'), await sample.call(id, 'ACL', 'LIST'));
+    const file = configFileOf(sample, id);
+    await writeFile(
+      file,
+      `${(await readFile(file, 'utf8')).replace(/^(user|include) .*/gm, '')}aclfile users.acl\n`,
+    );
+  }
+  expect(await inspectRules(sample.cluster)).toMatchObject({
+    risks: [],
+    safety: { unverified: [expect.stringContaining('+acl|list')] },
+  });
+  await addLine(join(sample.directory, 'n1', 'data', 'users.acl'), 'user app on >secret');
+  expect((await inspectRules(sample.cluster)).risks).toEqual(['user/app']);
+  expect(await sample.call('n1', 'ACL', 'LOG')).toBe('');
+});
+
+it('reports evictions as damage', async () => {
+  const { sample, system, ctx } = await startSystem({ config: ['maxmemory-policy allkeys-lru'] });
+  const problems = async () =>
+    (await system.safety?.readHealth?.(sample.cluster, ctx))?.checks.flatMap((c) => c.problem ?? []);
+  await sample.call('n1', 'SET', 'key', 'value');
+  expect(await problems()).toEqual([]);
+  await sample.call('n1', 'CONFIG', 'SET', 'maxmemory', '1');
+  expect(await problems()).toMatchObject([{ isPermanent: true }]);
+});

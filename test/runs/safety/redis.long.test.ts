@@ -1,0 +1,13 @@
+import {
+  attemptsOnce,
+  detectsDamage,
+  detectsDrift,
+  requiresProof,
+} from '../../support/safety/conformance.js';
+import { valkeyFamily } from '../../support/safety/valkey.js';
+
+detectsDrift(valkeyFamily('redis'), 'upgrade');
+detectsDrift(valkeyFamily('redis'), 'restart');
+detectsDamage(valkeyFamily('redis'));
+attemptsOnce(valkeyFamily('redis'));
+requiresProof(valkeyFamily('redis'));

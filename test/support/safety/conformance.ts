@@ -1,0 +1,201 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { currentFailure, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval } from '../../../core/run/status.js';
+import type { PlannedFault } from '../../../lab/faults.js';
+import { runOn, sampleUpgrade, type ScenarioContext } from '../../../lab/scenario/run.js';
+import { MaintenanceSpec } from '../../../core/spec.js';
+import { runLog } from '../../machines/upgrade.js';
+import { addLine, type CreateSubject, idsOf, type Subject } from './subject.js';
+
+/*
+ * The scenarios that every built-in system must pass. Each breaks the cluster during a run, expects the run to block,
+ * applies the remedy, and expects the run to complete without losing a write of the application.
+ */
+
+type Context = ScenarioContext<Subject>;
+
+interface Scenario {
+  readonly kind?: 'upgrade' | 'restart';
+  /** The worker is killed before these activities, which lets the scenario act after the checks that precede them. */
+  readonly stopsBefore: (subject: Subject) => PlannedFault[];
+  readonly during: (context: Context) => Promise<void>;
+  readonly approvals?: string[];
+  readonly outcome?: string;
+}
+
+function startApplication(subject: Subject): () => Promise<string[]> {
+  const acknowledged: string[] = [];
+  const stopping = new AbortController();
+  const writers = idsOf(subject).map(async (node) => {
+    for (let i = 0; !stopping.signal.aborted; i++) {
+      const [result] = await Promise.allSettled([subject.write(node, `${node}-${i}`), delay(300)]);
+      if (result.status === 'fulfilled') acknowledged.push(`${node}-${i}`);
+    }
+  });
+  onTestFinished(() => stopping.abort());
+  return async () => {
+    stopping.abort();
+    await Promise.all(writers);
+    return acknowledged;
+  };
+}
+
+async function play(
+  create: CreateSubject,
+  { kind = 'upgrade', approvals = ['switchover'], stopsBefore, during, outcome = 'completed' }: Scenario,
+) {
+  const subject = await create();
+  const stopApplication = startApplication(subject);
+  const cluster = { ...subject.cluster, name: `safety-${Math.random().toString(36).slice(2, 10)}` };
+  const { to, accept = [] } = subject.upgrade;
+  const fields = {
+    accept,
+    soak: '0s',
+    onFailure: 'wait',
+    approvals: { before: approvals },
+    probe: { writers: 1, interval: '100ms' },
+    timeouts: { rejoin: '30s', switchover: '45s' },
+  };
+  await runOn(
+    {
+      make: () => Promise.resolve({ ...subject, cluster }),
+      start: (client) =>
+        kind === 'upgrade'
+          ? client.start({
+              cluster,
+              upgrade: sampleUpgrade(cluster, { ...fields, to, switch: { approval: false } }),
+            })
+          : client.startMaintenance({
+              cluster,
+              maintenance: MaintenanceSpec.parse({ ...fields, name: 'm', cluster: cluster.name }),
+            }),
+    },
+    {
+      inventory: true,
+      faults: stopsBefore(subject),
+      restartAfterMs: 2000,
+      during,
+      async after(_, { state }) {
+        expect(outcomeOf(state), runLog(state)).toBe(outcome);
+        expect(state.followUps ?? []).toEqual([]);
+        expect(JSON.stringify(state)).not.toContain('app-secret');
+        const acknowledged = await stopApplication();
+        const stored = await subject.readKeys(state.switchovers.at(-1)?.to ?? subject.primary);
+        expect(acknowledged).not.toEqual([]);
+        expect(acknowledged.filter((key) => !stored.includes(key))).toEqual([]);
+      },
+    },
+  );
+}
+
+const before = (activity: string, node?: string): PlannedFault => ({
+  activity,
+  at: 'before',
+  nth: 1,
+  ...(node && { node }),
+});
+
+/** Waits until the worker has reached an activity, and returns its node. */
+async function reach(context: Context, activity: string, node?: string): Promise<string> {
+  const find = () =>
+    context.calls().find((call) => call.activity === activity && (!node || call.node === node));
+  await expect.poll(find, { timeout: 240_000, interval: 20 }).toBeDefined();
+  return find()?.node ?? '';
+}
+
+const untilWaiting = (context: Context) =>
+  context.until(
+    'the run waits for an operator',
+    (s) => s.status.kind === 'blocked' || awaitedApproval(s) !== undefined,
+  );
+
+async function expectBlocked(context: Context, failure: object) {
+  const state = await untilWaiting(context);
+  expect(currentFailure(state), runLog(state)).toMatchObject(failure);
+  return state;
+}
+
+async function approve<T>(context: Context, first?: () => Promise<T>): Promise<T | undefined> {
+  const state = await untilWaiting(context);
+  expect(awaitedApproval(state), runLog(state)).toBeDefined();
+  const result = await first?.();
+  await context.handle.approve({ planHash: state.plan?.hash ?? '' });
+  return result;
+}
+
+export function detectsDrift(create: CreateSubject, kind: 'upgrade' | 'restart'): void {
+  it(`${kind}: blocks a node that restarts with another setting, and a candidate that differs`, () =>
+    play(create, {
+      kind,
+      stopsBefore: () => [before('startNode')],
+      async during(context) {
+        const { sample, handle } = context;
+        const remedy: unknown = expect.stringContaining(`--accept ${sample.drift.risk}`);
+        const node = await reach(context, 'startNode');
+        const edit = () => addLine(sample.configFile(node), sample.drift.line);
+        const revert = await edit();
+        const repair = () =>
+          revert()
+            .then(() => sample.applyFile(node))
+            .then(() => handle.retry());
+        await expectBlocked(context, { code: 'RESTART_CHANGED', node, remedy });
+        await repair();
+
+        await approve(context, () => edit().then(() => sample.applyFile(node)));
+        const { switchovers } = await expectBlocked(context, { remedy });
+        expect(switchovers).toMatchObject([{ result: 'restored' }]);
+        await repair();
+      },
+    }));
+}
+
+export function detectsDamage(create: CreateSubject): void {
+  it('does not complete until what worked before works again', () =>
+    play(create, {
+      stopsBefore: ({ primary, damage }) =>
+        damage.precedesSwitchover ? [before('settlePrimary', primary)] : [],
+      approvals: ['switchover', 'finish'],
+      async during(context) {
+        const { primary, damage } = context.sample;
+        await approve(context);
+        const early =
+          damage.precedesSwitchover &&
+          (await reach(context, 'settlePrimary', primary).then(() => damage.cause()));
+        const repair = await approve(context, async () => early ?? damage.cause());
+        await expectBlocked(context, { code: damage.code, step: 'finish' });
+        await repair?.();
+        await context.handle.retry();
+      },
+    }));
+}
+
+export function attemptsOnce(create: CreateSubject): void {
+  it('interrupts clients only once for a switchover that fails', () =>
+    play(create, {
+      stopsBefore: ({ primary }) => [before('settlePrimary', primary)],
+      async during(context) {
+        const { primary, failure = expect.unreachable() } = context.sample;
+        await approve(context);
+        await reach(context, 'settlePrimary', primary);
+        const repair = await failure.cause();
+        await expectBlocked(context, { step: expect.stringMatching(/^switchover/) as string });
+        expect(await failure.count()).toBe(1);
+        await repair();
+        await context.handle.retry();
+      },
+    }));
+}
+
+export function requiresProof(create: CreateSubject): void {
+  it('does not pass the point of no return after a write was lost', () =>
+    play(create, {
+      stopsBefore: () => [],
+      outcome: 'failed',
+      async during(context) {
+        await approve(context, async () => context.sample.loseProbeWrites?.());
+        expect((await expectBlocked(context, { code: 'WRITES_LOST' })).switchovers).toEqual([]);
+        await context.handle.abort();
+      },
+    }));
+}

@@ -1,0 +1,89 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import pg from 'pg';
+import { expect } from 'vitest';
+import { nodeSpec } from '../../../core/index.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
+import { createSampleCluster } from '../../../lab/postgres/cluster.js';
+import { type CreateSubject, idsOf } from './subject.js';
+
+export const postgres: CreateSubject = async () => {
+  const sample = await createSampleCluster({
+    settings: { archive_mode: 'on', archive_command: 'test ! -e ../broken' },
+  });
+  const layout = (node: string) => layoutOf(nodeSpec(sample.cluster, node));
+  async function sql<T extends object>(node: string, statement: string, login = {}): Promise<T[]> {
+    // A failed connection also fails the query.
+    const client = new pg.Client({ ...sample.connection(node), ...login }).on('error', () => undefined);
+    await client.connect();
+    return (await client.query<T>(statement).finally(() => client.end())).rows;
+  }
+  async function reload(node: string): Promise<void> {
+    const loadedAt = () => sql(node, 'SELECT pg_conf_load_time()::text');
+    const before = await loadedAt();
+    await sql(node, 'SELECT pg_reload_conf()');
+    await expect.poll(loadedAt, { timeout: 60_000 }).not.toEqual(before);
+  }
+  await sql(
+    'pg-1',
+    "CREATE USER app PASSWORD 'app-secret'; CREATE TABLE public.app (key text); GRANT INSERT ON public.app TO app",
+  );
+  return {
+    ...sample,
+    primary: 'pg-1',
+    upgrade: { to: '17.10' },
+    drift: { risk: 'setting/lock_timeout', line: "lock_timeout = '9min'" },
+    configFile: (node) => join(layout(node).dataDir, 'postgresql.conf'),
+    applyFile: reload,
+    write: (node, key) =>
+      sql(node, `INSERT INTO public.app VALUES ('${key}')`, {
+        user: 'app',
+        password: 'app-secret',
+        options: '',
+      }),
+    readKeys: async (node) => (await sql<{ key: string }>(node, 'TABLE public.app')).map(({ key }) => key),
+    damage: {
+      code: 'CONSUMER_STALLED',
+      async cause() {
+        const markers = idsOf(sample).map((id) => join(layout(id).directory, 'broken'));
+        for (const marker of markers) await writeFile(marker, '');
+        return () => Promise.all(markers.map((marker) => rm(marker)));
+      },
+    },
+    failure: {
+      async cause() {
+        const replay = (verb: string) =>
+          Promise.all(['pg-2', 'pg-3'].map((id) => sql(id, `SELECT pg_wal_replay_${verb}()`)));
+        await replay('pause');
+        return () => replay('resume');
+      },
+      count: async () =>
+        (await readFile(layout('pg-1').log, 'utf8')).split('received fast shutdown request').length - 1,
+    },
+    async changes() {
+      // The excluded settings would stop the test's own sessions, or need a value of a particular form.
+      const rows = await sql<{ name: string; value: string }>(
+        'pg-2',
+        `SELECT lower(name) AS name,
+                CASE vartype WHEN 'enum' THEN (array_remove(enumvals, setting))[1] WHEN 'string' THEN 'changed' WHEN 'bool' THEN (NOT setting::bool)::text
+                     ELSE (setting::numeric + CASE WHEN setting::numeric + 1 > max_val::numeric THEN -1 ELSE 1 END)::text END AS value
+           FROM pg_settings
+          WHERE context <> 'internal' AND source = 'default'
+            AND name !~ '^(ssl$|bonjour|default_with_oids|allow_alter|default_transaction_(read|iso)|transaction_|debug_|ssl_m|archive_|tcp_|log_min|log_.*_stats|sync_repl|exit_on|temp_file|max_stack)|_timeout$|_delay$'
+            AND CASE vartype WHEN 'string' THEN name ~ '_command$|^syslog' WHEN 'enum' THEN cardinality(enumvals) > 1
+                             WHEN 'bool' THEN true ELSE max_val::numeric - min_val::numeric >= 2 END`,
+      );
+      return rows.map(({ name, value }) => ({
+        risk: `setting/${name}`,
+        line: `${name} = '${value}'`,
+        // ALTER SYSTEM rejects a size of these buffers that is not a multiple of 16.
+        ...(!name.endsWith('_buffers') && {
+          async atRuntime(node: string) {
+            await sql(node, `ALTER SYSTEM SET ${name} = '${value}'`).then(() => reload(node));
+            return () => sql(node, `ALTER SYSTEM RESET ${name}`).then(() => reload(node));
+          },
+        }),
+      }));
+    },
+  };
+};

@@ -1,0 +1,141 @@
+import { patched } from '@temporalio/workflow';
+import { clusterOfRun } from '../../core/pipeline/chapter.js';
+import type { DeletionCheck } from '../../core/run/deletion-checks.js';
+import type { WriteLedger } from '../../core/run/ledger.js';
+import { act, actOnProbeHost } from './activities.js';
+import { failStep, toRunFailure } from './failure.js';
+import { addEvent } from './record.js';
+import { checkInterrupt, interruptible, type Run, writableCluster } from './run.js';
+import { capitalized } from '../../core/format.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
+import { addFollowUps, addUnverified } from './follow-ups.js';
+import { isInLedger } from './saga.js';
+
+/* Enforces the rules that what worked before works afterward, and that nothing irreversible happens without proof. */
+
+/** Fails the step, unless an operator has skipped this check. */
+function failUnlessSkipped(
+  run: Run,
+  code: DeletionCheck,
+  message: string,
+  remedy: string,
+  action = 'delete the data',
+): void {
+  const { state } = run;
+  if (state.skippedDeletionChecks?.includes(code) !== true) {
+    const override = `To ${action} regardless, run \`rollgate skip ${clusterOfRun(state)}\`.`;
+    failStep(code, message, `${remedy} ${override}`);
+  }
+  addUnverified(run, [`an operator skipped the check for ${code}: ${message}`]);
+}
+
+/**
+ * Fails the step unless the new version archives its WAL. Without point-in-time recovery, the old data is still needed.
+ * @param action Names what the check blocks, as in "cut over".
+ * @returns The tasks that remain because an operator skipped the check.
+ */
+export async function requireArchiving(
+  run: Run,
+  verify: () => Promise<readonly FollowUp[]>,
+  action?: string,
+): Promise<readonly FollowUp[]> {
+  const tasks = await interruptible(run, verify);
+  for (const { what, command } of tasks)
+    failUnlessSkipped(run, 'ARCHIVING_FAILED', what, `${capitalized(command)}. Then retry the step.`, action);
+  if (tasks.length === 0)
+    run.state.followUps &&= run.state.followUps.filter(({ code }) => code !== 'ARCHIVING_FAILED');
+  return tasks;
+}
+
+/** Compares the probe's journal with the cluster that accepts writes. The probe may still be running. */
+export const readWriteLedger = (run: Run): Promise<WriteLedger> =>
+  actOnProbeHost('readWriteLedger', "Verify the probe's acknowledged writes", {
+    ...run.target,
+    cluster: writableCluster(run),
+    place: run.state.probePlace,
+  });
+
+/**
+ * Fails the step unless the cluster has every write that it acknowledged to the probe. Call it before deleting data
+ * that has served clients, which may be the last copy of a lost write. A run without a probe has nothing to verify.
+ * @param data Names the data in messages, as in "the old storage".
+ */
+export async function verifyWritesBeforeDeleting(run: Run, data: string): Promise<void> {
+  if (!run.settings.probe.enabled || !patched('writes-are-verified-before-deletion')) return;
+  await verifyWrites(run, `deleting ${data}`, data);
+}
+
+/** Whether the current step is the first irreversible one. Nodes can be changed in a different order than planned. */
+export function isAtPointOfNoReturn({ state: { direction, plan, step, steps } }: Run): boolean {
+  if (direction === 'back' || step === undefined || !plan?.safety) return false;
+  const isIrreversible = (id: string): boolean =>
+    id === plan.pointOfNoReturn || plan.steps.some((s) => s.id === id && s.reversibility === 'none');
+  return isIrreversible(step) && !steps.some(({ id, result }) => result === 'done' && isIrreversible(id));
+}
+
+/** Verifies what is observable before the point of no return. A probe that has not started has no writes. */
+export async function requireProof(run: Run): Promise<void> {
+  if (!isAtPointOfNoReturn(run) || !patched('point-of-no-return-needs-proof')) return;
+  await requireNoDamage(run);
+  if (isInLedger(run, 'probe'))
+    await verifyWrites(run, 'the point of no return', "each node's data", 'continue');
+  checkInterrupt(run);
+}
+
+async function verifyWrites(run: Run, before: string, data: string, action?: string): Promise<void> {
+  let ledger: WriteLedger;
+  try {
+    ledger = await readWriteLedger(run);
+  } catch (error) {
+    const { message, remedy } = toRunFailure(error);
+    failUnlessSkipped(
+      run,
+      'WRITES_UNVERIFIED',
+      `could not check for lost writes before ${before}: ${message}`,
+      remedy,
+      action,
+    );
+    return;
+  }
+  const { acknowledged, lost } = ledger;
+  if (lost === 0)
+    addEvent(run, 'probe', `Found all ${acknowledged} acknowledged probe writes before ${before}`);
+  else
+    failUnlessSkipped(
+      run,
+      'WRITES_LOST',
+      `the cluster lost ${lost} of ${acknowledged} acknowledged probe writes before ${before}`,
+      `Application writes may also have been lost. Run \`rollgate abort ${clusterOfRun(run.state)}\`, which keeps ${data}, and search there for the keys listed under \`lostKeys\` in summary.json.`,
+      action,
+    );
+}
+
+/** The longest wait for clients to recover from the last step. Patroni's leader lock lasts 30 seconds by default. */
+const recoveryMs = 60_000;
+
+/** Fails the step unless the health checks that passed in the plan still pass. What remains broken becomes a task. */
+export async function requireNoDamage(run: Run): Promise<void> {
+  const { state, settings, target } = run;
+  const working = state.plan?.safety?.working ?? [];
+  if (state.direction === 'back' || working.length === 0 || !patched('damage-is-detected')) return;
+  const isSkipped = state.skippedDeletionChecks?.includes('DAMAGE_DETECTED') === true;
+  const { unexpected, acknowledged } = await interruptible(run, () =>
+    act('findDamage', 'Verify that what worked before the run still works', {
+      ...target,
+      working,
+      accept: settings.accept,
+      timeoutMs: isSkipped ? 0 : Math.min(settings.timeouts.rejoin, recoveryMs),
+    }),
+  );
+  state.followUps &&= state.followUps.filter(({ code }) => code !== 'DAMAGE_DETECTED');
+  addFollowUps(run, [...unexpected, ...acknowledged]);
+  if (unexpected.length === 0) return;
+  const remedy = unexpected.map(({ command }) => `${capitalized(command)}.`).join(' ');
+  failUnlessSkipped(
+    run,
+    'DAMAGE_DETECTED',
+    unexpected.map(({ what }) => what).join('; '),
+    remedy,
+    'continue',
+  );
+}
