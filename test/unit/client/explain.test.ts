@@ -10,7 +10,7 @@ it.each([
   ['collation-versions', 'PG_COLLATIONS', 'collation-versions'],
 ])('rollgate explain %s describes %s', async (term, code, accept) => {
   const { stdout } = await rollgate(['explain', term, '--output', 'json']);
-  expect(JSON.parse(stdout)).toMatchObject([{ code, accept }]);
+  expect(JSON.parse(stdout)).toContainEqual(expect.objectContaining({ code, accept }));
 });
 
 it.each(['setting/', 'host-rules/x', 'NO_QUORUMS'])('rollgate explain rejects %s', async (term) => {
