@@ -39,6 +39,11 @@ export interface Capabilities {
   readonly unseals?: true;
   /** Set if a leadership transfer cannot name the new leader. */
   readonly electsSuccessor?: true;
+  /**
+   * Set if a leader must not remain a voter on the old version after an upgraded node has taken over. If rollgate
+   * installs the software, an upgrade then uses `election`, and upgrades the leader while it is stopped.
+   */
+  readonly upgradesStoppedLeader?: true;
   /** Set if the system ensures that a stopped replica restarts as a replica. */
   readonly startsAsReplica?: true;
   /** Set if a drained node transfers the leadership of its additional consensus groups. */
@@ -68,6 +73,7 @@ export function storedCapabilities(capabilities: Capabilities): Capabilities {
     ...(attaches && { attaches }),
     ...(unseals && { unseals }),
     ...(electsSuccessor && { electsSuccessor }),
+    ...(upgradesInElection(capabilities) && { upgradesStoppedLeader: true }),
     ...(handsOver && { handsOver }),
     ...(noReplicaReads && { noReplicaReads }),
     ...(noLearners && { noLearners }),
@@ -86,6 +92,10 @@ export const reconcilesPrimary = (support: Pick<Capabilities, 'switchover'> | un
 export const choosesPrimary = (
   support: Pick<Capabilities, 'switchover' | 'electsSuccessor'> | undefined,
 ): boolean => support?.switchover !== 'election' && !support?.electsSuccessor;
+
+/** Whether the switchover of an upgrade also installs the target version on the previous leader. */
+export const upgradesInElection = (support: Capabilities | undefined): boolean =>
+  support?.switchover === 'election' && support.upgradesStoppedLeader === true;
 
 /** Whether a switchover stops the previous primary and starts it again as a replica. */
 export const switchoverRestartsPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>

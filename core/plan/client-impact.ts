@@ -28,7 +28,7 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
 
 function writePause({ capabilities, change }: PlanInput, count: number): string {
   if (capabilities.switchover === 'election')
-    return `The service cannot transfer leadership, so rollgate stops the leader${count === 1 ? '' : ` ${count} times`}. Writes fail until the other voters elect a new one (timeout: ${duration(change.timeouts.switchover)}). Any voter can win, and leadership is not moved back.`;
+    return `${capabilities.upgradesStoppedLeader ? 'The old version must not lead again' : 'The service cannot transfer leadership'}, so rollgate stops the leader${count === 1 ? '' : ` ${count} times`}. Writes fail until the other voters elect a new one (timeout: ${duration(change.timeouts.switchover)}). Any voter can win, and leadership is not moved back.`;
   const name = capabilities.switchover === 'transfer' ? 'leadership transfer' : 'switchover';
   const during = count === 1 ? `the ${name}` : `each of the ${count} ${name}s`;
   // With `fence`, rollgate itself stops the primary and promotes a replica, and reverts that after the

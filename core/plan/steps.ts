@@ -165,10 +165,13 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
 }
 
 export const electionEffects = (from: NodeId, candidates: string): string[] => [
-  `stops ${from}, because the service cannot transfer leadership; writes fail from here`,
+  `stops ${from} to force an election; writes fail from here`,
   `waits for the other voters to elect a leader (candidates: ${candidates}); writes resume here`,
-  `starts ${from} again on the same version, and verifies that every node reports the new leader`,
+  restartEffect(from),
 ];
+
+export const restartEffect = (leader: NodeId, version = 'the same version'): string =>
+  `starts ${leader} again on ${version}, and verifies that every node reports the new leader`;
 
 export function switchoverTitle(how: Capabilities['switchover'], from: NodeId): string {
   if (how === 'election') return `Restart leader ${from} to force an election`;

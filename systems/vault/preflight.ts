@@ -111,7 +111,11 @@ export async function planNotes(v: Vault, targets: readonly string[]): Promise<s
   );
   if (!seal) return [];
   const { unsealKeys, tls } = v.settings;
-  const notes = ['a step-down cannot name a successor, so any standby may become the active node'];
+  const notes = ['any standby may become the active node'];
+  if (v.settings.switchover === 'step-down' && targets.length > 0)
+    notes.push(
+      'upstream advises against a step-down during an upgrade, because the old version can become active again until its node is stopped',
+    );
   if (seal.type !== 'shamir')
     notes.push(`each restarted node must reach its ${seal.type} seal to unseal automatically`);
   else if (unsealKeys.length === 0)

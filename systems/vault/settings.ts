@@ -31,6 +31,10 @@ export const VaultSettings = z.strictObject({
     })
     .prefault({})
     .describe('Location of the temporary secrets for canary and probe writes.'),
+  switchover: z
+    .enum(['shutdown', 'step-down'])
+    .optional()
+    .describe('How an upgrade replaces the active node. Default: shutdown, as upstream requires.'),
   requestTimeout: Duration.default(2000).describe('Timeout for querying the status of a node. Default: 2s.'),
 });
 export type VaultSettings = z.infer<typeof VaultSettings>;

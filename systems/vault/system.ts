@@ -40,11 +40,12 @@ export function createVaultSystem(deps: SystemDependencies): BuiltInSystem {
     name: 'vault',
     positionUnit,
     versionRules,
-    offers: () =>
+    offers: (cluster, ctx) =>
       Promise.resolve({
         versionRules,
         switchover: 'transfer',
         electsSuccessor: true,
+        ...(open(cluster, ctx).settings.switchover !== 'step-down' && { upgradesStoppedLeader: true }),
         backup: 'unrestored',
         probe: true,
         attaches: true,

@@ -35,7 +35,7 @@ export async function expectEnd(
     expect(await sample.call(id, 'sys/seal-status')).toMatchObject({ sealed: false, version });
 }
 
-/** Checks that the successor of the only step-down is still active in the same Raft term. */
+/** Checks that the successor of the only switchover is still active in the same Raft term. */
 export async function expectOneLeaderChange(sample: VaultCluster, { switchovers }: RunState): Promise<void> {
   expect(switchovers).toMatchObject([{ from: 'vault-0', result: 'done' }]);
   const { data } = await sample.call<{ data: { leader: string; servers: Record<string, object> } }>(

@@ -1,20 +1,30 @@
 import type { NotAfter, ReconcileResult } from '../../core/run/activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actUrgently } from '../engine/activities.js';
-import { toRunFailure } from '../engine/failure.js';
+import { now, toRunFailure } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { addEvent, progressOf } from '../engine/record.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { forgetChange, routingId, trackChange } from '../engine/saga.js';
 import { attachToPrimary, readRouting } from './upgrade-node.js';
+import { upgradesInElection } from '../../core/plan/capabilities.js';
+import { hasTemplate } from './template.js';
 
 /*
  * The switchover of a service that cannot transfer leadership: stop the leader, wait for the election, and start
  * the node again on the same version. The result is the same as that of a transfer, except that any voter can win.
+ * With `upgradesStoppedLeader`, the node starts on the target version instead, unless the election failed.
  *
  * The node is in the ledger of temporary changes from before its stop until it serves clients again. It has no
  * undo action, because `returnPreviousLeader` runs after every outcome, and again when a failed step is retried.
  */
+
+/** Whether the switchover from this leader also upgrades it. */
+export function upgradesLeader(run: Run, node: NodeId): boolean {
+  const { direction, plan } = run.state;
+  const { status, from, to } = progressOf(run, node);
+  return direction === 'forward' && upgradesInElection(plan?.means) && status === 'pending' && from !== to;
+}
 
 /** Forces an election by stopping the leader `from`. If the election fails, the node is started again. */
 export async function forceElection(run: Run, from: NodeId, limit: NotAfter): Promise<ReconcileResult> {
@@ -59,10 +69,23 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
   const { state, target, settings } = run;
   const entry = state.borrowed.find(({ id }) => id === routingId(node));
   if (!entry) return;
-  const { group, to } = progressOf(run, node);
+  const progress = progressOf(run, node);
+  const { group, to } = progress;
   const { start: timeoutMs, rejoin } = settings.timeouts;
+  const isUpgraded = upgradesLeader(run, node) && state.switchovers.at(-1)?.to !== undefined;
+  if (isUpgraded && progress.swappedAt === undefined) {
+    progress.startedAt ??= now();
+    if (!hasTemplate(run, node)) {
+      addEvent(run, 'switchover', `Installing version ${to} on ${node}`, node);
+      await act('installArtifact', `Install ${to} on ${node}`, { ...target, node, version: to });
+    }
+    progress.swappedAt = now();
+  }
   addEvent(run, 'switchover', `Returning ${node} to service`, node);
   await act('startNode', `Start ${node}`, { ...target, node, replica: true });
+  const attach = () => attachToPrimary(run, { kind: 'replace', node, group, to, resume: false }, timeoutMs);
+  // If no other node can lead, this one must be unsealed first.
+  if (state.plan?.means?.unseals) await attach();
   // If the election timed out, the proxy still sends writes to this node, but any voter may win now.
   await act('awaitLeader', 'Route writes to the leader', {
     ...target,
@@ -70,7 +93,7 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
     timeoutMs,
     pollMs: settings.poll,
   });
-  await attachToPrimary(run, { kind: 'replace', node, group, to, resume: false }, timeoutMs);
+  if (!state.plan?.means?.unseals) await attach();
   await passGates(run, {
     what: `${node} is healthy and has caught up`,
     timeoutMs: timeoutMs + rejoin,
@@ -86,4 +109,6 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
     ...(entry.formerValue === 'drained' && { staysOut: true }),
   });
   forgetChange(run, entry.id);
+  // The node's own step resumes with its remaining checks.
+  if (isUpgraded) setNodeStatus(run, node, 'rejoining');
 }

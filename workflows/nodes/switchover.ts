@@ -9,14 +9,19 @@ import { type ClusterView, findNode, type NodeId, type NodeView, valueOf } from 
 import { act, actUrgently } from '../engine/activities.js';
 import { Deferred, failStep, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { addEvent } from '../engine/record.js';
+import { addEvent, progressOf } from '../engine/record.js';
 import { type Run, shielded } from '../engine/run.js';
 import { ensureProbe } from '../engine/safeguards.js';
 import { overrideSettings, restoreSettings } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { allowedVersions, plannedSpecialReplicas, overrideSettingsForStop } from './upgrade-node.js';
+import {
+  allowedVersions,
+  plannedSpecialReplicas,
+  overrideSettingsForStop,
+  verifyArtifact,
+} from './upgrade-node.js';
 import { managesPrimary, switchesByElection } from './capabilities.js';
-import { forceElection, returnPreviousLeader } from './election.js';
+import { forceElection, returnPreviousLeader, upgradesLeader } from './election.js';
 import { reconcilePrimary } from './reconcile-primary.js';
 import { hasTemplate, passOrchestratorGate } from './template.js';
 import { acceptedRisks } from './accepted-risks.js';
@@ -132,7 +137,16 @@ function recordResult(
 export function upgradeSwitchoverGates(run: Run<UpgradeRunState>, step: Switchover): Gate[] {
   const first = run.state.nodes.find((n) => n.id === step.candidates[0]);
   const version = (run.state.direction === 'forward' ? first?.to : first?.from) ?? run.state.spec.upgrade.to;
-  return switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
+  // Any voter can win the election, including one that was skipped.
+  const voters = upgradesLeader(run, step.from)
+    ? run.state.nodes.filter(
+        ({ id, group }) => group === step.group && id !== step.from && !step.candidates.includes(id),
+      )
+    : [];
+  return [
+    ...switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings),
+    ...voters.map(({ id }): Gate => ({ gate: 'version-reported', node: id, version })),
+  ];
 }
 
 /** Does all the work that is possible while the current primary still accepts writes. */
@@ -149,12 +163,14 @@ async function prepareSwitchover(
   if (switchesByElection(run)) {
     if (hasTemplate(run, from)) await passOrchestratorGate(run, from, 'eviction-allowed');
     const version = reportedVersion(findNode(view, from)) ?? '';
-    await act('rehearseRestart', `Check that ${from} can be restarted`, {
-      ...target,
-      ...acceptedRisks(run),
-      node: from,
-      version,
-    });
+    if (upgradesLeader(run, from)) await verifyArtifact(run, from, progressOf(run, from).to);
+    else
+      await act('rehearseRestart', `Check that ${from} can be restarted`, {
+        ...target,
+        ...acceptedRisks(run),
+        node: from,
+        version,
+      });
   }
   if (managesPrimary(run)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {

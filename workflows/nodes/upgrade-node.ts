@@ -184,7 +184,7 @@ async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<DrainResu
   });
 }
 
-async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<void> {
+export async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<void> {
   const artifact = await act('verifyArtifact', `Verify that version ${version} is available on ${node}`, {
     ...run.target,
     ...acceptedRisks(run),

@@ -3,6 +3,7 @@ import {
   acceptableNames,
   acceptedStopRisk,
   applicableRisks,
+  usesExternalUpdater,
   type PlanFacts,
   type PlanInput,
   planNodes,
@@ -35,7 +36,12 @@ export interface UpgradePlanInput extends PlanFacts {
  * `levels` holds its planned change, and `understands` the levels that each version supports.
  */
 export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): Plan {
-  const facts: PlanInput = { ...observed, change: upgrade };
+  const stopsLeader = observed.capabilities.upgradesStoppedLeader && !usesExternalUpdater(upgrade);
+  const facts: PlanInput = {
+    ...observed,
+    ...(stopsLeader && { capabilities: { ...observed.capabilities, switchover: 'election' } }),
+    change: upgrade,
+  };
   const nodes = planNodes(facts);
   const changes = nodes.filter((n) => n.from !== n.to);
   const onTarget = changes.length === 0;

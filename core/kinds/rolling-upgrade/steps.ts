@@ -19,11 +19,13 @@ import {
   draftSwitchover,
   drainEffect,
   plannedLevels,
+  restartEffect,
   riskEffects,
   routingEffects,
   targetsOf,
   withApprovals,
 } from '../../plan/steps.js';
+import { upgradesInElection } from '../../plan/capabilities.js';
 
 /*
  * Builds the steps that the plan of a rolling upgrade shows: for each replication group its replicas, a
@@ -36,12 +38,34 @@ import {
 
 /** Returns the expected steps of a rolling upgrade, in order. */
 export function upgradeSteps(input: PlanInput): PlanStep[] {
-  return withApprovals(input, [
+  const steps = withApprovals(input, [
     draftPrepare(input),
     ...input.view.groups.flatMap((g) => groupSteps(input, g)),
     draftFinish(input),
   ]);
+  return upgradesInElection(input.capabilities) ? withUpgradeInElection(steps, input.change.to) : steps;
 }
+
+/** Moves the leader's installation into the switchover, which needs approval if that node's own step does. */
+const withUpgradeInElection = (steps: readonly PlanStep[], to: string): PlanStep[] =>
+  steps.map((step, i) => {
+    const [previous, { action }] = [steps[i - 1]?.action, step];
+    if (previous?.kind === 'switchover')
+      return {
+        ...step,
+        title: `Verify ${previous.from}`,
+        effects: [`verifies that ${previous.from} runs ${to}, replicates and stays healthy`],
+      };
+    if (action.kind !== 'switchover') return step;
+    return {
+      ...step,
+      title: `Shut down and upgrade leader ${action.from}`,
+      approval: step.approval || steps[i + 1]?.approval === true,
+      effects: step.effects.map((effect) =>
+        effect === restartEffect(action.from) ? restartEffect(action.from, to) : effect,
+      ),
+    };
+  });
 
 /** Returns the steps that upgrade one replication group, with the primary last. */
 function groupSteps(input: PlanInput, group: GroupView): Draft[] {

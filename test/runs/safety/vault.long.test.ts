@@ -9,5 +9,6 @@ import { vault } from '../../support/safety/vault.js';
 detectsDrift(vault, 'upgrade');
 detectsDrift(vault, 'restart');
 detectsDamage(vault);
-attemptsOnce(vault);
+attemptsOnce(vault, 'upgrade', 'stopLeader');
+attemptsOnce(vault, 'restart');
 requiresProof(vault);

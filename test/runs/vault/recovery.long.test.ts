@@ -35,11 +35,12 @@ async function expectNoSecrets({ sample, artifacts }: ScenarioContext<VaultClust
     expect([history, ...texts].some((text) => text.includes(secret))).toBe(false);
 }
 
-it("survives worker crashes before an unseal and after the step-down, with Vault's default timing", async () => {
+it("survives worker crashes before an unseal and after the shutdown, with Vault's default timing", async () => {
   const faults = [
     { activity: 'saveBackup', at: 'after', nth: 1 },
     { activity: 'startNode', at: 'after', nth: 1 },
-    { activity: 'settlePrimary', at: 'after', nth: 1, node: 'vault-0' },
+    { activity: 'stopLeader', at: 'after', nth: 1 },
+    { activity: 'installArtifact', at: 'after', nth: 1, node: 'vault-0' },
   ] as const;
   await runOn(vaultUpgrade({ defaultTiming: true }), {
     faults,
@@ -71,8 +72,9 @@ it('unseals nodes that crash during a soak and an approval, and rolls back the s
   });
 });
 
-it('completes an upgrade after all nodes restart sealed', async () => {
+it('completes an upgrade with a step-down after all nodes restart sealed', async () => {
   await runOn(vaultUpgrade({}, { soak: '4s' }), {
+    before: (sample) => withSettings(sample, { switchover: 'step-down' }),
     async during({ sample, cluster, until }) {
       await until('a node soaks', (s) => s.gates.some((g) => g.name === 'soak-held'));
       await Promise.all(cluster.nodes.map(({ id }) => sample.crash(id)));

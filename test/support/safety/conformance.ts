@@ -154,14 +154,14 @@ export function detectsDamage(create: CreateSubject): void {
   it('does not complete until what worked before works again', () =>
     play(create, {
       stopsBefore: ({ primary, damage }) =>
-        damage.precedesSwitchover ? [before('settlePrimary', primary)] : [],
+        damage.precedesSwitchover ? [before('stopLeader', primary)] : [],
       approvals: ['switchover', 'finish'],
       async during(context) {
         const { primary, damage } = context.sample;
         await approve(context);
         const early =
           damage.precedesSwitchover &&
-          (await reach(context, 'settlePrimary', primary).then(() => damage.cause()));
+          (await reach(context, 'stopLeader', primary).then(() => damage.cause()));
         const repair = await approve(context, async () => early ?? damage.cause());
         await expectBlocked(context, { code: damage.code, step: 'finish' });
         await repair?.();
@@ -170,14 +170,19 @@ export function detectsDamage(create: CreateSubject): void {
     }));
 }
 
-export function attemptsOnce(create: CreateSubject): void {
-  it('interrupts clients only once for a switchover that fails', () =>
+export function attemptsOnce(
+  create: CreateSubject,
+  kind: 'upgrade' | 'restart' = 'upgrade',
+  activity = 'settlePrimary',
+): void {
+  it(`${kind}: interrupts clients only once for a switchover that fails`, () =>
     play(create, {
-      stopsBefore: ({ primary }) => [before('settlePrimary', primary)],
+      kind,
+      stopsBefore: ({ primary }) => [before(activity, primary)],
       async during(context) {
         const { primary, failure = expect.unreachable() } = context.sample;
         await approve(context);
-        await reach(context, 'settlePrimary', primary);
+        await reach(context, activity, primary);
         const repair = await failure.cause();
         await expectBlocked(context, { step: expect.stringMatching(/^switchover/) as string });
         expect(await failure.count()).toBe(1);

@@ -52,7 +52,7 @@ export const vault: CreateSubject = async () => {
       },
       count: async () =>
         (await readFile(join(sample.directory, 'vault-0/log/node.log'), 'utf8')).split(
-          'stepping down from active',
+          /stepping down from active|Vault shutdown triggered/,
         ).length - 1,
     },
     async loseProbeWrites() {
