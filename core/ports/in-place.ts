@@ -94,6 +94,8 @@ export interface InPlaceFacet {
   refresh(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /** Tests WAL archiving before finalization. Returns the tasks that would fix it, or none if it works or is not used. */
   verifyArchiving?(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
+  /** Returns the tasks that replace those of `refresh` with a `code` other than `ARCHIVING_FAILED`. Read-only. */
+  remainingTasks?(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /** Rebuilds the spare and removes the old data. Like `discard`, it returns a task for the files that it keeps. */
   finalize(job: InPlaceJob, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /**

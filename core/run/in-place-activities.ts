@@ -16,6 +16,8 @@ export interface InPlaceReadingActivities {
   /** Repeats the checks of the plan, which may be days old at the cutover. */
   checkInPlace(input: InPlaceTarget): Promise<void>;
   verifyInPlaceArchiving(input: InPlaceTarget): Promise<readonly FollowUp[]>;
+  /** Returns `undefined` if the system cannot check its tasks again. */
+  listInPlaceTasks(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
 }
 
 /** Unless noted otherwise, each activity calls one method of `InPlaceFacet`. */

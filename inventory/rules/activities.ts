@@ -86,6 +86,7 @@ const runActivities = [
   'tryWrites',
   'verifyArtifact',
   'verifyInPlaceArchiving',
+  'listInPlaceTasks',
   'verifyRequest',
   'verifyTargetArchiving',
   'verifyTaskHost',

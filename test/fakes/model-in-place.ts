@@ -1,4 +1,5 @@
 import { type ClusterSpec, type EffectContext, type Obstacle } from '../../core/index.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { InPlaceFacet, InPlaceJob } from '../../core/ports/in-place.js';
 import { Model } from './model.js';
 
@@ -9,6 +10,7 @@ export class InPlaceModel extends Model {
   recorded: 'prepared' | 'opened' | undefined;
   outageMs = 10;
   isArchiving = true;
+  openTasks: FollowUp[] = [];
   blockers: Obstacle[] = [];
   /** The node that a rollback makes the primary. */
   survivor = 'a';
@@ -61,8 +63,10 @@ function facetOf(model: InPlaceModel): InPlaceFacet {
       step('refresh')(job).then(() => [
         { what: 'Take a base backup', command: 'backup' },
         ...archivingTasks(model),
+        ...model.openTasks,
       ]),
     verifyArchiving: () => Promise.resolve(archivingTasks(model)),
+    remainingTasks: () => Promise.resolve(model.openTasks),
     finalize: (job) =>
       step('finalize', () => {
         model.recorded = undefined;

@@ -7,7 +7,7 @@ import { failStep } from '../engine/failure.js';
 import { verifyFinalState } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
 import { withProgress } from '../engine/progress.js';
-import { addEvent, recordView, setNodeStatus } from '../engine/record.js';
+import { addEvent, recordError, recordView, setNodeStatus } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { forgetChange } from '../engine/saga.js';
 import {
@@ -68,6 +68,7 @@ export async function verifyBeforeFinalizing(run: InPlaceRun): Promise<void> {
   await verify(run);
   if (patched('archiving-is-verified-before-deletion'))
     await requireArchiving(run, () => act('verifyInPlaceArchiving', 'Verify WAL archiving', inputOf(run)));
+  if (patched('in-place-tasks-are-checked-again')) await updateTasks(run);
 }
 
 export async function finalize(run: InPlaceRun): Promise<void> {
@@ -79,6 +80,20 @@ export async function finalize(run: InPlaceRun): Promise<void> {
   addTasks(run, tasks);
   forgetChange(run, upgradeChangeId);
   for (const { id } of run.state.nodes) setNodeStatus(run, id, 'complete');
+}
+
+/** Runs before the deletion, which removes the hosts' record of the old cluster. A failure keeps the earlier tasks. */
+async function updateTasks(run: InPlaceRun): Promise<void> {
+  try {
+    const tasks = await act('listInPlaceTasks', 'Check the remaining tasks', inputOf(run));
+    if (!tasks) return;
+    run.state.followUps &&= run.state.followUps.filter(
+      ({ code }) => code === undefined || code === 'ARCHIVING_FAILED',
+    );
+    addTasks(run, tasks);
+  } catch (error) {
+    recordError(run, 'Could not check the remaining tasks', error);
+  }
 }
 
 /** Verifies that the targeted nodes are healthy, and run the original version or any release of the new major version. */

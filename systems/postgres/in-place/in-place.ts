@@ -10,7 +10,7 @@ import { installNewVersion, upgradedCluster } from './host/index.js';
 import { open } from './open.js';
 import { prepare } from './prepare.js';
 import { conversionObstacles, findUnfinished } from './prerequisites.js';
-import { refresh, verifyArchiving } from './refresh.js';
+import { refresh, remainingTasks, verifyArchiving } from './refresh.js';
 import { rollBack } from './roll-back.js';
 import type { Upgrade } from './state.js';
 import type { Supervisor } from './supervisor.js';
@@ -46,6 +46,7 @@ export function createInPlace(
     restoreRedundancy: bind(restoreRedundancy),
     refresh: bind(refresh),
     verifyArchiving: bind(verifyArchiving),
+    remainingTasks: bind(remainingTasks),
     finalize: bind(finalize),
     rollBack: bind(rollBack),
     discard: bind(discard),

@@ -8,6 +8,7 @@ import { readStandbyRules } from '../growth/synchronous-standbys.js';
 import { locatePrimary } from '../server/primary.js';
 import { queryRows, queryValues, scalar, yieldsRows } from '../server/query.js';
 import { initdbArguments } from '../standby/new-data.js';
+import { externalReceivers, logicalSlots } from './checks/server.js';
 import { checkConfiguration, copyConfiguration, installNewVersion, locateNode } from './host/index.js';
 import { hasBackgroundWorkers } from './login-gate.js';
 import { notStreaming, relaxedRule } from './replication.js';
@@ -100,7 +101,14 @@ async function describeCluster({ job, supervisor }: Upgrade, members: Members): 
     );
     // A primary may still have another node's slot name from a base backup.
     const slot = member === primary ? undefined : settings['primary_slot_name'] || undefined;
-    nodes[node] = { upstream, slots, slot, rule: rules[node] };
+    nodes[node] = {
+      upstream,
+      slots,
+      slot,
+      rule: rules[node],
+      logicalSlots: await member.withClient((client) => queryValues<string>(client, logicalSlots)),
+      receivers: externalReceivers(member),
+    };
   }
   const [from = ''] = (primary.settings['server_version'] ?? '').split(' ');
   const suffix = `rollgate-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}`;

@@ -6,11 +6,14 @@ import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { hasSqlState, queryValues } from '../server/query.js';
 import { archiverOf, isPgBackRest } from './checks/archive.js';
+import { replicationTasks } from './replication-tasks.js';
 import { allFinished, type Upgrade } from './state.js';
 import { testArchiving } from '../server/test-archiving.js';
 
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
 interface Pass {
+  /** Set if {@link remainingTasks} checks the work again. */
+  readonly code?: string;
   readonly goal: string;
   readonly query: string;
   readonly settings: Readonly<Record<string, string>>;
@@ -29,6 +32,7 @@ const roughStatistics: Pass = {
 
 /** An update can lock objects that clients use, so it gives up quickly. */
 const extensions: Pass = {
+  code: 'PG_EXTENSION_VERSION',
   goal: 'update extensions',
   query: `SELECT format('ALTER EXTENSION %I UPDATE', name) FROM pg_available_extensions
            WHERE installed_version <> default_version ORDER BY name`,
@@ -63,7 +67,7 @@ export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>)
 
 async function runPass(
   { deps: { sessions }, clusters, ctx }: Upgrade,
-  { goal, query, settings }: Pass,
+  { code, goal, query, settings }: Pass,
 ): Promise<FollowUp[]> {
   const primary = await queryPrimary(sessions, clusters.new);
   const followUps: FollowUp[] = [];
@@ -79,6 +83,7 @@ async function runPass(
     );
     if (failed.size > 0)
       followUps.push({
+        code,
         what: `Could not ${goal} in database ${database}: ${listed([...new Set(failed.values())], 3)}`,
         command: [...failed.keys()].map((statement) => `${statement};`).join(' '),
       });
@@ -97,11 +102,32 @@ export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
     ...(await runPass(upgrade, extensions)),
     ...(await runPass(upgrade, fullStatistics)),
     ...(await verifyArchiving(upgrade)),
+    ...(await replicationTasks(upgrade)),
     {
       what: `Backups from before the upgrade cannot recover later writes, because ${clusters.new.name} has a new system identifier (${primary.identity})`,
       command: 'take a new full base backup',
     },
   ];
+}
+
+/** Returns the extension updates and the replication tasks that an operator has not completed. Read-only. */
+export async function remainingTasks(upgrade: Upgrade): Promise<FollowUp[]> {
+  const { sessions } = upgrade.deps;
+  const primary = await queryPrimary(sessions, upgrade.clusters.new);
+  const tasks = await replicationTasks(upgrade);
+  for (const database of await listDatabases(primary)) {
+    const statements = await databaseOn(sessions, primary, database).withClient(
+      (client) => queryValues<string>(client, extensions.query),
+      { fresh: true },
+    );
+    if (statements.length > 0)
+      tasks.push({
+        code: extensions.code,
+        what: `Database ${database} has outdated extensions`,
+        command: `${statements.join('; ')};`,
+      });
+  }
+  return tasks;
 }
 
 /** The detail of this error names the objects. The details of other errors can contain row data. */

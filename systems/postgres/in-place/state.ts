@@ -41,6 +41,9 @@ export interface NodeRecord {
   readonly slot?: string | undefined;
   /** The physical slots on the node. */
   readonly slots: readonly { readonly name: string; readonly reservesWal: boolean }[];
+  /** The names of the node's logical slots and external WAL receivers. Earlier releases recorded neither. */
+  readonly logicalSlots?: readonly string[];
+  readonly receivers?: readonly string[];
   /** The effective `synchronous_standby_names` and its entry in postgresql.auto.conf, unless a supervisor sets it. */
   readonly rule?: { readonly value: string; readonly written?: string | undefined } | undefined;
 }

@@ -191,6 +191,23 @@ describe.concurrent('an in-place major upgrade', () => {
     expect((await run.result()).followUps).not.toContainEqual(task);
   });
 
+  it('lists only the tasks that remain at finalization', async () => {
+    const model = new InPlaceModel();
+    model.openTasks = ['done', 'open'].map((what) => ({
+      code: 'PG_LOGICAL_SLOTS',
+      what,
+      command: 'recreate it',
+    }));
+    model.isArchiving = false;
+    const run = await harness.upgradeInPlace(model);
+    await blocked(run);
+    model.openTasks.shift();
+    await run.update('skip');
+    const tasks = (await run.result()).followUps?.map(({ what }) => what);
+    expect(tasks).toEqual(expect.arrayContaining(['open', 'no archive', 'Take a base backup']));
+    expect(tasks).not.toContain('done');
+  });
+
   it('lets an operator skip a failed refresh', async () => {
     const model = new InPlaceModel();
     model.onEffect = failing(['refresh']);

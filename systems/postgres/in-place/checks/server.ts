@@ -14,7 +14,7 @@ interface ServerCheck extends Obstacle {
 /** From version 17 of the old cluster, `pg_upgrade` preserves the primary's logical slots and subscription state. */
 const keepsLogicalState =
   "(current_setting('server_version_num')::int >= 170000 AND NOT pg_is_in_recovery())";
-const logicalSlots =
+export const logicalSlots =
   "SELECT slot_name::text FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary";
 
 const lostSlots = { code: 'PG_LOGICAL_SLOTS', acceptAs: 'logical-slots-lost' } as const;
@@ -89,13 +89,18 @@ async function runChecks({ node, withClient }: Member, checks: readonly ServerCh
   return obstacles;
 }
 
-/** Reports physical replication clients that are not nodes of the cluster, such as `pg_receivewal`. */
-function externalReceivers({ node, cluster, senders, slots }: Member): Obstacle[] {
+/** Returns the physical replication clients that are not nodes of the cluster, such as `pg_receivewal`. */
+export function externalReceivers({ cluster, senders, slots }: Member): string[] {
   const known = [
     ...cluster.nodes.map((n) => n.id.toLowerCase()),
     ...slots.filter((s) => s.isLogical).map((s) => s.reader),
   ];
-  const names = senders.filter((s) => s.streams && !known.includes(s.name)).map((s) => s.name);
+  return senders.filter((s) => s.streams && !known.includes(s.name)).map((s) => s.name);
+}
+
+function receiverObstacles(member: Member): Obstacle[] {
+  const { node } = member;
+  const names = externalReceivers(member);
   if (names.length === 0) return [];
   return [
     {
@@ -103,7 +108,7 @@ function externalReceivers({ node, cluster, senders, slots }: Member): Obstacle[
       node,
       message: `clients that are not in the cluster file stream WAL from ${node}, and cannot continue on the new version: ${listed(names)}`,
       remedy:
-        'Add replicas to the cluster file. Stop WAL receivers such as pg_receivewal before the cutover, and restart them afterward with a new slot and an empty directory.',
+        'Add replicas to the cluster file. Stop WAL receivers such as pg_receivewal before the cutover, and restart them afterward with an empty directory. rollgate recreates the physical slots of the primary.',
       acceptAs: 'replicas-left-out',
     },
   ];
@@ -114,7 +119,7 @@ export async function serverObstacles({ primary, replicas }: Members): Promise<O
     runChecks(primary, primaryChecks),
     ...replicas.map((r) => runChecks(r, [replicaSlots(primary)])),
   ]);
-  return [...results.flat(), ...[primary, ...replicas].flatMap(externalReceivers)];
+  return [...results.flat(), ...[primary, ...replicas].flatMap(receiverObstacles)];
 }
 
 /** Reports the contrib extensions that PostgreSQL 17 removed. Unlike the schema test, this needs no new binaries. */

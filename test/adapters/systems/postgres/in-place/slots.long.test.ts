@@ -1,5 +1,7 @@
-import { relative } from 'node:path';
-import { expect, test } from 'vitest';
+import { spawn } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { nodeSpec } from '../../../../../core/index.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 import { pluginFileObstacles } from '../../../../../systems/postgres/standby/plugin-files.js';
@@ -106,4 +108,65 @@ test('a non-transactional message after the drain stops the conversion', async (
     return proceed();
   });
   await expect(racing.convert(f.job, f.ctx)).rejects.toThrow('logical message');
+}, 300_000);
+
+test('replication that the upgrade has interrupted is a task until it is restored', async () => {
+  const single = { logical: true, nodes: 1, synchronous: null } as const;
+  const f = await conversionFixture({ mode: 'copy', replicas: [] }, single);
+  const publisher = await conversionFixture({ mode: 'copy', replicas: [] }, single);
+  const { real, facet, ctx } = f;
+  const job = { ...f.job, accept: ['logical-slots-lost'] };
+  const sql = (statement: string) => real.sql('pg-1', statement);
+  const conninfo = ({ sample }: typeof real) => {
+    const { host, port, user, password } = sample.connection('pg-1');
+    return `host=${host} port=${port} user=${user} password=${password} dbname=postgres`;
+  };
+  const startReceiver = async (version: string) => {
+    const binary = join(job.cluster.artifacts[version]?.path ?? '', 'bin/pg_receivewal');
+    const directory = mkdtempSync(join(real.sample.directory, 'wal-'));
+    const receiver = spawn(binary, [
+      '-n',
+      '--synchronous',
+      '-S',
+      'backup',
+      '-D',
+      directory,
+      '-d',
+      `${conninfo(real)} user=replicator`,
+    ]);
+    onTestFinished(() => void receiver.kill('SIGKILL'));
+    await expect
+      .poll(() => sql("SELECT FROM pg_stat_replication WHERE state = 'streaming'"), { timeout: 30_000 })
+      .toHaveLength(1);
+  };
+  const createFeed = "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')";
+  await publisher.real.sql('pg-1', 'CREATE PUBLICATION orders FOR TABLE public.t');
+  await sql(
+    `CREATE SUBSCRIPTION orders CONNECTION '${conninfo(publisher.real)}' PUBLICATION orders WITH (copy_data = false)`,
+  );
+  await sql(`ALTER ROLE replicator PASSWORD '${real.sample.connection('pg-1').password}'`);
+  await sql("SELECT pg_create_physical_replication_slot('backup', true)");
+  await sql(createFeed);
+  await startReceiver('14.23');
+  for (const step of ['prepare', 'convert', 'open', 'restoreRedundancy'] as const)
+    await facet[step](job, ctx);
+
+  const broken = [
+    'PG_UPGRADE_SUBSCRIPTIONS',
+    'PG_REPLICA_LEFT_OUT',
+    'PG_REPLICA_LEFT_OUT',
+    'PG_LOGICAL_SLOTS',
+  ];
+  expect((await facet.refresh(job, ctx)).flatMap(({ code }) => code ?? [])).toEqual(broken);
+  const remaining = async () => (await facet.remainingTasks?.(job, ctx))?.map(({ code }) => code);
+  await sql(
+    "TRUNCATE public.t; ALTER SUBSCRIPTION orders ENABLE; CREATE EXTENSION hstore SCHEMA public VERSION '1.4'",
+  );
+  expect(await remaining()).toEqual([...broken, 'PG_EXTENSION_VERSION']);
+  await sql('ALTER SUBSCRIPTION orders REFRESH PUBLICATION');
+  await sql('ALTER EXTENSION hstore UPDATE');
+  await sql(createFeed);
+  await startReceiver('18.4');
+  expect(await remaining()).toEqual([]);
+  await expect.poll(() => sql('SELECT FROM public.t'), { timeout: 30_000 }).toHaveLength(1000);
 }, 300_000);
