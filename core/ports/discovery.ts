@@ -21,6 +21,8 @@ export interface DiscoveredNode {
   readonly decide: readonly string[];
   /** Set if `id` was derived from the address, and the replication settings do not use that name yet. */
   readonly unconfirmedId?: 'primary' | 'replica';
+  /** Set if the node has traces of replicas that were not discovered. `decide` describes them. */
+  readonly mayHaveMissingReplicas?: boolean;
 }
 
 /** The database login for discovery, where it overrides the address and the environment. */

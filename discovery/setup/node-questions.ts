@@ -41,6 +41,7 @@ export async function completeNodes(
     const isRenamed = shouldRename && node.unconfirmedId === 'replica';
     if (!isRenamed || node.version === undefined)
       for (const note of node.decide) if (note !== loginHint) questions.tell(`Node ${node.id}: ${note}`);
+    if (node.mayHaveMissingReplicas === true) await confirmNodeList(setup, node);
     if (node.version === undefined) {
       const address = await answerTo(setup, `${node.id}.address`, `Address of ${node.id} (HOST:PORT)`);
       const server =
@@ -55,6 +56,17 @@ export async function completeNodes(
     nodes.push(node);
   }
   return nodes;
+}
+
+/** An inactive slot can also belong to a backup tool, so an unattended setup only prints the warning. */
+async function confirmNodeList({ options, questions }: SetupContext, { id }: DiscoveredNode): Promise<void> {
+  if (options.yes === true || !questions.isInteractive) return;
+  if (await questions.confirm('Continue with only the connected replicas?', '--yes')) return;
+  throw new RollgateError(
+    'USAGE',
+    `the setup was canceled because a replica of ${id} may be disconnected`,
+    'Reconnect the replica, then run "rollgate init" again.',
+  );
 }
 
 /** Replaces the IDs that were derived from an address, such as `pg-10-0-0-2`, with host names. */

@@ -35,6 +35,8 @@ interface ServerInfo {
   readonly senderHost: string | null;
   readonly senderPort: number | null;
   readonly clients: readonly string[];
+  /** The physical slots without a client, which may be the only trace of a disconnected replica. */
+  readonly idleSlots: readonly string[];
   /** The physical replicas that stream from this server, by `application_name`. */
   readonly followers: readonly { readonly name: string; readonly address: string | null }[];
 }
@@ -50,6 +52,8 @@ const statement = `
          (SELECT coalesce(json_agg(DISTINCT host(client_addr)), '[]') FROM pg_stat_activity
            WHERE backend_type = 'client backend' AND client_addr IS NOT NULL AND application_name !~* '^(rollgate|patroni)'
              AND pid <> pg_backend_pid()) AS clients,
+         ARRAY(SELECT slot_name::text FROM pg_replication_slots
+                WHERE slot_type = 'physical' AND NOT active AND NOT starts_with(slot_name, 'rollgate_') ORDER BY 1) AS "idleSlots",
          (SELECT coalesce(json_agg(json_build_object('name', application_name, 'address', host(client_addr)) ORDER BY application_name), '[]')
             FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid
            WHERE state = 'streaming' AND application_name NOT IN ('pg_receivewal', 'pg_basebackup')
@@ -141,9 +145,16 @@ export async function discoverFromSeed(
   const nodes = replicas.map((r) => r.node);
   const replicaIds = nodes.map((r) => r.id);
   const nameInRepmgr = repmgr?.records.find(({ type, active }) => type === 'primary' && active)?.name;
+  const naming = choosePrimaryId(info, address, replicaIds, nameInRepmgr);
+  const slotNotes = info.idleSlots.map(
+    (slot) =>
+      `physical replication slot ${slot} is inactive. If it belongs to a disconnected replica, reconnect the replica and repeat this command, or add the replica to the cluster file`,
+  );
   const primary: DiscoveredNode = {
     ...toDiscoveredNode(address, info),
-    ...choosePrimaryId(info, address, replicaIds, nameInRepmgr),
+    ...naming,
+    decide: [...naming.decide, ...slotNotes],
+    ...(slotNotes.length > 0 && { mayHaveMissingReplicas: true }),
   };
   return {
     // Make the default name unique, because clusters with the same name cannot be upgraded concurrently.

@@ -2,12 +2,14 @@ import { execFile } from 'node:child_process';
 import { chown, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { discoverPostgres } from '../../../../systems/postgres/discover.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
+import { SetupHosts } from '../../../../discovery/setup/hosts.js';
+import { completeNodes } from '../../../../discovery/setup/node-questions.js';
 
 let real: RealCluster;
 beforeAll(async () => {
@@ -102,4 +104,36 @@ it('R-HOST-2: reports a missing pg_hba.conf entry, even if the server has no TLS
     await real.start('pg-1');
     await real.ready('pg-1');
   }
+});
+
+it('R-HOST-2: reports the slot of a disconnected replica, and init asks whether to continue', async () => {
+  const { port, password } = real.sample.connection('pg-1');
+  const find = () => discover(`host=127.0.0.1 port=${port} password=x`);
+  await real.streaming('pg-1', ['pg-2', 'pg-3']);
+  expect((await find()).nodes[0]).not.toHaveProperty('mayHaveMissingReplicas');
+  for (const id of ['pg-2', 'pg-3']) await real.stop(id);
+  await until('the replicas are disconnected', async () => (await find()).nodes.length === 1);
+  const found = await find();
+  expect(found.nodes[0]?.decide.join()).toContain('pg_2');
+
+  const init = (isInteractive: boolean, answer: boolean) => {
+    const questions = {
+      isInteractive,
+      confirm: () => Promise.resolve(answer),
+      text: vi.fn(),
+      secret: vi.fn(),
+      tell: vi.fn(),
+    };
+    const setup = { options: { to: '' }, tls: {}, env: {}, questions, ctx: real.ctx };
+    const nodes = found.nodes.map((node) => ({ ...node, id: 'pg-1' }));
+    return completeNodes(
+      setup,
+      new SetupHosts(setup),
+      { ...found, nodes },
+      createSecretResolver({ PGPASSWORD: password }),
+    );
+  };
+  await expect(init(true, false)).rejects.toMatchObject({ code: 'USAGE' });
+  expect(await init(true, true)).toHaveLength(1);
+  expect(await init(false, false)).toHaveLength(1);
 });
