@@ -38,6 +38,7 @@ export async function cutOver(
   };
   const clients = createClientControl(deps.router(input.cluster), input.cluster, context);
   let restoreReads: (() => Promise<void>) | undefined;
+  let hasPausedClients = false;
   try {
     if (Context.current().info.attempt === 1 || (await isOldPrimaryUp(deps, input, context))) {
       if (pausedAt === undefined) await facet.awaitConsumers?.(job, context);
@@ -45,6 +46,7 @@ export async function cutOver(
       restoreReads = await deps.router(input.cluster).prepareReads?.(input.cluster, returning, context);
       const tookMs = await pauseClients(deps, clients, input, context);
       pausedAt ??= now() - tookMs;
+      hasPausedClients = true;
       await deps.router(input.cluster).holdReads?.(input.cluster, context);
     } else {
       clients.keepRenewing();
@@ -65,6 +67,10 @@ export async function cutOver(
   } catch (error) {
     // Report a cancellation as such, regardless of the error that it caused.
     ctx.signal.throwIfAborted();
+    // While the old primary is up, a retry would interrupt its clients again. Afterward, a retry ends the outage.
+    const isRetryable = !(error instanceof RollgateError) || error.retryable;
+    if (hasPausedClients && isRetryable && (await isOldPrimaryUp(deps, input, context)))
+      throw toFailure(error, deps.secrets, { final: true });
     throw error;
   } finally {
     clients.stopRenewing();

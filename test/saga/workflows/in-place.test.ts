@@ -134,6 +134,13 @@ describe.concurrent('an in-place major upgrade', () => {
     expect(status).not.toContain('WRITES BLOCKED');
   });
 
+  it('rolls back instead of pausing the clients again if the old primary is still up after a failure', async () => {
+    const model = new InPlaceModel();
+    model.onEffect = failing(['convert'], 'HOST_UNKNOWN');
+    expectRestored(model, await upgraded(model));
+    expect(model.effects.filter((effect) => effect === 'hold at a')).toHaveLength(1);
+  });
+
   it('pauses the clients once if the cutover is retried while the cluster is down or already open', async () => {
     const model = new InPlaceModel();
     model.afterEffect = failing(['convert', 'open'], 'HOST_UNKNOWN');

@@ -133,11 +133,13 @@ export async function fence(
     const checkMs = Math.max(...checkLimits);
     return await applyFence(databases, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
   } catch (error) {
+    const needsOperator = (cause: unknown): boolean =>
+      hasInterruptedClients && !mayInterruptAgain(cause, direction, ctx);
     // Revert after any error, so that clients do not have to wait for an operator.
     await concurrently(opened, (database) => database.abort())
       .then(() => unfence(sessions, pair, direction, ctx))
       .catch((undoError: unknown) => {
-        throw revertFailedError(prepared.sender.node, error, undoError, hasInterruptedClients);
+        throw revertFailedError(prepared.sender.node, error, undoError, needsOperator(undoError));
       });
     // The watchdog of a crashed attempt can lift its fence just before this attempt takes it over. The situation is
     // then the same as for a slightly later retry.
@@ -145,12 +147,23 @@ export async function fence(
     if (isVoid && prepared.priorFence && lastStep === 'tables-locked')
       return await fence(sessions, pair, direction, requested, ctx);
     // A retryable error would interrupt the clients again without an operator's decision.
-    if (hasInterruptedClients && isUnreachable(error)) throw lateError(error.message);
+    const isRetryable = !(error instanceof RollgateError) || error.retryable;
+    if (isRetryable && needsOperator(error)) throw lateError(messageOf(error));
     throw await classifyError(error, [prepared.sender, prepared.receiver]);
   } finally {
     await concurrently(opened, (database) => database.close());
   }
 }
+
+/**
+ * Whether Temporal may repeat an attempt that has interrupted clients. It may if another worker takes over, and in a
+ * failback between reachable clusters.
+ */
+const mayInterruptAgain = (error: unknown, direction: Direction, ctx: EffectContext): boolean =>
+  !isUnreachable(error) &&
+  (direction === 'back' ||
+    ctx.signal.aborted ||
+    (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN'));
 
 interface PreparedDatabase extends FenceSessions {
   readonly sequences: SequenceCopy | undefined;
@@ -548,17 +561,17 @@ async function withinPause<T>(failure: string, timeoutMs: number, action: () => 
  * Reports a failed revert. The code is normally the retryable SYSTEM_UNREACHABLE, whatever the cause, because
  * the fence may still be in place and the next attempt resumes it.
  *
- * If contact was lost after clients were interrupted, the sender's timeouts and watchdog may readmit them, and
+ * After clients were interrupted, the sender's timeouts and watchdog may readmit them, and
  * a retry would interrupt them again. FENCE_LATE is not retried, and leaves the revert to the workflow.
  */
 const revertFailedError = (
   node: string,
   error: unknown,
   undoError: unknown,
-  hasInterruptedClients: boolean,
+  needsOperator: boolean,
 ): RollgateError =>
   new RollgateError(
-    hasInterruptedClients && isUnreachable(undoError) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+    needsOperator ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
     `fencing failed (${messageOf(error)}), and ${node} could not be unfenced immediately: ${messageOf(undoError)}`,
     'Check both clusters and the network between them and the workers. Then check rollgate status, and retry.',
     { cause: error },

@@ -307,6 +307,27 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     await unfence();
   });
 
+  it.each(['succeeds', 'fails'])(
+    'FENCE_LATE: is not retried after a server error if the reversal %s',
+    async (reversal) => {
+      const fail = async (): Promise<never> => (await two.sql('source', 'SELECT 1 / 0')) as never;
+      let isFailing = false;
+      const sessions: Sessions = {
+        ...two.sessions,
+        withClient: (cluster, node, body, options) =>
+          two.sessions.withClient(cluster, node, (client) => (isFailing ? fail() : body(client)), options),
+      };
+      const onStep = async (step: FenceStep): Promise<void> => {
+        if (step !== 'sessions-ended') return;
+        isFailing = reversal === 'fails';
+        await fail();
+      };
+      const fencing = fence(sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx);
+      await expect.soft(fencing).rejects.toMatchObject({ code: 'FENCE_LATE' });
+      await unfence();
+    },
+  );
+
   it("spares Patroni's sessions, and replication and rewind roles that cannot write", async () => {
     await two.sql(
       'source',
