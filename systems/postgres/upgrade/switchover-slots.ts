@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { shadowName } from '../server/objects.js';
-import { isUnreachable, primaryOrError } from '../server/primary.js';
+import { isUnreachable, locatePrimary } from '../server/primary.js';
 import { queryValues, yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { hasRemovableSlotLimit, removeSlotLimit } from '../server/slot-limit.js';
@@ -115,6 +115,7 @@ export async function awaitSlotSync(
  * Drops the slots that a replica has left over from being a primary or a candidate, and restores its slot
  * settings. Such slots would retain WAL indefinitely and prevent slot synchronization from the new primary.
  * @param staying Replicas that keep their upstream. Their slots are preserved even while they are down.
+ * @throws `SYSTEM_UNREACHABLE` without a primary. Nothing is changed then, so that a retry finds the leftovers.
  */
 export async function cleanUpSlots(
   sessions: Sessions,
@@ -130,20 +131,17 @@ export async function cleanUpSlots(
   if (!(await sessions.withClient(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const memberSlots = await listMemberSlots(sessions, { ...cluster, nodes: moving });
-  const primary = await primaryOrError(sessions, cluster);
+  const primary = await locatePrimary(sessions, cluster);
   // The new primary was a candidate, so it has the limit too. Remove that first, because a retry returns
   // early once this node has no leftovers.
-  if (!(primary instanceof RollgateError)) await primary.withClient(removeSlotLimit);
+  await primary.withClient(removeSlotLimit);
   // A logical or external slot is dropped below only if it has a counterpart on the current primary.
-  const used =
-    primary instanceof RollgateError
-      ? []
-      : await primary.withClient((client) =>
-          queryValues<string>(
-            client,
-            "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' OR active",
-          ),
-        );
+  const used = await primary.withClient((client) =>
+    queryValues<string>(
+      client,
+      "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' OR active",
+    ),
+  );
   await sessions.withClient(cluster, node, async (client) => {
     await dropIdle(client, "slot_type = 'physical'", memberSlots);
     await removeSlotLimit(client);

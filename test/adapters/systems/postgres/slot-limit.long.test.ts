@@ -60,6 +60,19 @@ it("a candidate's slots are limited until they are dropped, and an operator's li
   expect(await limitOf(real, 'pg-2')).toBe('5GB');
 });
 
+it('the slot cleanup fails without a primary, and a retry completes it', async () => {
+  const { real } = await startTwoNodes();
+  const tidy = () => real.switchover.tidy(real.cluster, 'pg-2', real.ctx);
+  await real.switchover.prepare(real.cluster, 'pg-1', ['pg-2'], real.ctx);
+  await real.stop('pg-1');
+  await expect(tidy()).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+  expect(await limitOf(real, 'pg-2')).not.toBe('-1');
+  await real.start('pg-1');
+  await real.ready('pg-1');
+  await tidy();
+  await expect.poll(() => limitOf(real, 'pg-2')).toBe('-1');
+});
+
 it('the slot of a storage change stays limited across the cutover, until the old storage is dropped', async () => {
   const { real } = await startTwoNodes();
   const change = storageSteps(real, { checksums: true });
