@@ -16,6 +16,7 @@ import {
 } from './role-settings.js';
 import { isAdditional, migratedDatabases } from './databases/scope.js';
 import { applyRole } from '../server/objects.js';
+import { requireCompatibleRoles } from './obstacles/roles.js';
 
 /*
  * Copies roles to the target cluster (`destination`) of a major upgrade, before its schema is restored. Facts
@@ -68,7 +69,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     const main = (cluster: ClusterSpec) => inDatabase(cluster, migratedDatabases(cluster)[0]);
     await copyRoles(sessions, { source: main(pair.source), destination: main(pair.destination) }, ctx);
     copied = namesOf(await onPrimary(sessions, pair.destination, readRoles));
-  }
+  } else await requireCompatibleRoles(sessions, pair);
   const source = await onPrimary(sessions, pair.source, async (client) => ({
     roles: (await readRoles(client)).filter(({ name }) => copied?.has(name) ?? true),
     memberships: await readMemberships(client),

@@ -1,10 +1,12 @@
 import { counted } from '../../../../core/format.js';
-import { listed, type Obstacle } from '../../../../core/index.js';
+import { listed, type Obstacle, type Pair, RollgateError } from '../../../../core/index.js';
 import { queryRows } from '../../server/query.js';
-import { settingsOf } from '../../server/sessions.js';
+import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isRewindRole } from '../cutover/clients.js';
-import { type Inspected, obstaclesFrom, serverLabel } from './check.js';
+import { type Inspected, inspectPrimaries, obstaclesFrom, serverLabel } from './check.js';
 import { migratedDatabases } from '../databases/scope.js';
+import { readFact } from '../bookkeeping.js';
+import { databaseFact } from '../role-settings.js';
 
 /*
  * A major upgrade copies the source's roles to the target cluster (`destination`), and sets the application
@@ -55,6 +57,20 @@ export async function roleObstacles(source: Inspected, destination: Inspected): 
       acceptAs: 'source-passwords',
     })),
   ];
+}
+
+/**
+ * Checks the target's roles again before the first copy, which may be long after planning.
+ * @throws SYSTEM_REFUSED
+ */
+export async function requireCompatibleRoles(sessions: Sessions, pair: Pair): Promise<void> {
+  const conflict = await inspectPrimaries(sessions, pair, async (source, destination) => {
+    const obstacles = await roleObstacles(source, destination);
+    // Copied roles differ in `LOGIN`. The fact is read last, because another attempt may be copying them.
+    const areCopied = (await readFact(destination.client, databaseFact)) !== undefined;
+    return areCopied ? undefined : obstacles.find(({ acceptAs }) => acceptAs === undefined);
+  });
+  if (conflict) throw new RollgateError('SYSTEM_REFUSED', conflict.message, `${conflict.remedy} Then retry.`);
 }
 
 function findConflicts(role: Role, original: Role | undefined): string[] {

@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Direction, opposite, type Side } from '../../../../../core/index.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
+import { createMigration, prepareClusters } from '../../../../../systems/postgres/major/migration.js';
 import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
 import { createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 
@@ -59,6 +59,13 @@ it('R-MIG-2: a role with more privileges, or one that serves another database, i
   });
   expect(found?.acceptAs).toBeUndefined();
   await two.sql('destination', 'REVOKE pg_read_all_data FROM app');
+});
+
+it('R-MIG-2: a role that has gained privileges on the target since the plan stops the copy', async () => {
+  await prepareClusters(two.sessions, two.pair, two.ctx);
+  await two.sql('destination', 'ALTER ROLE app CREATEROLE');
+  await expect(copyRoles(two.sessions, two.pair, two.ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  await two.sql('destination', 'ALTER ROLE app NOCREATEROLE');
 });
 
 it("R-MIG-2: shared roles are fenced until the cutover, and then equal the source's", async () => {
