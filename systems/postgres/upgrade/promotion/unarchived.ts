@@ -141,5 +141,16 @@ export async function findUnarchived(
       what: `The previous primary ${node} has not archived ${listed(names)}`,
       command: `archive the files in ${directory} on ${node} or take a new base backup, then remove that directory`,
     }));
-  return [...saved, ...unchecked];
+  // `saveUnarchived` could not copy the segments of these nodes.
+  const withoutDirectory = nodes.filter(
+    (id) => DataDirectory.parse(nodeSpec(cluster, id).host) === undefined,
+  );
+  const modes = await queryNodes(sessions, cluster, withoutDirectory, firstColumn('SHOW archive_mode'));
+  const unsaved = modes.results
+    .filter(([, [mode]]) => mode === 'on')
+    .map(([node]) => ({
+      what: `The archive may be missing WAL from the previous primary ${node}, whose host does not expose the data directory`,
+      command: 'check the archive for a gap before the switchover, or take a new base backup',
+    }));
+  return [...saved, ...unsaved, ...unchecked];
 }

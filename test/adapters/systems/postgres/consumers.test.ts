@@ -45,6 +45,14 @@ it('archiving is verified by archiving a segment', async () => {
   await expect.poll(() => backlogObstacles(sessions, real.cluster)).toEqual([]);
 });
 
+it('WAL that could not be saved without a data directory becomes a task', async () => {
+  await archiveWith('true');
+  const tasksOf = (nodes: typeof real.cluster.nodes) =>
+    facet.findAbandoned?.({ ...real.cluster, nodes }, { nodes: ['pg-1'], accept: [] }, real.ctx);
+  expect(await tasksOf(real.cluster.nodes)).toEqual([]);
+  expect(await tasksOf(real.cluster.nodes.map((n) => ({ ...n, host: { kind: 'plugin' } })))).toHaveLength(1);
+});
+
 it('a subscriber counts while it is connected and receives WAL', async () => {
   const subscriber = { kind: 'subscriber', slot: 'cdc' } as const;
   expect(await stalled(subscriber, 0)).toEqual(['the slot cdc does not exist on pg-1']);
