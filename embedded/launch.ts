@@ -27,8 +27,9 @@ export async function sendOrLaunch(
   signal.throwIfAborted();
   const idleMs = idleTimeoutOf(env);
   await createStateDirectory(directory);
-  const binary = await findTemporal(log, { env, signal });
-  const unfinished = unfinishedWorkflows(await readState(directory)).join(', ');
+  const state = await readState(directory);
+  const binary = await findTemporal(log, { env, signal, databaseVersion: state.databaseVersion });
+  const unfinished = unfinishedWorkflows(state).join(', ');
   log(
     `Starting the embedded Temporal service${unfinished && ` to resume ${unfinished}`} (state in ${directory})`,
   );

@@ -15,6 +15,7 @@ import { waitUntil } from '../util/poll.js';
 import { isAlive, log, startError, startTimeoutMs, stopChild } from './child.js';
 import { processToken } from './lock.js';
 import { type State, writeState } from './state.js';
+import { supportedServerVersion } from './temporal-binary.js';
 
 /* Runs the Temporal CLI's development server on loopback, with a SQLite database in the state directory. */
 
@@ -90,6 +91,8 @@ export async function startServer(binary: string, directory: string, state: Stat
     const retention = proto.google.protobuf.Duration.fromObject({ seconds: retentionSeconds });
     const config = { workflowExecutionRetentionTtl: retention };
     await connection.workflowService.updateNamespace({ namespace: 'default', config });
+    if (state.isCreatingDatabase || state.databaseVersion === undefined)
+      state.databaseVersion = await supportedServerVersion(binary);
     state.isCreatingDatabase = false;
     await writeState(directory, state);
   } catch (error) {

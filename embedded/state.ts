@@ -73,6 +73,8 @@ const State = z.object({
   /** The token distinguishes the server from a later process with the same PID. */
   server: z.object({ pid: z.int(), token: z.string() }).optional(),
   isCreatingDatabase: z.boolean().optional(),
+  /** The Temporal server that created the database, or that first opened the database of an earlier release. */
+  databaseVersion: z.string().optional(),
 });
 export type State = z.infer<typeof State>;
 

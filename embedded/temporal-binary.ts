@@ -49,20 +49,53 @@ interface FindOptions {
   readonly env?: Environment;
   readonly signal?: AbortSignal;
   readonly sources?: readonly Source[];
+  /** The server version that created the database, if there is one. */
+  readonly databaseVersion?: string | undefined;
 }
 
-/** Returns the path of the Temporal CLI from the PATH, the cache or a download, in that order. */
+const seriesOf = (version: string): string => version.split('.', 2).join('.');
+
+/**
+ * Returns the path of the Temporal CLI from the PATH, the cache or a download, in that order. The CLI never migrates
+ * an existing database, so a server of another minor version than the database is the last resort.
+ */
 export async function findTemporal(log: (line: string) => void, options: FindOptions = {}): Promise<string> {
-  const platform = `${process.platform}-${process.arch}`;
-  const { env = process.env, signal, sources = pinnedSources[platform] ?? [] } = options;
+  const { env = process.env, signal, databaseVersion } = options;
   const cached = join(cacheDirectory(env), `temporal-${release}`, 'temporal');
   const directories = (env['PATH'] ?? '').split(delimiter).filter((directory) => isAbsolute(directory));
+  const matchesDatabase = (version: string): boolean =>
+    seriesOf(version) === seriesOf(databaseVersion ?? version);
+  let fallback: string | undefined;
   for (const binary of [...directories.map((directory) => join(directory, 'temporal')), cached]) {
     if (!existsSync(binary)) continue;
-    const reason = await whyUnusable(binary);
-    if (reason === undefined) return binary;
-    log(`Ignoring ${binary}: ${reason}`);
+    try {
+      if (matchesDatabase(await supportedServerVersion(binary))) return binary;
+      fallback ??= binary;
+    } catch (error) {
+      log(`Ignoring ${binary}: ${messageOf(error)}`);
+    }
   }
+  if (matchesDatabase(oldestServer)) {
+    try {
+      return await downloadRelease(cached, log, options);
+    } catch (error) {
+      if (fallback === undefined || signal?.aborted === true) throw error;
+    }
+  }
+  fallback ??= await downloadRelease(cached, log, options);
+  log(
+    `Warning: Temporal server ${databaseVersion ?? ''} created the embedded database, but ${fallback} has another minor version. If the service fails, install a Temporal CLI with the original server version on the PATH, and run "rollgate embedded stop".`,
+  );
+  return fallback;
+}
+
+async function downloadRelease(
+  cached: string,
+  log: (line: string) => void,
+  options: FindOptions,
+): Promise<string> {
+  const platform = `${process.platform}-${process.arch}`;
+  const { signal, sources = pinnedSources[platform] ?? [] } = options;
   const failures: string[] = [];
   for (const source of sources) {
     log(`Downloading Temporal CLI ${release} from ${new URL(source.url).host} (first use only)`);
@@ -83,16 +116,12 @@ export async function findTemporal(log: (line: string) => void, options: FindOpt
   );
 }
 
-async function whyUnusable(binary: string): Promise<string | undefined> {
-  try {
-    const { stdout } = await run(binary, ['--version'], { timeout: 30_000 });
-    const server = /server (\d+\.\d+\.\d+)/i.exec(stdout)?.[1];
-    if (server !== undefined && server.localeCompare(oldestServer, 'en', { numeric: true }) >= 0)
-      return undefined;
-    return `its server version is ${server ?? 'unknown'}, but ${oldestServer} or later is required`;
-  } catch (error) {
-    return messageOf(error);
-  }
+/** Returns the version of the server in a Temporal CLI, and throws if it is too old. */
+export async function supportedServerVersion(binary: string): Promise<string> {
+  const { stdout } = await run(binary, ['--version'], { timeout: 30_000 });
+  const server = /server (\d+\.\d+\.\d+)/i.exec(stdout)?.[1];
+  if (server !== undefined && server.localeCompare(oldestServer, 'en', { numeric: true }) >= 0) return server;
+  throw new Error(`its server version is ${server ?? 'unknown'}, but ${oldestServer} or later is required`);
 }
 
 async function download({ url, sha256 }: Source, signal?: AbortSignal): Promise<Buffer> {

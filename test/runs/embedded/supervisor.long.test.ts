@@ -35,6 +35,7 @@ it('replaces crashed processes, leaves none behind, and avoids a port or PID tha
   await expectGone(pidsOf(restarted));
 
   const state = await readState(directory);
+  expect(state.databaseVersion).toMatch(/^\d+\.\d+\.\d+$/);
   await writeState(directory, { ...state, server: { pid: process.pid, token: 'before the reboot' } });
   let connections = 0;
   const other = createServer(() => connections++).listen(state.port, '127.0.0.1');

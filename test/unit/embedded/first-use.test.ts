@@ -87,3 +87,27 @@ it('uses the Temporal CLI on the PATH unless it is too old, then downloads it on
   expect(cached).not.toBe(installed);
   expect(await find()).toBe(cached);
 });
+
+it('prefers the server version that created the database to a newer one on the PATH', async () => {
+  const installed = join(directory, 'temporal');
+  const install = (server: string) =>
+    writeFile(installed, `#!/bin/sh\necho 'Server ${server}'\n`, { mode: 0o755 });
+  await install('1.31.0');
+  const archive = execFileSync('tar', ['-czf', '-', 'temporal'], { cwd: directory });
+  const sha256 = createHash('sha256').update(archive).digest('hex');
+  const sources = [{ url: `http://127.0.0.1:${port}/temporal.tar.gz`, sha256 }];
+  const log = vi.fn();
+  const env = { PATH: directory, XDG_CACHE_HOME: directory };
+  const find = (databaseVersion: string) => findTemporal(log, { env, sources, databaseVersion });
+  await install('1.33.1');
+  // A failed download must not prevent the start.
+  expect(await findTemporal(log, { env, sources: [], databaseVersion: '1.31.2' })).toBe(installed);
+  await serve(archive);
+  const cached = await find('1.31.2');
+  expect(cached).not.toBe(installed);
+  log.mockClear();
+  expect([await find('1.31.2'), await find('1.33.0')]).toEqual([cached, installed]);
+  expect(log).not.toHaveBeenCalled();
+  expect(await find('1.32.0')).toBe(installed);
+  expect(log).toHaveBeenCalledWith(expect.stringContaining('1.32.0'));
+});
