@@ -113,8 +113,11 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       return sampleWal ? watchReplication(deps, sampleWal, input, ctx) : null;
     },
 
-    verifyTargetArchiving: async ({ pair }, ctx) =>
-      (await facetOf(deps, pair).verifyArchiving?.(pair, ctx)) ?? [],
+    verifyTargetArchiving: async ({ pair, start, accept = [] }, ctx) => {
+      // A target that is seeded from a standby does not exist during planning, so the plan requires no archiver.
+      const mayLackArchiver = start === 'standby' || accept.includes('no-archive');
+      return (await facetOf(deps, pair).verifyArchiving?.(pair, ctx, { mayLackArchiver })) ?? [];
+    },
 
     // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.
     auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),

@@ -262,8 +262,15 @@ export interface MigrationFacet {
    * Returns tasks for the protections that the source had and the finalized target still lacks. Read-only.
    */
   followUps?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;
-  /** Makes the target archive a log segment, if it has an archiver. Returns a task if that fails. */
-  verifyArchiving?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;
+  /**
+   * Makes the target archive a log segment. Returns a task if that fails, or if only the source has an archiver and
+   * `mayLackArchiver` is not set.
+   */
+  verifyArchiving?(
+    pair: Pair,
+    ctx: EffectContext,
+    options?: { readonly mayLackArchiver: boolean },
+  ): Promise<readonly FollowUp[]>;
   /** Returns whether each cluster currently accepts clients. Read-only. */
   open(pair: Pair, ctx: EffectContext): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 

@@ -598,7 +598,9 @@ export interface MigrationReadingActivities {
    * known.
    */
   awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
-  verifyTargetArchiving(input: PairTarget): Promise<readonly FollowUp[]>;
+  verifyTargetArchiving(
+    input: PairTarget & { readonly accept?: readonly string[] },
+  ): Promise<readonly FollowUp[]>;
   /** Checks a fenced cluster for writes. Returns `null` if there is nothing to audit. */
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */

@@ -70,9 +70,11 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         return model.inTheWay[direction];
       }),
 
-    verifyArchiving: () =>
+    verifyArchiving: (_pair, _ctx, options) =>
       Promise.resolve(
-        model.isArchiving ? [] : [{ code: 'ARCHIVING_FAILED', what: 'no archive', command: 'fix it' }],
+        model.isArchiving || options?.mayLackArchiver === true
+          ? []
+          : [{ code: 'ARCHIVING_FAILED', what: 'no archive', command: 'fix it' }],
       ),
 
     ...(model.foreignWrites && {

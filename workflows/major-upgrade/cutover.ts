@@ -40,10 +40,14 @@ export async function requireTargetArchiving(
   action: string,
 ): Promise<readonly FollowUp[]> {
   if (!patched('target-archiving-is-verified')) return [];
-  const { pairInput } = migrationParts(run);
+  const { pairInput, spec } = migrationParts(run);
   return requireArchiving(
     run,
-    () => act('verifyTargetArchiving', 'Verify WAL archiving on the target', pairInput),
+    () =>
+      act('verifyTargetArchiving', 'Verify WAL archiving on the target', {
+        ...pairInput,
+        accept: spec.accept,
+      }),
     action,
   );
 }

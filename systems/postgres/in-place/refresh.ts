@@ -5,10 +5,11 @@ import { queryPrimary } from '../clone/members.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { hasSqlState, queryValues } from '../server/query.js';
-import { archiverOf, isPgBackRest } from './checks/archive.js';
+import { isPgBackRest } from './checks/archive.js';
 import { replicationTasks } from './replication-tasks.js';
 import { allFinished, type Upgrade } from './state.js';
 import { testArchiving } from '../server/test-archiving.js';
+import { archiverOf } from '../server/archiver.js';
 
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
 interface Pass {

@@ -218,7 +218,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         });
       return audit && drainedSlots.length > 0 ? { ...audit, drainedSlots } : audit;
     },
-    verifyArchiving: (pair, ctx) => verifyTargetArchiving(sessions, pair, ctx),
+    verifyArchiving: (pair, ctx, options) => verifyTargetArchiving(sessions, pair, ctx, options),
     followUps: async (pair, ctx) => [
       ...(await durabilityFollowUps(sessions, pair)),
       ...(await finishSourceSlots(sessions, await locatePrimary(sessions, pair.source), ctx)),

@@ -48,6 +48,12 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     },
   );
 
+  it('needs no archiver on the target if that risk was acknowledged', async () => {
+    const model = Object.assign(new MigrationModel(), { isArchiving: false });
+    const run = await harness.migrate(model, { accept: ['no-archive'] });
+    expectAccepted(model, await run.result());
+  });
+
   it('migrates a live source through all phases and approvals', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...withApprovals, approvals: { before: ['start'] } });

@@ -5,6 +5,7 @@ import type { Member, Members } from '../../clone/members.js';
 import type { Findings } from '../../scratch/restore.js';
 import { yieldsRows } from '../../server/query.js';
 import { archivingWorks } from '../../upgrade/promotion/consumers.js';
+import { archiverOf } from '../../server/archiver.js';
 
 /*
  * After `pg_upgrade`, a cluster has a new system identifier and starts again on timeline 1. In a shared archive, its
@@ -14,12 +15,6 @@ import { archivingWorks } from '../../upgrade/promotion/consumers.js';
 
 const doesNothing = (command: string): boolean =>
   /^((\/usr)?\/bin\/)?(true|false|:|cd \.|exit [01]|)$/.test(command.trim());
-
-/** Returns the archive library or command, or an empty string if the server does not archive. */
-export function archiverOf({ settings }: Pick<Member, 'settings'>): string {
-  const archiver = `${settings['archive_library'] ?? ''}${settings['archive_command'] ?? ''}`;
-  return settings['archive_mode'] === 'off' || doesNothing(archiver) ? '' : archiver;
-}
 
 /** pgBackRest stores the WAL of each system identifier separately, and rejects WAL of an unknown one. */
 export const isPgBackRest = (command: string): boolean =>

@@ -24,12 +24,13 @@ import { toolFormatObstacles } from '../../clone/tool-formats.js';
 import { pendingRestarts } from '../../upgrade/preflight/pending-restart.js';
 import { unloggedObstacles } from '../../upgrade/promotion/unlogged.js';
 import { checkHosts, locateNode, type UpgradeNode } from '../host/index.js';
-import { archiverOf, checkArchive, checkPgBackRest } from './archive.js';
+import { checkArchive, checkPgBackRest } from './archive.js';
 import { inspectDisks, totalDataBytes } from './disks.js';
 import { type LayoutNode, selectLayout } from './layout.js';
 import { removedExtensions, serverObstacles } from './server.js';
 import { slotObstacles } from './slots.js';
 import { supervisorMs } from './trial.js';
+import { archiverOf } from '../../server/archiver.js';
 
 /** The blockers of `observe` that concern only a switchover, or that server.ts reports in terms of `pg_upgrade`. */
 const switchoverCodes = [

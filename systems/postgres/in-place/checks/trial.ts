@@ -13,7 +13,7 @@ import { runJob } from '../../server/job.js';
 import { isManaged } from '../../server/sessions.js';
 import { initdbArguments } from '../../standby/new-data.js';
 import { checkConfiguration, locateNode } from '../host/index.js';
-import { archiverOf } from './archive.js';
+import { archiverOf } from '../../server/archiver.js';
 import { totalDataBytes } from './disks.js';
 import { testArchiving } from '../../server/test-archiving.js';
 

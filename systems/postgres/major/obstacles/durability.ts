@@ -7,6 +7,7 @@ import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { type Inspected, serverLabel } from './check.js';
 import { testArchiving } from '../../server/test-archiving.js';
+import { archiverOf } from '../../server/archiver.js';
 
 /*
  * Reports WAL archiving and synchronous replication that a major upgrade would lose, both in the plan and at
@@ -21,18 +22,17 @@ interface Durability {
   readonly receivers: readonly string[];
 }
 
-/** Reads a server's durability settings. A no-op `archive_command`, such as `/bin/true`, counts as none. */
-const readDurability = (client: ClientBase): Promise<Durability> =>
-  queryRow(
+async function readDurability(client: ClientBase): Promise<Durability> {
+  const row = await queryRow<Omit<Durability, 'archiver'> & { settings: Record<string, string> }>(
     client,
-    `SELECT CASE WHEN current_setting('archive_mode') = 'off'
-                   OR current_setting('archive_command') ~ '^((/usr)?/bin/)?(true|:|cd \\.|exit 0)$' THEN ''
-                 ELSE concat(current_setting('archive_library', true), current_setting('archive_command')) END AS archiver,
+    `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings WHERE starts_with(name, 'archive_')) AS settings,
             current_setting('synchronous_standby_names') <> '' AS "isSynchronous",
             ARRAY(SELECT DISTINCT application_name FROM pg_stat_replication
                    WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)'
                      AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_type = 'logical')) AS receivers`,
   );
+  return { ...row, archiver: archiverOf(row) };
+}
 
 export async function archiveObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
@@ -51,14 +51,24 @@ export async function archiveObstacles(source: Inspected, destination: Inspected
   return [{ code, node, message, remedy: orAccept(remedy, acceptAs), acceptAs }];
 }
 
-/** Returns a task if the target has an archiver that does not work. */
+const missingArchiver = ({ source, destination }: Pair): FollowUp => ({
+  what: `Unlike ${source.name}, ${destination.name} does not archive its WAL`,
+  command: 'set archive_mode and archive_command on every node, restart the nodes, and take a base backup',
+});
+
+/** Returns a task if the target's archiver does not work, or if only the source has one and that is not allowed. */
 export async function verifyTargetArchiving(
   sessions: Sessions,
-  { destination }: Pair,
+  pair: Pair,
   ctx: EffectContext,
+  { mayLackArchiver = false } = {},
 ): Promise<FollowUp[]> {
+  const { source, destination } = pair;
   const primary = await locatePrimary(sessions, destination);
-  if ((await primary.withClient(readDurability)).archiver === '') return [];
+  if ((await primary.withClient(readDurability)).archiver === '') {
+    if (mayLackArchiver || (await onPrimary(sessions, source, readDurability)).archiver === '') return [];
+    return [{ code: 'ARCHIVING_FAILED', ...missingArchiver(pair) }];
+  }
   const { isArchived } = await testArchiving(primary, ctx);
   if (isArchived) return [];
   return [
@@ -101,13 +111,7 @@ export async function durabilityFollowUps(
       what: `${name} still streams WAL from the old cluster ${source.name}`,
       command: `set up an equivalent WAL backup for ${destination.name}, with a separate archive`,
     }));
-  if (from.archiver !== '' && to.archiver === '') {
-    followUps.push({
-      what: `Unlike ${source.name}, ${destination.name} does not archive its WAL`,
-      command:
-        'set archive_mode and archive_command on every node, restart the nodes, and take a base backup',
-    });
-  }
+  if (from.archiver !== '' && to.archiver === '') followUps.push(missingArchiver({ source, destination }));
   if (from.isSynchronous && !to.isSynchronous) {
     followUps.push({
       what: `Unlike ${source.name}, ${destination.name} had no synchronous standby at finalization`,

@@ -201,3 +201,8 @@ test('a failed ANALYZE and failed archiving become tasks for the operator', asyn
   const commands = (await facet.refresh(job, real.ctx)).map((followUp) => followUp.command);
   expect(commands.slice(0, 2)).toEqual(['ANALYZE public.orders;', expect.stringContaining('stanza-upgrade')]);
 });
+
+test('an archive_command of false counts as a failing archiver', async () => {
+  await setArchiveCommand('false');
+  expect(await facet.verifyArchiving?.(job, real.ctx)).toMatchObject([{ code: 'ARCHIVING_FAILED' }]);
+}, 300_000);

@@ -61,6 +61,11 @@ it('R-MIG-4: the archiver of the destination is tested', async () => {
   };
   for (const command of ['false', 'cp %p missing/%f'])
     expect(await verifyWith(command)).toMatchObject([{ code: 'ARCHIVING_FAILED' }]);
+  for (const disabled of ['', '/bin/true'])
+    expect(await verifyWith(disabled)).toMatchObject([{ code: 'ARCHIVING_FAILED' }]);
+  expect(
+    await createMigration(two.sessions).verifyArchiving?.(two.pair, two.ctx, { mayLackArchiver: true }),
+  ).toEqual([]);
   expect(await verifyWith('cp %p archived-%f')).toEqual([]);
 });
 
