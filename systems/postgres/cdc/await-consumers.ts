@@ -34,7 +34,7 @@ export interface Limits {
   readonly accept?: readonly string[];
 }
 
-/** Lists the `pgoutput` slots that had no consumer when the run started, which the operator has acknowledged. */
+/** Lists the `pgoutput` slots that had no consumer when the run started. With `idle-consumers`, they may lag. */
 export const idleFact = 'cdc/idle';
 
 /** @throws GATE_HELD if a consumer is down, lags, or would extend the write pause beyond its limit */
@@ -74,10 +74,12 @@ async function awaitCaughtUp(
   { sender, receiver }: Primaries,
   onSender: ClientBase,
   direction: Direction,
-  { timeoutMs, accept = [] }: Limits,
+  { timeoutMs, accept }: Limits,
   ctx: EffectContext,
 ): Promise<string[]> {
-  const idle = (await readFact<string[]>(onSender, idleFact)) ?? [];
+  // An activity that an earlier release scheduled has no `accept`, and relies on the fact alone.
+  const allowsIdle = accept?.includes('idle-consumers');
+  const idle = allowsIdle === false ? [] : ((await readFact<string[]>(onSender, idleFact)) ?? []);
   const unmoved = namesOf(
     (await receiver.withClient(readUserSlots)).filter(({ consumer }) => consumer !== null),
   );
@@ -90,9 +92,7 @@ async function awaitCaughtUp(
     const mayWait = (slot: UserSlot): boolean =>
       usesPublications(slot) &&
       !unmoved.includes(slot.name) &&
-      (direction === 'back' ||
-        idle.includes(slot.name) ||
-        (slot.consumer === null && accept.includes('idle-consumers')));
+      (direction === 'back' || idle.includes(slot.name) || (slot.consumer === null && allowsIdle === true));
     const late = (await readUserSlots(onSender)).filter(
       (slot) => !mayWait(slot) && (slot.consumer === null || !wasSent(slot, lsn)),
     );

@@ -222,3 +222,14 @@ test('idle-consumers covers a slot that was not idle when the run started', asyn
   const options = { maxWritePauseMs: 10_000, timeoutMs: 20_000, accept: ['idle-consumers'] };
   expect(await change.fence(pair, 'forward', options, ctx)).toMatchObject({ side: 'source' });
 });
+
+test('a consumer that stopped before the preparation needs idle-consumers too', async () => {
+  const { pair, change, ctx } = await replicatingPair(
+    'CREATE PUBLICATION feed FOR TABLE notes',
+    "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')",
+  );
+  const fence = (accept: string[], timeoutMs: number) =>
+    change.fence(pair, 'forward', { maxWritePauseMs: 10_000, timeoutMs, accept }, ctx);
+  await expect(fence([], 3000)).rejects.toMatchObject({ code: 'GATE_HELD' });
+  expect(await fence(['idle-consumers'], 20_000)).toMatchObject({ side: 'source' });
+});
