@@ -98,11 +98,22 @@ export async function awaitDrained(
 }
 
 /** Disconnects the consumer of a slot that is drained up to `lsn`, and advances the slot to that LSN. */
-export async function skipTo(client: ClientBase, name: string, lsn: string, ctx: PollContext): Promise<void> {
+export async function skipTo(
+  client: ClientBase,
+  name: string,
+  lsn: string,
+  ctx: PollContext,
+  timeoutMs?: number,
+): Promise<void> {
   // A consumer that polls with SQL keeps its session, and advances the slot itself.
   const condition = `slot_name = ${escapeLiteral(name)}
     AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = active_pid AND backend_type <> 'walsender')`;
   const target = `${escapeLiteral(lsn)}::pg_lsn`;
   const action = `pg_replication_slot_advance(slot_name, ${target})`;
-  await takeSlot(client, { name, condition, action, isDue: `confirmed_flush_lsn < ${target}` }, ctx);
+  await takeSlot(
+    client,
+    { name, condition, action, isDue: `confirmed_flush_lsn < ${target}` },
+    ctx,
+    timeoutMs,
+  );
 }

@@ -133,8 +133,8 @@ export const dropTargetSlots = ({ node, withClient }: Server, ctx: EffectContext
   }, slowStatements);
 
 /**
- * Lets the connected consumers of the retired source finish, and disconnects them. Returns the slots that must still
- * be read.
+ * Lets the connected consumers of the retired source finish, and disconnects them. Returns a task for each slot that
+ * must still be read or is still in use.
  */
 export async function finishSourceSlots(
   sessions: Sessions,
@@ -157,10 +157,20 @@ const finishDatabase = ({ node, withClient }: Server, ctx: EffectContext): Promi
       ctx,
     );
     const pending = await awaitDrained(client, lsn, { timeoutMs: 0 }, ctx);
-    for (const { name } of await readUserSlots(client))
-      if (!pending.includes(name)) await skipTo(client, name, lsn, ctx);
-    return pending.map((name) => ({
+    const tasks = pending.map((name) => ({
       what: `Replication slot ${name} on ${node} has unconfirmed changes from before the cutover`,
       command: `let its consumer finish reading from ${node} before you move it to the target or shut down the source`,
     }));
+    for (const { name } of await readUserSlots(client)) {
+      if (pending.includes(name)) continue;
+      await skipTo(client, name, lsn, ctx).catch((error: unknown) => {
+        // The source is already retired, and the consumer has every change.
+        if (!(error instanceof RollgateError && error.code === 'SYSTEM_REFUSED')) throw error;
+        tasks.push({
+          what: `Replication slot ${name} on ${node} is drained, but its WAL sender did not terminate`,
+          command: 'stop its consumer, and move the consumer to the target',
+        });
+      });
+    }
+    return tasks;
   }, slowStatements);

@@ -130,6 +130,9 @@ async function lockTables(client: ClientBase): Promise<void> {
   }
 }
 
+/** A stuck WAL sender would also block the shutdown. Writes are blocked, so the upgrade fails early instead. */
+const senderExitMs = 3000;
+
 /** Drains and records the slots, and calls `shutDown` while writers are blocked. */
 export async function withDrainedSlots<T>(upgrade: Upgrade, shutDown: () => Promise<T>): Promise<T> {
   const { ctx } = upgrade;
@@ -149,7 +152,9 @@ export async function withDrainedSlots<T>(upgrade: Upgrade, shutDown: () => Prom
     await recordSlots(upgrade, { lsn, slots });
     // A shutdown waits until each connected consumer confirms the end of the WAL, which some never do.
     for (const slot of slots.filter((other) => !writesOnReceipt(other)))
-      await serverIn(upgrade, slot.database).withClient((client) => skipTo(client, slot.name, lsn, ctx));
+      await serverIn(upgrade, slot.database).withClient((client) =>
+        skipTo(client, slot.name, lsn, ctx, senderExitMs),
+      );
     // A waiting writer could commit if the shutdown ended the locking session first.
     for (const { client, pid } of lockers)
       await client.query(

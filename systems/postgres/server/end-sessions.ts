@@ -49,6 +49,7 @@ export async function takeSlot(
   client: ClientBase,
   { name, condition, action, isDue = 'true' }: SlotAction,
   ctx: PollContext,
+  timeoutMs = 30_000,
 ): Promise<void> {
   const slot = `FROM pg_replication_slots WHERE (${condition})`;
   const statement = `DO ${escapeLiteral(`BEGIN
@@ -68,10 +69,10 @@ export async function takeSlot(
       throw error;
     }
   };
-  if (await waitUntil(attempt, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return;
+  if (await waitUntil(attempt, { timeoutMs, pollMs: 20 }, ctx)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `could not acquire replication slot ${name}: its WAL sender did not terminate`,
+    `could not acquire replication slot ${name}: its WAL sender did not terminate within ${timeoutMs} ms`,
     'Terminate the WAL sender with pg_terminate_backend(), then retry.',
   );
 }

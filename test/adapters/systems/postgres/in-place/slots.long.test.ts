@@ -9,6 +9,7 @@ import { createHostContext } from '../../../../../systems/postgres/clone/host-co
 import { queryPrimary } from '../../../../../systems/postgres/clone/members.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { conversionFixture } from './conversion-fixture.js';
+import { withStuckSender } from '../../../../support/postgres/stuck-sender.js';
 
 test('a missing plugin or a write after the drain stops the conversion, and the spare has the slots before it starts', async () => {
   const f = await conversionFixture({ mode: 'link', replicas: ['pg-2'], spare: 'pg-3' }, { logical: true });
@@ -169,4 +170,17 @@ test('replication that the upgrade has interrupted is a task until it is restore
   await startReceiver('18.4');
   expect(await remaining()).toEqual([]);
   await expect.poll(() => sql('SELECT FROM public.t'), { timeout: 30_000 }).toHaveLength(1000);
+}, 300_000);
+
+test('a stuck WAL sender stops the conversion early, and writes resume', async () => {
+  const f = await conversionFixture(
+    { mode: 'copy', replicas: [] },
+    { logical: true, nodes: 1, synchronous: null },
+  );
+  await f.run('prepare');
+  await withStuckSender(f.real.sample.connection('pg-1'), async () => {
+    await expect(f.run('convert')).rejects.toThrow('3000 ms');
+    expect(await f.facet.rollBack(f.job, f.ctx)).toMatchObject({ primary: 'pg-1' });
+    await f.expectServing(14);
+  });
 }, 300_000);

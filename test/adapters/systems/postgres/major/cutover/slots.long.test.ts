@@ -11,6 +11,7 @@ import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-ov
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
 import { createCutoverPair, mutedPublications, validated } from './cutover-pair.js';
 import { durabilityFollowUps } from '../../../../../../systems/postgres/major/obstacles/durability.js';
+import { withStuckSender } from '../../../../../support/postgres/stuck-sender.js';
 
 async function replicatingPair(...setup: string[]) {
   const two = await createCutoverPair();
@@ -232,4 +233,13 @@ test('a consumer that stopped before the preparation needs idle-consumers too', 
     change.fence(pair, 'forward', { maxWritePauseMs: 10_000, timeoutMs, accept }, ctx);
   await expect(fence([], 3000)).rejects.toMatchObject({ code: 'GATE_HELD' });
   expect(await fence(['idle-consumers'], 20_000)).toMatchObject({ side: 'source' });
+});
+
+test('a stuck WAL sender becomes a task instead of failing the finalization', async () => {
+  const { pair, change, ctx, sample } = await replicatingPair();
+  await withStuckSender(sample.source.connection('pg-1'), async () => {
+    expect(await change.followUps?.(pair, ctx)).toMatchObject([
+      { what: expect.stringContaining('stuck') as string },
+    ]);
+  });
 });
