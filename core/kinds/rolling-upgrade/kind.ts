@@ -4,6 +4,9 @@ import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { describeUpgradeRollback } from './undo.js';
 
+const goalOf = ({ to, downgrade }: UpgradeRunState['spec']['upgrade']): string =>
+  `${downgrade ? 'downgrade' : 'upgrade'} to ${to}`;
+
 /**
  * Describes rolling upgrades for plans, status output and reports. `document` is the key of the run's
  * settings in its spec, `start` returns the workflow's metadata, `aim` summarizes the current goal, and
@@ -15,10 +18,10 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
   workflow: workflowTypes.rollingUpgrade,
   document: 'upgrade',
   target: ({ upgrade }) => upgrade.to,
-  start: ({ upgrade: { name, to } }) => ({
-    target: to,
-    aim: `upgrade to ${to}`,
-    memo: { upgrade: name, to },
+  start: ({ upgrade }) => ({
+    target: upgrade.to,
+    aim: goalOf(upgrade),
+    memo: { upgrade: upgrade.name, to: upgrade.to },
   }),
   plan: {
     heading: ['Rolling upgrade of', ' to'],
@@ -31,7 +34,7 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
     ],
   },
   aim: ({ direction, spec }) =>
-    direction === 'forward' ? `upgrade to ${spec.upgrade.to}` : 'rollback to the previous version',
+    direction === 'forward' ? goalOf(spec.upgrade) : 'rollback to the previous version',
   details({ status, selection, earlyLevelRise }) {
     const notices = [
       // Only a running workflow keeps the selection current.

@@ -21,6 +21,7 @@ import {
   waiting,
   freezeTime,
 } from './window-run.js';
+import { buildRunView } from '../../../core/run/view.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -321,6 +322,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     await reschedule(run, {});
     const back = await harness.start(model, {}, buildDowngrade(await run.result()));
     expectCleanRun(await back.result());
+    expect(JSON.stringify(buildRunView(await back.result()))).toContain('downgrade to 1.0');
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
   });
 
