@@ -131,7 +131,12 @@ async function queryState<S>(session: Session, execution: WorkflowHandle): Promi
   } catch (error) {
     const grpc = grpcErrorIn(error)?.code;
     // Temporal returns FAILED_PRECONDITION for a query if no worker has polled the task queue recently.
-    if (grpc === grpcCode.deadlineExceeded || grpc === grpcCode.failedPrecondition) {
+    // The status is CANCELLED if the server resets the stream at the deadline before the client notices it.
+    if (
+      grpc === grpcCode.deadlineExceeded ||
+      grpc === grpcCode.cancelled ||
+      grpc === grpcCode.failedPrecondition
+    ) {
       throw noWorker(session, `the ${statusQuery} query for ${execution.workflowId} received no response`);
     }
     if (error instanceof QueryNotRegisteredError) {

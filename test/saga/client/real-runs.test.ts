@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from '@temporalio/client';
 import { google } from '@temporalio/proto';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   createRollgateClient,
   type RollgateClient,
@@ -14,6 +14,8 @@ import { buildRunView } from '../../../core/run/view.js';
 import { createEventTracker } from '../../../client/cli/run-lines.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
+import { grpcCode } from '../../../temporal/errors.js';
+import * as executions from '../../../temporal/executions.js';
 
 let stage: ClientFixture;
 let client: RollgateClient;
@@ -201,6 +203,13 @@ describe('R-SAGA-3: client controls', () => {
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade() });
     await expect(run.pause()).rejects.toMatchObject({ code: 'NO_WORKER', retryable: true });
     await expect(run.status()).rejects.toMatchObject({ code: 'NO_WORKER', retryable: true });
+    const reset = Object.assign(new Error('reset'), {
+      code: grpcCode.cancelled,
+      details: 'reset',
+      metadata: {},
+    });
+    vi.spyOn(executions, 'queryStatus').mockRejectedValueOnce(reset);
+    await expect(run.status()).rejects.toMatchObject({ code: 'NO_WORKER' });
     await stage.startWorker();
     expect(outcomeOf(await run.result())).toBe('completed');
   });
