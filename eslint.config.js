@@ -150,9 +150,6 @@ export default tseslint.config(
     files: ['{core,activities,systems,hosts,routers,client}/**/*.ts'],
     ignores: [
       'core/risks.ts',
-      // These files do not use `isAcknowledged` yet.
-      'systems/postgres/cdc/await-consumers.ts',
-      'systems/postgres/in-place/{consumers,host/install}.ts',
     ],
     rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
   },

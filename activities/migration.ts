@@ -22,6 +22,7 @@ import { combinedCluster, redirectClients } from './cutover-clients.js';
 import { fenceAndOpen, openSide, unfenceSide } from './cutover.js';
 import { watchReplication } from './watch-replication.js';
 import { compareTables, copyRanges, hashRanges, listTables } from './table-data.js';
+import { isAcknowledged } from '../core/risks.js';
 
 /*
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
@@ -115,7 +116,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 
     verifyTargetArchiving: async ({ pair, start, accept = [] }, ctx) => {
       // A target that is seeded from a standby does not exist during planning, so the plan requires no archiver.
-      const mayLackArchiver = start === 'standby' || accept.includes('no-archive');
+      const mayLackArchiver = start === 'standby' || isAcknowledged('no-archive', accept);
       return (await facetOf(deps, pair).verifyArchiving?.(pair, ctx, { mayLackArchiver })) ?? [];
     },
 

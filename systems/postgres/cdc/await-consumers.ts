@@ -19,6 +19,7 @@ import {
   type UserSlot,
   usesPublications,
 } from './slots.js';
+import { isAcknowledged } from '../../../core/risks.js';
 
 /* Waits for the consumers of one database, before and during the write pause of a blue/green cutover or failback. */
 
@@ -78,7 +79,7 @@ async function awaitCaughtUp(
   ctx: EffectContext,
 ): Promise<string[]> {
   // An activity that an earlier release scheduled has no `accept`, and relies on the fact alone.
-  const allowsIdle = accept?.includes('idle-consumers');
+  const allowsIdle = accept && isAcknowledged('idle-consumers', accept);
   const idle = allowsIdle === false ? [] : ((await readFact<string[]>(onSender, idleFact)) ?? []);
   const unmoved = namesOf(
     (await receiver.withClient(readUserSlots)).filter(({ consumer }) => consumer !== null),

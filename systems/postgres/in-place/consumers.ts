@@ -28,6 +28,7 @@ import {
   withoutTimeouts,
 } from '../server/sessions.js';
 import { allFinished, hostOf, type NodeState, requireState, scriptNamed, type Upgrade } from './state.js';
+import { isAcknowledged } from '../../../core/risks.js';
 
 /*
  * Moves the primary's logical slots to the new version. The old WAL cannot be decoded afterward, so consumers must
@@ -55,7 +56,7 @@ async function slotsToMove({ deps, job }: Upgrade): Promise<UserSlot[]> {
     readUserSlots(client, 'server'),
   );
   return slots.filter(
-    ({ consumer }) => consumer !== null || job.accept?.includes('logical-slots-lost') !== true,
+    ({ consumer }) => consumer !== null || !isAcknowledged('logical-slots-lost', job.accept),
   );
 }
 
@@ -188,7 +189,7 @@ async function recordSlots(upgrade: Upgrade, record: DrainRecord): Promise<void>
         // A slot that was created during the drain is not listed, and fails the verification.
         `SELECT ARRAY[concat(string_agg(slot_name, ' ')), concat(string_agg(datoid::text, ' ') FILTER (WHERE slot_name = ANY ($1)))]
            FROM pg_replication_slots s WHERE slot_name = ANY ($1) OR $2 OR NOT ${isUserSlot}`,
-        [namesOf(record.slots), job.accept?.includes('logical-slots-lost') === true],
+        [namesOf(record.slots), isAcknowledged('logical-slots-lost', job.accept)],
       ),
     )) ?? [];
   const from = await deps.sessions.withClient(job.cluster, primary, majorVersion);
