@@ -60,7 +60,7 @@ export interface Fact {
  */
 export type Treatment = 'block' | 'per-node' | 'note' | 'ignore';
 
-export interface PendingValue {
+interface PendingValue {
   /** `undefined` if the files do not define the fact. */
   readonly value: string | undefined;
   /**

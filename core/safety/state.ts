@@ -35,15 +35,8 @@ export interface SafetyState {
   unverified?: readonly string[];
 }
 
-export interface Checked {
-  readonly unverified: readonly string[];
-}
-
-export interface Accepted {
+export interface NodeCheck {
   readonly accept: readonly string[];
-}
-
-export interface NodeCheck extends Accepted {
   readonly node: NodeId;
   /** The promotion candidates, if the node is about to hand over the writes. */
   readonly candidates: readonly NodeId[];
@@ -54,11 +47,15 @@ export interface NodeCheck extends Accepted {
 
 export interface SafetyActivities<Target> {
   /** Throws unless the node would come back the same from a restart, and each candidate can replace it. */
-  checkNodeFacts(input: Target & NodeCheck): Promise<Checked & { baseline?: RestartBaseline | undefined }>;
+  checkNodeFacts(
+    input: Target & NodeCheck,
+  ): Promise<{ unverified: readonly string[]; baseline?: RestartBaseline | undefined }>;
   /** Throws unless the node came back the same. */
-  verifyNodeFacts(input: Target & Accepted & { baseline: RestartBaseline }): Promise<Checked>;
+  verifyNodeFacts(
+    input: Target & { accept: readonly string[]; baseline: RestartBaseline },
+  ): Promise<{ unverified: readonly string[] }>;
   /** Waits until the `working` checks pass, and returns those that do not. */
   findDamage(
-    input: Target & Accepted & { working: readonly string[]; timeoutMs: number },
+    input: Target & { accept: readonly string[]; working: readonly string[]; timeoutMs: number },
   ): Promise<{ readonly unexpected: readonly FollowUp[]; readonly acknowledged: readonly FollowUp[] }>;
 }

@@ -2,6 +2,7 @@
 #
 # - `set PATTERN NAME VALUE` replaces the directives that match PATTERN, or removes them if VALUE is empty.
 # - `check` fails unless the file can be replaced.
+# - `next` prints the path of the file's text after any pending `restore`.
 # - `save PRIMARY` copies the file before a switchover from the node PRIMARY.
 # - `restore PRIMARY` puts that copy back if the file was rewritten, and PRIMARY is now another node. If the file was
 #   changed later than Sentinel would have done so, it is left alone, and the path of the copy is printed.
@@ -51,6 +52,7 @@ case $action in
     set_directive "$file" "$@"
     ;;
   check) cat "$file" >"$temporary" ;;
+  next) if [ -e "$saved" ] && [ -z "$(find -L "$file" -newer "$marker")" ]; then echo "$saved"; else echo "$file"; fi ;;
   save)
     echo "$1" >"$marker"; touch -d '5 minutes' "$marker"
     cp -a "$file" "$temporary"; flush "$marker" "$temporary"; mv -f "$temporary" "$saved"; flush "${file%/*}/"

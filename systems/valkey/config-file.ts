@@ -1,7 +1,7 @@
-import { RollgateError } from '../../core/index.js';
+import { type NodeId, RollgateError } from '../../core/index.js';
 import { loadScript } from '../../shell/load-script.js';
 import type { Valkey } from './context.js';
-import { hostOf, readDirective } from './host-files.js';
+import { hostOf, readDirective, runOnHost } from './host-files.js';
 import type { Server } from './server.js';
 
 /*
@@ -55,6 +55,12 @@ const primaryOf = ({ id, upstream }: Server): string => (upstream ? (upstream.no
 export async function prepareConfigFile(v: Valkey, server: Server): Promise<void> {
   await changeFile(v, server, v.settings.sentinel ? 'save' : 'check', primaryOf(server));
 }
+
+/** Returns the copy from an interrupted switchover, which is restored before the node stops, or else the file itself. */
+export const fileOfNextStart = async (v: Valkey, node: NodeId, file: string): Promise<string> =>
+  (
+    v.settings.sentinel && (await runOnHost(v, node, '/bin/sh', '-c', script, 'rollgate', file, 'next'))
+  )?.trim() ?? file;
 
 /** Undoes Sentinel's rewrite. The node's role must be saved, and the Sentinels must report the actual primary. */
 export async function restoreConfigFile(v: Valkey, server: Server): Promise<void> {

@@ -14,7 +14,7 @@ import { archiverOf } from '../server/archiver.js';
 /** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
 interface Pass {
   /** Set if {@link remainingTasks} checks the work again. */
-  readonly code?: string;
+  readonly code?: FollowUp['code'];
   readonly goal: string;
   readonly query: string;
   readonly settings: Readonly<Record<string, string>>;

@@ -81,18 +81,18 @@ function consumerTasks(
     .flatMap(({ slots }) => slots.map(({ name }) => name))
     .filter((name) => !memberSlots.includes(name) && nodesWith('retainingSlots', name).length > 0);
   return [
-    ...missing('receivers', receivers).map((name) => ({
+    ...missing('receivers', receivers).map((name): FollowUp => ({
       code: 'PG_REPLICA_LEFT_OUT',
       what: `Replication client ${name} streamed WAL before the upgrade, and has not reconnected`,
       command:
         "rebuild it if it is a replica, or restart it with the new version's binaries and an empty directory",
     })),
-    ...missing('activeSlots', externalSlots).map((name) => ({
+    ...missing('activeSlots', externalSlots).map((name): FollowUp => ({
       code: 'PG_REPLICA_LEFT_OUT',
       what: `Physical replication slot ${name} was recreated on ${nodesWith('retainingSlots', name).join(', ')}, and retains WAL without a client`,
       command: `connect its client, or run SELECT pg_drop_replication_slot('${name}')`,
     })),
-    ...missing('slots', logicalSlots).map((name) => ({
+    ...missing('slots', logicalSlots).map((name): FollowUp => ({
       code: 'PG_LOGICAL_SLOTS',
       what: `Logical replication slot ${name} was not preserved`,
       command: 'if the slot is still needed, recreate it and resynchronize its consumer',

@@ -10,6 +10,7 @@ import { versionOf } from '../server.js';
 import { commandLineDirectives, type Directive, readDirectives } from './directives.js';
 import { canonicalName, isImmutable, isSecret, treatmentOf } from './reviewed-settings.js';
 import { type Replies, tryStart } from './trial.js';
+import { fileOfNextStart } from '../config-file.js';
 
 type Values = Map<FactName, string | undefined>;
 
@@ -81,7 +82,7 @@ async function readNextStart(v: Valkey, node: NodeId, info: Fields, directory: s
   const service = await hostOf(v, node).lifecycle.nextStart?.(v.ctx);
   if (!file && !service) throw new Error('the server has no configuration file');
   const directives = [
-    ...(file ? await readDirectives(v, node, file, directory) : []),
+    ...(file ? await readDirectives(v, node, await fileOfNextStart(v, node, file), directory) : []),
     ...commandLineDirectives(service?.command ?? []),
   ];
   return {

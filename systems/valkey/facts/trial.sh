@@ -16,7 +16,7 @@ trap 'exit 1' HUP INT TERM
 
 { cat; printf '\n%s\n' 'port 0' 'unixsocket socket'; } >conf
 user='user rollgate-trial on nopass +@all'
-if [ -z "$acl" ]; then echo "$user" >>conf; else { cat "$acl"; printf '\n%s\n' "$user"; } >acl; echo 'aclfile acl' >>conf; fi
+if [ -z "$acl" ]; then echo "$user" >>conf; else { cat "$acl"; printf '\n%s\n' "$user"; } >users.acl; echo 'aclfile users.acl' >>conf; fi
 # A search for the node's process must not find this one. Debian's binary also selects its function by name.
 ln -s "$binary" rollgate-trial
 ./rollgate-trial conf </dev/null >log 2>&1 &

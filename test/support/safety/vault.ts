@@ -27,7 +27,7 @@ export const vault: CreateSubject = async () => {
     async applyFile(node) {
       await sample.crash(node);
       await sample.unseal(node);
-      await until(`${node} is healthy`, async () => Boolean(await sample.call(node, 'sys/mounts')));
+      await until(`${node} is healthy`, () => sample.call(node, 'sys/mounts').then(() => true));
     },
     write: (node, key) =>
       callVault(nodeSpec(sample.cluster, node).address, `secret/data/app/${key}`, {

@@ -7,6 +7,7 @@ import { layoutObstacles } from './check.js';
 import { checkConfiguration } from './configuration.js';
 import type { HostDeps } from './definition.js';
 import { bindNode, type BoundNode, configDirs, describeNode, readRecord } from './locate.js';
+import { isAcknowledged } from '../../../../core/risks.js';
 
 const moveDefaultScript = loadScript(import.meta.url, './move-default-cluster.sh');
 const recordScript = loadScript(import.meta.url, './record.sh');
@@ -38,7 +39,7 @@ async function installOn(bound: BoundNode, accepted: readonly string[]): Promise
     record = await describeNode(bound);
     const obstacles = await layoutObstacles({ ...bound, ...record });
     // The empty cluster may have been created after the plan.
-    const blocker = obstacles.find(({ acceptAs }) => acceptAs === undefined || !accepted.includes(acceptAs));
+    const blocker = obstacles.find(({ acceptAs }) => !isAcknowledged(acceptAs, accepted));
     if (blocker) throw new RollgateError('HOST_INSTALL_FAILED', blocker.message, blocker.remedy);
     if (obstacles.length > 0) {
       const args = [configDirs(record)[1], change.to];

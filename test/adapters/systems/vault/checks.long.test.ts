@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ClusterSpec, findNode, type NodeHost, nodeSpec } from '../../../../core/index.js';
 import { withOnly } from '../../../../core/with-only.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';

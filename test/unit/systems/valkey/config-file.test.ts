@@ -87,3 +87,12 @@ it('keeps both versions if the file was changed long after the switchover', () =
   expect(fs.readFileSync(run('restore', 'b'), 'utf8')).toBe(original);
   expect(fs.readFileSync(file, 'utf8')).toBe(rewritten);
 });
+
+it('names the saved copy as the next configuration until it is restored', () => {
+  const { file, run, replace } = setUp();
+  run('save', 'a');
+  replace(rewritten);
+  expect(fs.readFileSync(run('next'), 'utf8')).toBe(original);
+  run('restore', 'b');
+  expect(run('next')).toBe(file);
+});
