@@ -36,8 +36,8 @@ export const unreadableConfig = (reason: string): NodeFacts => ({
 export const noHostCommands = 'rollgate cannot read files on this kind of host';
 
 export const editedSinceStart: Unread = {
-  what: 'which settings a restart changes',
-  reason: 'a configuration file was modified after its server started, so only the files were compared',
+  what: 'that the plan lists every setting that a restart changes',
+  reason: 'a configuration file was modified after its server started',
 };
 
-export const howToEdit = 'Edit the configuration, then apply it with `rollgate restart FILE`.';
+export const howToEdit = 'Edit the configuration, and restart any node that already uses the wrong value.';

@@ -9,7 +9,13 @@ import {
 } from '../../core/index.js';
 import { whyUnreachable } from '../../core/gates/checks.js';
 import { candidateObstacles, divergenceObstacles, tuningNotes } from '../../core/safety/candidate.js';
-import { changeNotes, plannedChanges, startObstacles, unsavedObstacles } from '../../core/safety/restart.js';
+import {
+  changeNotes,
+  plannedChanges,
+  startObstacles,
+  unsavedObstacles,
+  userEditObstacles,
+} from '../../core/safety/restart.js';
 import { describeDeclined } from '../../core/safety/rules.js';
 import type { PlannedSafety } from '../../core/safety/state.js';
 import { observed } from '../observed.js';
@@ -66,6 +72,7 @@ export async function inspectSafety(
     return primary ? [[primary, candidates] as const] : [];
   });
   const unsaved = unsavedObstacles(nodes, facet);
+  const isNew = ({ acceptAs }: Obstacle): boolean => !unsaved.some((other) => other.acceptAs === acceptAs);
   return {
     safety: {
       comparesNodes: nodes.some(({ facts }) => Object.keys(facts).length > 0),
@@ -77,10 +84,11 @@ export async function inspectSafety(
       ...results.flatMap((r) => (r.kind === 'unknown' ? notTried(r.id, deps.secrets.redact(r.reason)) : [])),
       ...startObstacles(nodes),
       ...unsaved,
+      ...userEditObstacles(nodes).filter(isNew),
     ],
     switchoverBlockers: groups
       .flatMap((group) => [...candidateObstacles(...group, facet), ...divergenceObstacles(...group, facet)])
-      .filter(({ acceptAs }) => !unsaved.some((other) => other.acceptAs === acceptAs)),
+      .filter(isNew),
     notes: [...changeNotes(nodes), ...new Set(groups.flatMap((group) => tuningNotes(...group)))],
   };
 }

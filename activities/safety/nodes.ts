@@ -102,6 +102,11 @@ export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
     unverified = reference ? describeUnread(deps, [own, reference]) : [noReference(own.id)];
     return reference ? enforceRisks(restartedObstacles(own, reference, baseline, facet), accept) : [];
   };
-  await requireNoBlockers(check, ctx, accept, 'A rollback does not repeat this check.');
+  await requireNoBlockers(
+    check,
+    ctx,
+    accept,
+    `To return this node to service as it is, run \`rollgate skip ${cluster.name}\`.`,
+  );
   return { unverified };
 };

@@ -283,7 +283,7 @@ export const runCodes = {
     accept: ['setting/NAME', 'user/NAME', 'module/NAME', 'path/NAME'],
     means:
       'A node started with a setting, user, module or path that differs from its state before the stop, and the plan did not list that change.',
-    help: 'Check whether a package, a task or configuration management changed its files. Restore the value and run `rollgate retry CLUSTER`, or roll back.',
+    help: 'Check whether a package, a task or configuration management changed its files. Restore the value and run `rollgate retry CLUSTER`, or keep the change with `rollgate skip CLUSTER`.',
     see: 'docs/guarantees.md#safety-rules',
   },
   DAMAGE_DETECTED: {

@@ -14,7 +14,7 @@ export function enforceRisks(
   return obstacles.flatMap(({ acceptAs, ...blocker }) => {
     if (acceptAs === undefined) return blocker;
     if (isAcknowledged(acceptAs, accept)) return [];
-    const remedy = `To acknowledge this risk, end the run and start it again with \`--accept ${acceptAs}\`. Otherwise: ${blocker.remedy}`;
+    const remedy = `${blocker.remedy} To acknowledge this risk instead, end the run and start it again with \`--accept ${acceptAs}\`.`;
     return { ...blocker, remedy };
   });
 }

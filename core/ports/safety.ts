@@ -29,7 +29,7 @@ export type FactName = `${FactKind}/${string}`;
 export interface NodeFacts {
   readonly facts: Readonly<Partial<Record<FactName, Fact>>>;
   /** Default values can differ between nodes that report different versions. */
-  readonly version?: string;
+  readonly version?: string | undefined;
   /** Nodes with different notations print the same state differently, and are compared by `Fact.portable`. */
   readonly notation?: string;
   /** The reason why the node would not start with its current files. */

@@ -76,6 +76,20 @@ export const unsavedObstacles = (nodes: readonly Reported[], advice: Advice): Ob
     };
   });
 
+/** A plan cannot display how a user changes, so only a run whose purpose is to apply edits may do so unacknowledged. */
+export const userEditObstacles = (nodes: readonly Reported[]): Obstacle[] =>
+  preservedFacts(nodes).flatMap((name) => {
+    const changing = pendingOn(nodes, name).filter(({ facts }) => facts[name]?.value !== undefined);
+    if (!name.startsWith('user/') || changing.length === 0) return [];
+    return {
+      code: 'RESTART_WOULD_CHANGE',
+      message: `a restart would apply an edit of ${describeChange(changing, name)}, which can lock out its clients`,
+      remedy: 'Revert the edit, or apply it first with `rollgate restart FILE`.',
+      acceptAs: name,
+      resolvedByRestart: true,
+    };
+  });
+
 /** Reports the pending changes that appeared after the plan. */
 export const unplannedObstacles = (
   node: Reported,
@@ -97,7 +111,8 @@ const showOwn = (fact: Fact | undefined): string => (fact?.isDefault ? 'the defa
 
 export function baselineOf(node: Reported, reference: Reported): RestartBaseline {
   const names = preservedFacts([node, reference]);
-  const differing = names.filter((name) => differs(name, node, reference));
+  // Defaults that differ now may still differ once both nodes run the same version.
+  const differing = names.filter((name) => differs(name, node, { ...reference, version: node.version }));
   return {
     node: node.id,
     reference: reference.id,
@@ -123,12 +138,15 @@ export const restartedObstacles = (
           ? !differs(name, node, reference)
           : [showOwn(fact), showValue(fact)].includes(before);
       if (isSame || pending.includes(name) || !isRead(name, node)) return [];
-      const previous = before ?? `as on ${reference.id}, ${showValue(reference.facts[name])}`;
+      const other = `${reference.id}: ${showValue(reference.facts[name])}`;
       return {
         code: 'RESTART_CHANGED',
         node: node.id,
-        message: `${labelOf(name)} changed during the restart of ${node.id} (now: ${showValue(fact)}; before: ${previous})`,
-        remedy: withAdvice(`Restore the previous value on ${node.id}, then retry the step.`, name, advice),
+        message:
+          before === undefined
+            ? `${labelOf(name)} was the same on both nodes before the restart of ${node.id}, but now differs (${node.id}: ${showValue(fact)}; ${other})`
+            : `${labelOf(name)} changed during the restart of ${node.id} (before: ${before}; now: ${showValue(fact)})`,
+        remedy: withAdvice('Restore the previous value, then retry the step.', name, advice),
         acceptAs: name,
       };
     },

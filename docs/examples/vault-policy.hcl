@@ -5,9 +5,10 @@ path "sys/step-down"                    { capabilities = ["update", "sudo"] }
 path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 path "sys/storage/raft/snapshot"        { capabilities = ["read"] }
 
-# Without these rules, the plan lists the audit logs and the policies as not verified.
-path "sys/audit"          { capabilities = ["read", "sudo"] }
-path "sys/policies/acl/*" { capabilities = ["list", "read"] }
+# Without these rules, the plan lists some checks as not verified.
+path "sys/audit"                  { capabilities = ["read", "sudo"] }
+path "sys/config/state/sanitized" { capabilities = ["read"] }
+path "sys/policies/acl/*"         { capabilities = ["list", "read"] }
 
 # KV version 2
 path "secret/data/rollgate/*"     { capabilities = ["create", "update", "read"] }

@@ -9,6 +9,7 @@ import { helloChannel } from './sentinel.js';
 import { readConfig, readReachable, readServer, type Server } from './server.js';
 import { testKey } from './test-keys.js';
 import { canRead, findResyncError } from './versions.js';
+import { channelDefaultObstacles } from './channel-default.js';
 
 /* The commands that a run needs in addition to those of an observation. `ACL DRYRUN` does not execute them. */
 
@@ -65,6 +66,7 @@ async function checkNode(v: Valkey, node: NodeId, { nodes, versions }: Preflight
   const obstacles = [
     ...(await v.onNode(node, (call) => checkAcl(call, node, user, commands))),
     ...(await checkReplicationLogin(v, server)),
+    ...(await channelDefaultObstacles(v, server, versions)),
   ];
   if (clusterMode) return obstacles;
   // An unplanned failover can rule out the rollback of a replica. Find that out before the replica is stopped.

@@ -8,6 +8,7 @@ import { call, hasStatus, slowRequest, type Vault } from './client.js';
 import { readPolicies, unreadPolicies } from './policies.js';
 import { readServerConfig } from './server-config.js';
 import { findActive } from './status.js';
+import { leaseLimits, readLeaseLimits, whyLimitsInvalid } from './lease-limits.js';
 
 export const createSafety = (open: (cluster: ClusterSpec, ctx: EffectContext) => Vault): SafetyFacet => ({
   rules: {
@@ -40,6 +41,11 @@ const AuditDevices = z.object({
     z.object({ type: z.string(), options: z.record(z.string(), z.string()).nullish() }),
   ),
 });
+
+const unreadLimits: Unread = {
+  what: 'the lease TTLs in use',
+  reason: 'the token lacks "read" on sys/config/state/sanitized',
+};
 
 const unreadAuditDevices: Unread = {
   what: 'the paths of the audit logs',
@@ -85,7 +91,10 @@ async function readHostFacts(
     // The active node has already opened its audit logs.
     onHost('unwritable', isActive ? [] : (auditLogs ?? [])),
   ]);
-  const facts = startupFacts(settings, settings, treatmentOf);
+  const next = { ...settings, ...leaseLimits(settings) };
+  const inUse = isActive && isEditedSinceStart ? await readLeaseLimits(v, node) : {};
+  const facts = startupFacts({ ...next, ...inUse }, next, treatmentOf);
+  const invalidEdit = isEditedSinceStart ? whyLimitsInvalid(settings) : undefined;
   for (const [name = '', size = ''] of plugins.map((entry) => entry.split('/')))
     facts[`module/${name}`] = { value: `${size} bytes`, treatment: 'block', isPublic: true };
   for (const path of auditLogs ?? [])
@@ -96,8 +105,12 @@ async function readHostFacts(
     };
   return {
     facts,
-    startFailure: unreadable.length > 0 ? `the server's user cannot read ${listed(unreadable)}` : undefined,
-    unread: [...(isEditedSinceStart ? [editedSinceStart] : []), ...(auditLogs ? [] : [unreadAuditDevices])],
+    startFailure: unreadable.length > 0 ? `the server's user cannot read ${listed(unreadable)}` : invalidEdit,
+    unread: [
+      ...(isEditedSinceStart ? [editedSinceStart] : []),
+      ...(inUse ? [] : [unreadLimits]),
+      ...(auditLogs ? [] : [unreadAuditDevices]),
+    ],
   };
 }
 

@@ -64,7 +64,7 @@ it('lowers one limit and raises another under Patroni without a failover', async
       },
     },
   );
-  expect(state.plan?.notes).toContainEqual(expect.stringMatching(/^max_connections .*100.*90/));
+  expect(state.plan?.notes).toContainEqual(expect.stringMatching(/max_connections .*100.*90/));
   expect(state.plan?.nodes[0]?.pendingSettings).toBe(Object.keys(parameters).join(', '));
   expect(state.steps.map(({ id }) => id).slice(1, -1)).toEqual([
     'restart-first/n2',

@@ -15,6 +15,7 @@ import { unblockWrites } from './writers.js';
 import { skipFailedCheck } from '../../core/hooks/check-steps.js';
 import { affectsClients, type StepType } from '../../core/plan/step-types.js';
 import { isAtPointOfNoReturn, requireNoDamage, requireProof, verifyWritesBeforeDeleting } from './proof.js';
+import { hasRestartChanged, skipRestartCheck } from './node-facts.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -280,6 +281,7 @@ function skipStep(run: Run, node: NodeId | undefined): void {
   if (skipFailedCheck(run.state)) return;
   const check = failedDeletionCheck(run.state);
   if (check !== undefined) (run.state.skippedDeletionChecks ??= []).push(check);
+  else if (hasRestartChanged(run)) skipRestartCheck(run);
   else if (node !== undefined) run.state.skipped.push(node);
   else run.procedure.skip?.apply?.(run);
 }

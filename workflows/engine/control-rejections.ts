@@ -17,6 +17,7 @@ import { areValidCalendars } from '../../core/schedule/validate-calendars.js';
 import type { Run } from './run.js';
 import { needsSignature } from './signed-requests.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
+import { hasRestartChanged } from './node-facts.js';
 
 /* Decides whether a control request applies to the current state of a run. `controls.ts` lists the conditions. */
 
@@ -107,7 +108,8 @@ function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signa
   if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
     return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
   }
-  if (isCheckStep(failed) || failedDeletionCheck(state) !== undefined) return undefined;
+  if (isCheckStep(failed) || hasRestartChanged(run) || failedDeletionCheck(state) !== undefined)
+    return undefined;
   if (run.procedure.skip) return run.procedure.skip.whyRejected(run);
   const node = state.nodes.find((n) => failed === `replace/${n.id}`);
   if (!node) return 'only a check or a step that upgrades a node can be skipped';

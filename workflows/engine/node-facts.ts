@@ -4,6 +4,7 @@ import { act } from './activities.js';
 import { addUnverified } from './follow-ups.js';
 import type { Run } from './run.js';
 import { isAcknowledged } from '../../core/risks.js';
+import { currentFailure } from '../../core/run/status.js';
 
 /* Enforces the restart and candidate rules of `core/safety`. Neither rule can block a rollback. */
 
@@ -54,4 +55,15 @@ export async function verifyRestart(run: Run, node: NodeId): Promise<void> {
 /** Repeats a verification that failed at the end of a step, because a retry does not select that step again. */
 export async function verifyEarlierRestart(run: Run): Promise<void> {
   if (run.state.restart?.hasRestarted) await verifyRestart(run, run.state.restart.node);
+}
+
+export const hasRestartChanged = ({ state }: Run): boolean =>
+  currentFailure(state)?.code === 'RESTART_CHANGED';
+
+/** Lets the node rejoin as it is. The candidate rule still applies before it can be promoted. */
+export function skipRestartCheck(run: Run): void {
+  addUnverified(run, [
+    `an operator skipped the check for RESTART_CHANGED: ${currentFailure(run.state)?.message ?? ''}`,
+  ]);
+  run.state.restart = undefined;
 }

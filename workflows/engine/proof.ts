@@ -6,7 +6,7 @@ import { act, actOnProbeHost } from './activities.js';
 import { failStep, toRunFailure } from './failure.js';
 import { addEvent } from './record.js';
 import { checkInterrupt, interruptible, type Run, writableCluster } from './run.js';
-import { capitalized } from '../../core/format.js';
+import { capitalized, listed } from '../../core/format.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import { addFollowUps, addUnverified } from './follow-ups.js';
 import { isInLedger } from './saga.js';
@@ -118,6 +118,7 @@ export async function requireNoDamage(run: Run): Promise<void> {
   const { state, settings, target } = run;
   const working = state.plan?.safety?.working ?? [];
   if (state.direction === 'back' || working.length === 0 || !patched('damage-is-detected')) return;
+  addEvent(run, 'step', `Verifying what worked before the run: ${listed(working, 3)}`);
   const isSkipped = state.skippedDeletionChecks?.includes('DAMAGE_DETECTED') === true;
   const { unexpected, acknowledged } = await interruptible(run, () =>
     act('findDamage', 'Verify that what worked before the run still works', {

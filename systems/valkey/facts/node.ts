@@ -11,6 +11,7 @@ import { commandLineDirectives, type Directive, readDirectives } from './directi
 import { canonicalName, isImmutable, isSecret, treatmentOf } from './reviewed-settings.js';
 import { type Replies, tryStart } from './trial.js';
 import { fileOfNextStart } from '../config-file.js';
+import { canonicalRules } from './acl-rules.js';
 
 type Values = Map<FactName, string | undefined>;
 
@@ -20,8 +21,12 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
     Promise.all([call<string[]>('CONFIG', 'GET', '*'), readUsers(v, call), call('INFO', 'all')]),
   );
   const info = parseInfo(text);
-  const start = await orUnknown(readNextStart(v, node, info, parsePairs(config)['dir'] ?? '/'), v.ctx);
-  const { directives = [], trial, hasCommandLine = true } = valueOf(start) ?? {};
+  const directory = parsePairs(config)['dir'] ?? '/';
+  const files = await orUnknown(readNextStart(v, node, info, directory), v.ctx);
+  const { directives = [], hasCommandLine = true } = valueOf(files) ?? {};
+  const start =
+    files.kind === 'known' ? await orUnknown(tryStart(v, node, info, directory, directives), v.ctx) : files;
+  const trial = valueOf(start);
   const saved = typeof trial === 'object' ? trial : undefined;
   const current = valuesOf({ config, users: users ?? saved?.users ?? [], modules: text });
   const next = saved ? valuesOf(saved) : current;
@@ -29,7 +34,7 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
   for (const [name, original] of await readOriginals(v, node))
     for (const values of [current, next]) values.set(`setting/${name}`, original);
 
-  const facts: Record<FactName, Fact> = {};
+  const facts: Record<FactName, Fact> = renamedCommands(directives);
   for (const name of new Set([...current.keys(), ...next.keys()])) {
     const fact = describeFact(name, current.get(name), directives);
     const cause = mayBeSetAtRuntime(name, text) ? 'runtime' : 'edit';
@@ -73,7 +78,6 @@ async function readUsers({ settings }: Valkey, call: Call): Promise<string[] | u
 
 interface NextStart {
   readonly directives: readonly Directive[];
-  readonly trial: Replies | string;
   readonly hasCommandLine: boolean;
 }
 
@@ -87,7 +91,6 @@ async function readNextStart(v: Valkey, node: NodeId, info: Fields, directory: s
   ];
   return {
     directives,
-    trial: await tryStart(v, node, info, directory, directives),
     hasCommandLine: service !== undefined,
   };
 }
@@ -99,15 +102,8 @@ function valuesOf({ config, users, modules }: Replies): Values {
       `setting/${canonicalName(name)}`,
       name === 'client-output-buffer-limit' ? value?.replace('slave', 'replica') : value,
     );
-  for (const [, name = '', ...rules] of users.map((line) => line.split(' '))) {
-    // The order matters only among command rules and selectors. Later versions print more of the default flags.
-    const explicit = rules.filter((rule) => !['sanitize-payload', 'alldbs', 'resetchannels'].includes(rule));
-    const firstCommand = explicit.findIndex((rule) => /^[+-]/.test(rule));
-    values.set(
-      `user/${name}`,
-      [...explicit.slice(0, firstCommand).sort(), ...explicit.slice(firstCommand)].join(' '),
-    );
-  }
+  for (const [, name = '', ...rules] of users.map((line) => line.split(' ')))
+    values.set(`user/${name}`, canonicalRules(rules));
   for (const [, name = ''] of modules.matchAll(/module:name=([^,]+)/g))
     values.set(`module/${name}`, 'loaded');
   return values;
@@ -123,6 +119,18 @@ function ignoreAdjustments(v: Valkey, current: Values, next: Values, directives:
   next.set('setting/maxclients', String(isLowered ? inUse : configured));
   if (v.settings.clusterMode) next.set('setting/databases', current.get('setting/databases'));
 }
+
+/** The server does not report renamed commands. A new name serves as a password. */
+const renamedCommands = (directives: readonly Directive[]): Record<FactName, Fact> =>
+  Object.fromEntries(
+    directives
+      .filter(({ name }) => name === 'rename-command')
+      .map(({ value }) => value.toLowerCase().replaceAll(/["']/g, '').split(/\s+/))
+      .map(([command = '', value = '']) => [
+        `setting/rename-command.${command}`,
+        { value, treatment: 'block' },
+      ]),
+  );
 
 const builtInModules: readonly FactName[] = ['module/lua', 'module/vectorset'];
 

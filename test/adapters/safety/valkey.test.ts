@@ -56,3 +56,18 @@ it('reports evictions as damage', async () => {
   await sample.call('n1', 'CONFIG', 'SET', 'maxmemory', '1');
   expect(await problems()).toMatchObject([{ isPermanent: true }]);
 });
+
+it('names a command that only a replica disables, and the users that lose their channels after Redis 6.2', async () => {
+  const config = ['user app on >secret +get +set +del +ping +info +publish'];
+  const { sample, system, ctx } = await startSystem({ product: 'redis', versions: ['6.2.6'], config });
+  await addLine(configFileOf(sample, 'n2'), 'rename-command EVAL ""');
+  expect((await inspectRules(sample.cluster)).risks).toEqual(['setting/rename-command.eval']);
+  const risks = async () =>
+    (await system.rehearse?.(sample.cluster, { nodes: ['n1'], versions: ['7.4.7'] }, ctx))?.map(
+      (o) => o.acceptAs,
+    );
+  await sample.call('n1', 'PUBLISH', 'news', 'text');
+  expect(await risks()).toContain('setting/acl-pubsub-default');
+  await addLine(configFileOf(sample, 'n1'), 'acl-pubsub-default allchannels');
+  expect(await risks()).not.toContain('setting/acl-pubsub-default');
+});

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, utimes } from 'node:fs/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import { sampleContext as ctx } from '../../../lab/postgres/sample-cluster.js';
@@ -21,6 +21,18 @@ it('names swapped addresses, what 1.21 rejects, an audit path, and the permissio
   expect(await check()).toEqual([]);
   expect(await check([1, 0, 2])).toMatchObject([{ node: 'vault-0' }, { node: 'vault-1' }]);
   expect(await check([0, 2, 1])).toMatchObject([{ node: 'vault-1' }, { node: 'vault-2' }]);
+
+  for (const [line, risks] of [
+    ['max_lease_ttl = "1h"', cluster.nodes.map(() => 'start-failure')],
+    ['default_lease_ttl = "60m"', []],
+  ] as const) {
+    for (const file of cluster.nodes.map(({ id }) => subject.configFile(id))) {
+      await addLine(file, line);
+      await utimes(file, new Date(), new Date(Date.now() + 5000));
+    }
+    const notes: unknown = expect.arrayContaining([expect.stringMatching(/max_lease_ttl.*2764800s.*3600s/)]);
+    expect(await inspectRules(cluster)).toMatchObject({ risks, notes });
+  }
 
   await subject.damage.cause();
   await subject.failure?.cause();

@@ -140,9 +140,10 @@ export function detectsDrift(create: CreateSubject, kind: 'upgrade' | 'restart')
             .then(() => sample.applyFile(node))
             .then(() => handle.retry());
         await expectBlocked(context, { code: 'RESTART_CHANGED', node, remedy });
-        await repair();
+        // A node whose check is skipped still differs at the switchover.
+        await (kind === 'restart' ? handle.skip() : repair());
 
-        await approve(context, () => edit().then(() => sample.applyFile(node)));
+        await approve(context, async () => kind === 'upgrade' && edit().then(() => sample.applyFile(node)));
         const { switchovers } = await expectBlocked(context, { remedy });
         expect(switchovers).toMatchObject([{ result: 'restored' }]);
         await repair();

@@ -1,0 +1,48 @@
+import { expect, it } from 'vitest';
+import type { Fact } from '../../../core/ports/safety.js';
+import { candidateObstacles } from '../../../core/safety/candidate.js';
+import {
+  baselineOf,
+  plannedChanges,
+  restartedObstacles,
+  unplannedObstacles,
+  userEditObstacles,
+} from '../../../core/safety/restart.js';
+
+const advice = { howToChange: {} };
+const node = (id: string, version: string, fact: Omit<Fact, 'treatment'>) => ({
+  id,
+  version,
+  facts: { 'user/x': { treatment: 'block', ...fact } satisfies Fact },
+});
+
+it('allows a new version to change a default', () => {
+  const [primary, replica] = [
+    node('a', '1', { value: 'old', isDefault: true }),
+    node('b', '2', { value: 'new', isDefault: true }),
+  ];
+  expect(candidateObstacles(primary, [replica], advice)).toEqual([]);
+  expect(restartedObstacles(replica, primary, baselineOf({ ...primary, id: 'b' }, primary), advice)).toEqual(
+    [],
+  );
+  // A value from an unknown source, such as the command line, also looks like a default.
+  expect(
+    restartedObstacles({ ...primary, version: '2' }, replica, baselineOf(primary, replica), advice),
+  ).toEqual([]);
+});
+
+it('detects a changed secret without storing it', () => {
+  const reference = node('a', '1', { value: 'hunter2' });
+  const baseline = baselineOf({ ...reference, id: 'b' }, reference);
+  const obstacles = restartedObstacles(node('b', '1', { value: 'hunter3' }), reference, baseline, advice);
+  expect(obstacles).toMatchObject([{ code: 'RESTART_CHANGED', acceptAs: 'user/x' }]);
+  expect(JSON.stringify([baseline, obstacles])).not.toContain('hunter');
+});
+
+it('applies an edit only if it was planned, and that of a user only in a restart', () => {
+  const edited = node('a', '1', { value: '1', next: { value: '2', cause: 'edit' } });
+  const check = (changes: string[]) => unplannedObstacles(edited, { changes, appliesEdits: false }, advice);
+  expect(check([])).toMatchObject([{ code: 'RESTART_WOULD_CHANGE' }]);
+  expect(check(plannedChanges([edited]))).toEqual([]);
+  expect(userEditObstacles([edited])).toMatchObject([{ acceptAs: 'user/x', resolvedByRestart: true }]);
+});
