@@ -48,12 +48,7 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
       what: 'command-line options, which override the files',
       reason: 'the service is not a systemd unit',
     });
-  if (!users)
-    unread.push({
-      what: saved ? 'users that were changed at runtime' : 'users',
-      reason: `user ${v.settings.user} cannot run ACL LIST (grant +acl|list)`,
-      kinds: saved ? [] : ['user'],
-    });
+  if (!users) unread.push(unreadUsers(v, saved !== undefined));
   const version = versionOf(info);
   return {
     facts,
@@ -64,6 +59,12 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
     startFailure: typeof trial === 'string' ? trial : undefined,
   };
 }
+
+const unreadUsers = ({ settings }: Valkey, areFilesKnown: boolean): Unread => ({
+  what: areFilesKnown ? 'users that were changed at runtime' : 'users',
+  reason: `user ${settings.user} cannot run ACL LIST (grant +acl|list)`,
+  kinds: areFilesKnown ? [] : ['user'],
+});
 
 /** Returns `undefined` if the command is denied or renamed. The dry run keeps the denial out of `ACL LOG`. */
 async function readUsers({ settings }: Valkey, call: Call): Promise<string[] | undefined> {
