@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import type { NotAfter, ReconcileResult } from '../../core/run/activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actUrgently } from '../engine/activities.js';
@@ -23,7 +24,13 @@ import { hasTemplate } from './template.js';
 export function upgradesLeader(run: Run, node: NodeId): boolean {
   const { direction, plan } = run.state;
   const { status, from, to } = progressOf(run, node);
-  return direction === 'forward' && upgradesInElection(plan?.means) && status === 'pending' && from !== to;
+  return (
+    direction === 'forward' &&
+    upgradesInElection(plan?.means) &&
+    status === 'pending' &&
+    from !== to &&
+    patched('stopped-leader-is-upgraded')
+  );
 }
 
 /** Forces an election by stopping the leader `from`. If the election fails, the node is started again. */
@@ -85,7 +92,8 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
   await act('startNode', `Start ${node}`, { ...target, node, replica: true });
   const attach = () => attachToPrimary(run, { kind: 'replace', node, group, to, resume: false }, timeoutMs);
   // If no other node can lead, this one must be unsealed first.
-  if (state.plan?.means?.unseals) await attach();
+  const unsealsFirst = state.plan?.means?.unseals && patched('stopped-leader-is-unsealed');
+  if (unsealsFirst) await attach();
   // If the election timed out, the proxy still sends writes to this node, but any voter may win now.
   await act('awaitLeader', 'Route writes to the leader', {
     ...target,
@@ -93,7 +101,7 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
     timeoutMs,
     pollMs: settings.poll,
   });
-  if (!state.plan?.means?.unseals) await attach();
+  if (!unsealsFirst) await attach();
   await passGates(run, {
     what: `${node} is healthy and has caught up`,
     timeoutMs: timeoutMs + rejoin,
