@@ -148,9 +148,7 @@ export default tseslint.config(
   { ignores: ['test/releases/**'], rules: { 'no-restricted-syntax': ['error', literalSpread] } },
   {
     files: ['{core,activities,systems,hosts,routers,client}/**/*.ts'],
-    ignores: [
-      'core/risks.ts',
-    ],
+    ignores: ['core/risks.ts'],
     rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
   },
   {
