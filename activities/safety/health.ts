@@ -31,8 +31,8 @@ export async function findDamage(
       return { message, remedy: `make sure that ${name}` };
     });
   };
-  const isExpected = ({ risks }: HealthProblem): boolean =>
-    risks?.every((risk) => isAcknowledged(risk, accept)) === true;
+  const isExpected = ({ risks = [] }: HealthProblem): boolean =>
+    risks.length > 0 && risks.every((risk) => isAcknowledged(risk, accept));
   const problems = await pollInActivity(
     findProblems,
     (found) => found.every((problem) => problem.isPermanent === true || isExpected(problem)),
