@@ -117,7 +117,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
     verifyTargetArchiving: async ({ pair, start, accept = [] }, ctx) => {
       // A target that is seeded from a standby does not exist during planning, so the plan requires no archiver.
       const mayLackArchiver = start === 'standby' || isAcknowledged('no-archive', accept);
-      return (await facetOf(deps, pair).verifyArchiving?.(pair, ctx, { mayLackArchiver })) ?? [];
+      return facetOf(deps, pair).verifyArchiving?.(pair, ctx, { mayLackArchiver });
     },
 
     // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.

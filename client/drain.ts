@@ -84,8 +84,10 @@ export async function rejoinNode(
   // rejoin, an upgrade continues with other nodes, so the wait ends immediately. A drain must finish first,
   // so that the caller can start the next run.
   const isSettled = (s: RunState): boolean =>
-    drainedNode(s) === node || (!isDrainOf(s, node) && isInService(s));
+    drainedNode(s) === node || (isInService(s) && (!isDrainOf(s, node) || s.status.kind === 'blocked'));
   const state = await waitForState(handle, isSettled, options);
+  if (isInService(state) && isDrainOf(state, node) && state.status.kind === 'blocked')
+    throw runFailureError(state, `${node} is in service again, but the drain is blocked`);
   if (isInService(state)) return state;
   throw runFailureError(state, `${node} is still out of service`);
 }

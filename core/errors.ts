@@ -75,6 +75,7 @@ export const errorCatalogue = {
   WOULD_NOT_START: { exit: 1, retryable: false },
   RESTART_WOULD_CHANGE: { exit: 1, retryable: false },
   RESTART_CHANGED: { exit: 1, retryable: false },
+  FACTS_UNREADABLE: { exit: 1, retryable: false },
   DAMAGE_DETECTED: { exit: 1, retryable: false },
   CHECK_FAILED: { exit: 1, retryable: false },
   GATE_HELD: { exit: 1, retryable: false },

@@ -9,8 +9,7 @@ export const createInPlaceActivities = (deps: ActivityDependencies) => ({
     makeInPlacePlan: (input, ctx) => makeInPlacePlan(deps, input, ctx),
     checkInPlace: (input, ctx) => checkInPlace(deps, input, ctx),
     listInPlaceTasks: async (input, ctx) => facetOf(deps, input).remainingTasks?.(jobOf(input), ctx),
-    verifyInPlaceArchiving: async (input, ctx) =>
-      (await facetOf(deps, input).verifyArchiving?.(jobOf(input), ctx)) ?? [],
+    verifyInPlaceArchiving: async (input, ctx) => facetOf(deps, input).verifyArchiving?.(jobOf(input), ctx),
   }),
   ...changing(deps, {
     installInPlace: (input, ctx) => facetOf(deps, input).install(jobOf(input), ctx),

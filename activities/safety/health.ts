@@ -5,15 +5,34 @@ import { pollInActivity } from '../effect.js';
 import { observed } from '../observed.js';
 import { describeUnread, type SafetyDependencies } from './read-facts.js';
 import { isAcknowledged } from '../../core/risks.js';
+import { nothingObserved } from '../../core/safety/kinds.js';
+import type { PlannedSafety } from '../../core/safety/state.js';
 
 export async function readHealth(
   deps: SafetyDependencies,
   cluster: ClusterSpec,
   ctx: EffectContext,
+  expected?: readonly string[],
 ): Promise<Health> {
-  const result = await observed(async () => deps.system(cluster).safety?.readHealth?.(cluster, ctx), ctx);
+  const result = await observed(
+    async () => deps.system(cluster).safety?.readHealth?.(cluster, ctx, expected),
+    ctx,
+  );
   if (result.kind === 'known') return result.value ?? { checks: [] };
   return { checks: [], unread: [{ what: 'signs of damage', reason: result.reason }] };
+}
+
+export const workingIn = ({ checks }: Health): string[] =>
+  checks.flatMap(({ name, problem }) => (problem ? [] : name));
+
+/** Observes only the health, for a kind of run that compares no nodes. */
+export async function inspectHealth(
+  deps: SafetyDependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<PlannedSafety> {
+  const health = await readHealth(deps, cluster, ctx);
+  return { ...nothingObserved, working: workingIn(health), unverified: describeUnread(deps, [health]) };
 }
 
 /** A check that passed in the plan and is no longer reported does not pass. */
@@ -22,13 +41,13 @@ export async function findDamage(
   { cluster, working, accept, timeoutMs }: Parameters<Activities['findDamage']>[0],
   ctx: EffectContext,
 ): ReturnType<Activities['findDamage']> {
-  const findProblems = async (): Promise<HealthProblem[]> => {
-    const health = await readHealth(deps, cluster, ctx);
+  const findProblems = async (): Promise<(HealthProblem & { name: string })[]> => {
+    const health = await readHealth(deps, cluster, ctx, working);
     return working.flatMap((name) => {
       const check = health.checks.find((other) => other.name === name);
-      if (check) return check.problem ?? [];
+      if (check) return check.problem ? { name, ...check.problem } : [];
       const message = [`could not verify that ${name}`, ...describeUnread(deps, [health])].join('; ');
-      return { message, remedy: `make sure that ${name}` };
+      return { name, message, remedy: `make sure that ${name}` };
     });
   };
   const isExpected = ({ risks = [] }: HealthProblem): boolean =>
@@ -44,8 +63,10 @@ export async function findDamage(
     command: remedy,
     code: 'DAMAGE_DETECTED',
   });
+  const unexpected = problems.filter((problem) => !isExpected(problem));
   return {
-    unexpected: problems.filter((problem) => !isExpected(problem)).map(asTask),
+    damaged: unexpected.map(({ name }) => name),
+    unexpected: unexpected.map(asTask),
     acknowledged: problems.filter(isExpected).map(asTask),
   };
 }

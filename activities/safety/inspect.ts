@@ -19,7 +19,7 @@ import {
 import { describeDeclined } from '../../core/safety/rules.js';
 import type { PlannedSafety } from '../../core/safety/state.js';
 import { observed } from '../observed.js';
-import { readHealth } from './health.js';
+import { readHealth, workingIn } from './health.js';
 import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
 import { nothingObserved } from '../../core/safety/kinds.js';
 
@@ -75,9 +75,11 @@ export async function inspectSafety(
   const isNew = ({ acceptAs }: Obstacle): boolean => !unsaved.some((other) => other.acceptAs === acceptAs);
   return {
     safety: {
-      comparesNodes: nodes.some(({ facts }) => Object.keys(facts).length > 0),
+      comparesNodes: nodes.some(
+        ({ facts, unread = [] }) => Object.keys(facts).length > 0 || unread.some(({ kinds }) => kinds),
+      ),
       changes: plannedChanges(nodes),
-      working: health.checks.flatMap(({ name, problem }) => (problem ? [] : name)),
+      working: workingIn(health),
       unverified: [...describeDeclined(facet.rules), ...describeUnread(deps, [...nodes, health])],
     },
     blockers: [

@@ -7,6 +7,7 @@ import {
   nodeSpec,
   type Obstacle,
   valueOf,
+  isNotTried,
 } from '../../core/index.js';
 import { enforceRisks } from '../../core/plan/enforce-risks.js';
 import { candidateObstacles } from '../../core/safety/candidate.js';
@@ -21,6 +22,7 @@ import { requireFacet } from '../effect.js';
 import { observed } from '../observed.js';
 import { requireNoBlockers } from '../preflight.js';
 import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
+import type { Exemptions } from '../../core/safety/state.js';
 
 /* Applies the restart and candidate rules during a run. If the node or a candidate does not respond, the check fails. */
 
@@ -32,6 +34,25 @@ type Effect<N extends keyof Activities> = (
 
 const noReference = (node: NodeId): string =>
   `that ${node} was unchanged after its restart: no other node was available for the comparison`;
+
+const hiddenValues =
+  'that values which may contain secrets were unchanged after a restart: no other node kept running for the comparison';
+
+const unreadObstacles = (
+  deps: SafetyDependencies,
+  nodes: readonly Reported[],
+  known: Exemptions['unverified'],
+): Obstacle[] =>
+  nodes.flatMap(({ id, unread = [] }) =>
+    unread
+      .filter(({ what, kinds }) => kinds && known?.every((entry) => !entry.includes(`${what}: `)))
+      .map(({ what, reason }) => ({
+        code: 'FACTS_UNREADABLE',
+        node: id,
+        message: deps.secrets.redact(`on ${id}, rollgate can no longer read ${what}: ${reason}`),
+        remedy: 'Restore the access that the plan had, then retry the step.',
+      })),
+  );
 
 /** Returns the facts of the first node that responds. */
 async function readAny(
@@ -56,7 +77,10 @@ async function switchoverRisks(
 ): Promise<Obstacle[]> {
   if (system.switchover?.kind === 'fence') return [];
   const obstacles = (await system.rehearse?.(cluster, { nodes: [node], versions: [] }, ctx)) ?? [];
-  return obstacles.filter(({ blocksSwitchover }) => blocksSwitchover);
+  return obstacles.flatMap((obstacle) => {
+    if (isNotTried(obstacle) && obstacle.node === node) return { ...obstacle, code: 'REHEARSAL_FAILED' };
+    return obstacle.blocksSwitchover ? obstacle : [];
+  });
 }
 
 export const checkNodeFacts: Effect<'checkNodeFacts'> = async (deps, input, ctx) => {
@@ -64,18 +88,20 @@ export const checkNodeFacts: Effect<'checkNodeFacts'> = async (deps, input, ctx)
   const facet = requireFacet(deps.system(cluster), 'safety');
   const read = (id: NodeId): Promise<Reported> => readFacts(deps, cluster, id, ctx);
   const peers = cluster.nodes.flatMap(({ id, group }) =>
-    id !== node && group === nodeSpec(cluster, node).group ? id : [],
+    !input.isJoint && id !== node && group === nodeSpec(cluster, node).group ? id : [],
   );
   let result: Awaited<ReturnType<Activities['checkNodeFacts']>> = { unverified: [] };
   await requireNoBlockers(async () => {
     const [own, ...others] = await Promise.all([read(node), ...candidates.map(read)]);
     const reference = others[0] ?? (await readAny(deps, cluster, peers, ctx));
+    const compared = [...new Set([own, ...others, reference ?? own])];
     result = {
-      baseline: reference && baselineOf(own, reference),
-      unverified: [...describeUnread(deps, [own, ...others]), ...(reference ? [] : [noReference(node)])],
+      baseline: baselineOf(own, reference),
+      unverified: [...describeUnread(deps, compared), ...(reference ? [] : [hiddenValues])],
     };
     return enforceRisks(
       [
+        ...unreadObstacles(deps, compared, input.unverified),
         ...candidateObstacles(own, others, facet),
         ...(candidates.length > 0 ? await switchoverRisks(deps.system(cluster), cluster, node, ctx) : []),
         ...startObstacles([own]),
@@ -89,7 +115,7 @@ export const checkNodeFacts: Effect<'checkNodeFacts'> = async (deps, input, ctx)
 
 export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
   deps,
-  { cluster, baseline, accept },
+  { cluster, baseline, accept, unverified: known },
   ctx,
 ) => {
   const facet = requireFacet(deps.system(cluster), 'safety');
@@ -97,16 +123,19 @@ export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
   const check = async (): Promise<readonly Obstacle[]> => {
     const [own, reference] = await Promise.all([
       readFacts(deps, cluster, baseline.node, ctx),
-      readAny(deps, cluster, [baseline.reference], ctx),
+      readAny(deps, cluster, [baseline.reference ?? []].flat(), ctx),
     ]);
-    unverified = reference ? describeUnread(deps, [own, reference]) : [noReference(own.id)];
-    return reference ? enforceRisks(restartedObstacles(own, reference, baseline, facet), accept) : [];
+    const isComparable = baseline.reference === reference?.id;
+    const compared = reference ? [own, reference] : [own];
+    unverified = isComparable ? describeUnread(deps, compared) : [noReference(own.id)];
+    const changed = isComparable ? restartedObstacles(own, reference, baseline, facet) : [];
+    return enforceRisks([...unreadObstacles(deps, compared, known), ...changed], accept);
   };
   await requireNoBlockers(
     check,
     ctx,
     accept,
-    `To return this node to service as it is, run \`rollgate skip ${cluster.name}\`.`,
+    `To continue with this node as it is, run \`rollgate skip ${cluster.name}\`.`,
   );
   return { unverified };
 };

@@ -279,6 +279,11 @@ export const runCodes = {
     help: 'Make the configuration files agree with the running server. To let the restart apply the files, use the `--accept` option that the message shows.',
     see: 'docs/guarantees.md#safety-rules',
   },
+  FACTS_UNREADABLE: {
+    means: "rollgate could read a node's settings, users or files for the plan, but can no longer read them.",
+    help: 'Restore the permission or the connection to the host, and run `rollgate retry CLUSTER`. To continue without that comparison, run `rollgate skip CLUSTER`.',
+    see: 'docs/guarantees.md#safety-rules',
+  },
   RESTART_CHANGED: {
     accept: ['setting/NAME', 'user/NAME', 'module/NAME', 'path/NAME'],
     means:

@@ -12,8 +12,11 @@ export interface SafetyFacet {
    * @throws If the server does not respond. A missing permission belongs in `unread` instead.
    */
   readNode(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<NodeFacts>;
-  /** Returns what currently works, apart from replication and `DataSystem.consumers`. Read-only. */
-  readHealth?(cluster: ClusterSpec, ctx: EffectContext): Promise<Health>;
+  /**
+   * Returns what currently works, apart from replication.
+   * @param expected The checks that passed in the plan. Without it, this is a plan, and the call must be read-only.
+   */
+  readHealth?(cluster: ClusterSpec, ctx: EffectContext, expected?: readonly string[]): Promise<Health>;
   /** A sentence that tells the operator how to change a fact permanently. */
   readonly howToChange: Readonly<Partial<Record<FactKind, string>>>;
   /** Replaces `CANDIDATE_DIFFERS` with a code that was released earlier. */
@@ -30,6 +33,8 @@ export interface NodeFacts {
   readonly facts: Readonly<Partial<Record<FactName, Fact>>>;
   /** Default values can differ between nodes that report different versions. */
   readonly version?: string | undefined;
+  /** Whether a fact is missing only because this version does not have it. */
+  readonly isUnsupported?: (name: FactName) => boolean;
   /** Nodes with different notations print the same state differently, and are compared by `Fact.portable`. */
   readonly notation?: string;
   /** The reason why the node would not start with its current files. */
@@ -76,7 +81,10 @@ export interface Unread {
   readonly what: string;
   /** The cause, and any permission to add. */
   readonly reason: string;
-  /** The kinds of fact that are missing as a result, and are therefore not compared. */
+  /**
+   * Set if a read failed, and lists the kinds of fact that are therefore not compared. Such a failure blocks a run
+   * whose plan did not have it.
+   */
   readonly kinds?: readonly FactKind[];
 }
 

@@ -600,7 +600,7 @@ export interface MigrationReadingActivities {
   awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
   verifyTargetArchiving(
     input: PairTarget & { readonly accept?: readonly string[] },
-  ): Promise<readonly FollowUp[]>;
+  ): Promise<readonly FollowUp[] | undefined>;
   /** Checks a fenced cluster for writes. Returns `null` if there is nothing to audit. */
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */

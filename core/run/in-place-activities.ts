@@ -15,7 +15,7 @@ export interface InPlaceReadingActivities {
   makeInPlacePlan(input: Omit<InPlaceTarget, 'layout'>): Promise<Plan>;
   /** Repeats the checks of the plan, which may be days old at the cutover. */
   checkInPlace(input: InPlaceTarget): Promise<void>;
-  verifyInPlaceArchiving(input: InPlaceTarget): Promise<readonly FollowUp[]>;
+  verifyInPlaceArchiving(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
   /** Returns `undefined` if the system cannot check its tasks again. */
   listInPlaceTasks(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
 }

@@ -1,4 +1,4 @@
-import { failedDeletionCheck } from './deletion-checks.js';
+import { failedSafetyCheck } from './deletion-checks.js';
 import { totalWrites } from '../api/summary.js';
 import type { GateVerdict } from '../gates/gate.js';
 import { kindOf } from '../kinds/registry.js';
@@ -347,7 +347,7 @@ function maintenanceText({ nodes, direction }: RunState, id: string): string {
 export function decisionText(state: RunState): string | undefined {
   // A run that is blocked without a failed step is waiting for a primary and retries automatically.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
-  const canSkip = failedDeletionCheck(state) !== undefined || (kindOf(state).canSkip?.(state) ?? true);
+  const canSkip = failedSafetyCheck(state) !== undefined || (kindOf(state).canSkip?.(state) ?? true);
   const others = [...(canSkip ? ['skip'] : []), ...(canRollBack(state) ? ['rollback'] : []), 'abort'].join(
     '|',
   );

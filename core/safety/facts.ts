@@ -25,6 +25,7 @@ export const isRead = (name: FactName, ...nodes: readonly NodeFacts[]): boolean 
 export function differs(name: FactName, one: NodeFacts, other: NodeFacts): boolean {
   const [a, b] = [one.facts[name], other.facts[name]];
   if (!isRead(name, one, other) || a?.value === b?.value) return false;
+  if (one.isUnsupported?.(name) === true || other.isUnsupported?.(name) === true) return false;
   // A fact that only one node knows, because of its version or its libraries, counts only if it was configured.
   if (!a || !b) return (a ?? b)?.isDefault !== true;
   if (a.isDefault && b.isDefault && one.version !== other.version) return false;

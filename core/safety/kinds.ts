@@ -18,8 +18,8 @@ const reversible = { notApplicable: 'no point of no return' };
 export const rulesByKind: Readonly<Record<RunState['kind'], SafetyDeclaration>> = {
   RollingUpgrade: sharedSteps,
   Maintenance: { ...sharedSteps, proof: reversible },
-  ClusterGrowth: sharedSteps,
-  StorageChange: { ...sharedSteps, proof: { covers: 'the deletion of the old storage' } },
+  ClusterGrowth: { ...sharedSteps, proof: { covers: 'each rebuild' } },
+  StorageChange: { ...sharedSteps, proof: { covers: 'the deletion of either storage' } },
   VersionSwitch: {
     ...sharedSteps,
     restart: { notApplicable: 'no restart' },
@@ -29,24 +29,20 @@ export const rulesByKind: Readonly<Record<RunState['kind'], SafetyDeclaration>> 
   NodeDrain: {
     ...sharedSteps,
     restart: { covers: 'the state before the drain' },
-    health: { declined: 'a drain verifies only that the node replicates again' },
     proof: reversible,
   },
   ClusterFormation: {
     restart: { declined: 'the standalone server restarts with the settings in the cluster file' },
     candidate: noSwitchover,
     attempt: noSwitchover,
-    health: { declined: 'a formation verifies only the data and the members' },
+    health: sharedSteps.health,
     proof: { covers: 'the hash of the restored data' },
   },
   InPlaceUpgrade: {
-    restart: {
-      declined:
-        'the configuration files are copied and tested, but the settings are not compared after the cutover',
-    },
+    restart: { covers: 'the cutover, on all nodes except the spare' },
     candidate: noSwitchover,
     attempt: { covers: 'the cutover' },
-    health: { covers: 'WAL archiving, before the finalization' },
+    health: { covers: 'the cutover, the finalization and the last step' },
     proof: { covers: 'the cutover and the deletion of the old data' },
   },
   StorageMigration: {

@@ -109,13 +109,16 @@ export const unplannedObstacles = (
 
 const showOwn = (fact: Fact | undefined): string => (fact?.isDefault ? 'the default' : showValue(fact));
 
-export function baselineOf(node: Reported, reference: Reported): RestartBaseline {
+/** The reference of a node that no running node can be compared with. Every configured value differs from it. */
+const defaults: Reported = { id: '', facts: {} };
+
+export function baselineOf(node: Reported, reference = defaults): RestartBaseline {
   const names = preservedFacts([node, reference]);
   // Defaults that differ now may still differ once both nodes run the same version.
   const differing = names.filter((name) => differs(name, node, { ...reference, version: node.version }));
   return {
     node: node.id,
-    reference: reference.id,
+    ...(reference !== defaults && { reference: reference.id }),
     differing: Object.fromEntries(differing.map((name) => [name, showOwn(node.facts[name])])),
     pending: names.filter(
       (name) => !isRead(name, node, reference) || [node, reference].some(({ facts }) => facts[name]?.next),
@@ -124,30 +127,31 @@ export function baselineOf(node: Reported, reference: Reported): RestartBaseline
 }
 
 /** Reports the facts that a restart has changed unexpectedly. */
-export const restartedObstacles = (
+export function restartedObstacles(
   node: Reported,
-  reference: Reported,
+  running: Reported | undefined,
   { differing, pending }: RestartBaseline,
   advice: Advice,
-): Obstacle[] =>
-  [...new Set([...preservedFacts([node, reference]), ...(Object.keys(differing) as FactName[])])].flatMap(
-    (name) => {
-      const [before, fact] = [differing[name], node.facts[name]];
-      const isSame =
-        before === undefined
-          ? !differs(name, node, reference)
-          : [showOwn(fact), showValue(fact)].includes(before);
-      if (isSame || pending.includes(name) || !isRead(name, node)) return [];
-      const other = `${reference.id}: ${showValue(reference.facts[name])}`;
-      return {
-        code: 'RESTART_CHANGED',
-        node: node.id,
-        message:
-          before === undefined
-            ? `${labelOf(name)} was the same on both nodes before the restart of ${node.id}, but now differs (${node.id}: ${showValue(fact)}; ${other})`
-            : `${labelOf(name)} changed during the restart of ${node.id} (before: ${before}; now: ${showValue(fact)})`,
-        remedy: withAdvice('Restore the previous value, then retry the step.', name, advice),
-        acceptAs: name,
-      };
-    },
-  );
+): Obstacle[] {
+  const reference = running ?? defaults;
+  const names = new Set([...preservedFacts([node, reference]), ...(Object.keys(differing) as FactName[])]);
+  return [...names].flatMap((name) => {
+    const [before, fact] = [differing[name], node.facts[name]];
+    const isSame =
+      before === undefined
+        ? !differs(name, node, reference)
+        : [showOwn(fact), showValue(fact)].includes(before);
+    if (isSame || pending.includes(name) || !isRead(name, node) || node.isUnsupported?.(name)) return [];
+    const other = `${reference.id}: ${showValue(reference.facts[name])}`;
+    return {
+      code: 'RESTART_CHANGED',
+      node: node.id,
+      message:
+        before === undefined && running
+          ? `${labelOf(name)} was the same on both nodes before the restart of ${node.id}, but now differs (${node.id}: ${showValue(fact)}; ${other})`
+          : `${labelOf(name)} changed during the restart of ${node.id} (before: ${before ?? 'the default'}; now: ${showValue(fact)})`,
+      remedy: withAdvice('Restore the previous value, then retry the step.', name, advice),
+      acceptAs: name,
+    };
+  });
+}

@@ -20,3 +20,6 @@ export const describeDeclined = (declaration: SafetyDeclaration): string[] =>
   Object.entries(declaration).flatMap(([rule, support]) =>
     'declined' in support ? `that ${safetyRules[rule as SafetyRule]}: ${support.declined}` : [],
   );
+
+/** The name of the health check that a major upgrade also reports as `ARCHIVING_FAILED`. */
+export const archivingCheck = 'WAL is archived';

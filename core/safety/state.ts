@@ -21,7 +21,8 @@ export interface PlannedSafety {
  */
 export interface RestartBaseline {
   readonly node: NodeId;
-  readonly reference: NodeId;
+  /** Without a reference, only the presence of a secret can be verified. */
+  readonly reference?: NodeId;
   /** The displayed values of the facts that differed. */
   readonly differing: Readonly<Record<string, string>>;
   /** The facts that had a pending change on either node. */
@@ -31,18 +32,29 @@ export interface RestartBaseline {
 export interface SafetyState {
   /** The restart in progress. `hasRestarted` is set from the first attempt to verify it. */
   restart?: (RestartBaseline & { hasRestarted?: true }) | undefined;
+  /** The nodes that stop together, and that have yet to be verified. */
+  jointRestart?: RestartBaseline[];
+  /** The health checks that failed most recently. A `skip` covers only these. */
+  damaged?: readonly string[];
   /** What the run could not verify, in addition to what its plan lists. */
   unverified?: readonly string[];
 }
 
-export interface NodeCheck {
+export interface Exemptions {
   readonly accept: readonly string[];
+  /** The run's "not verified" list. If it is set, any other failed read blocks the run. */
+  readonly unverified?: readonly string[];
+}
+
+export interface NodeCheck extends Exemptions {
   readonly node: NodeId;
   /** The promotion candidates, if the node is about to hand over the writes. */
   readonly candidates: readonly NodeId[];
   readonly changes: PlannedSafety['changes'];
   /** Whether the purpose of the run is to apply edited files. */
   readonly appliesEdits: boolean;
+  /** Whether all other nodes stop too. */
+  readonly isJoint?: boolean;
 }
 
 export interface SafetyActivities<Target> {
@@ -52,10 +64,14 @@ export interface SafetyActivities<Target> {
   ): Promise<{ unverified: readonly string[]; baseline?: RestartBaseline | undefined }>;
   /** Throws unless the node came back the same. */
   verifyNodeFacts(
-    input: Target & { accept: readonly string[]; baseline: RestartBaseline },
+    input: Target & Exemptions & { baseline: RestartBaseline },
   ): Promise<{ unverified: readonly string[] }>;
   /** Waits until the `working` checks pass, and returns those that do not. */
   findDamage(
     input: Target & { accept: readonly string[]; working: readonly string[]; timeoutMs: number },
-  ): Promise<{ readonly unexpected: readonly FollowUp[]; readonly acknowledged: readonly FollowUp[] }>;
+  ): Promise<{
+    readonly damaged: readonly string[];
+    readonly unexpected: readonly FollowUp[];
+    readonly acknowledged: readonly FollowUp[];
+  }>;
 }

@@ -44,6 +44,7 @@ export function modelSystem(model: Model): DataSystem {
   const system: DataSystem = {
     name: 'model',
     positionUnit: 'entries',
+    ...(model.safety && { safety: model.safety }),
     consumers: {
       list: () => Promise.resolve(model.brokenArchives ? [{ kind: 'archive' }] : []),
       findStalled: () =>

@@ -45,6 +45,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { InPlaceFacet } from '../../core/ports/in-place.js';
 import type { RestartFacet } from '../../core/ports/restart.js';
 import type { ModelTasks } from './model-tasks.js';
+import type { SafetyFacet } from '../../core/ports/safety.js';
 
 export interface ModelNode {
   id: string;
@@ -105,6 +106,7 @@ export class Model {
   probing = false;
   lost = 0;
   isJournalLost = false;
+  safety?: SafetyFacet;
   obstacles: Obstacle[] = [];
   /** Returns the preflight blockers for a switchover to one of the candidates. */
   rehearsal: (candidates: readonly string[]) => PreflightObstacle[] = () => [];

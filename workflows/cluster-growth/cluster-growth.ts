@@ -37,6 +37,7 @@ import { prepareStageRollback } from '../nodes/stage-rollback.js';
 import { type GrowthRun, isStepPending, resumeCommand } from './growth-run.js';
 import { joinMethod, joinNode, joinerId, removeJoiner, resumeJoin } from './join.js';
 import { isSeedDown, restoreSeedAtEnd, stepSeed } from './seed.js';
+import { verifyWritesInRollback } from '../engine/proof.js';
 
 /*
  * The workflow of `rollgate grow`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
@@ -253,6 +254,8 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | unde
       start: 'immediately',
     },
     async () => {
+      if (state.switchovers.some(({ to }) => to === node))
+        await verifyWritesInRollback(run, `the data of ${node}`);
       await removeJoiner(run, node);
       state.open = state.open.filter((id) => id !== node);
     },

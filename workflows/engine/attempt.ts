@@ -1,4 +1,4 @@
-import { failedDeletionCheck } from '../../core/run/deletion-checks.js';
+import { failedDeletionCheck, failedSafetyCheck } from '../../core/run/deletion-checks.js';
 import type { NodeStatus, RunState } from '../../core/run/state.js';
 import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
@@ -15,7 +15,7 @@ import { unblockWrites } from './writers.js';
 import { skipFailedCheck } from '../../core/hooks/check-steps.js';
 import { affectsClients, type StepType } from '../../core/plan/step-types.js';
 import { isAtPointOfNoReturn, requireNoDamage, requireProof, verifyWritesBeforeDeleting } from './proof.js';
-import { hasRestartChanged, skipRestartCheck } from './node-facts.js';
+import { skipNodeCheck } from './node-facts.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -279,9 +279,9 @@ function giveUp(run: Run): StepResult {
 
 function skipStep(run: Run, node: NodeId | undefined): void {
   if (skipFailedCheck(run.state)) return;
-  const check = failedDeletionCheck(run.state);
-  if (check !== undefined) (run.state.skippedDeletionChecks ??= []).push(check);
-  else if (hasRestartChanged(run)) skipRestartCheck(run);
+  const check = failedSafetyCheck(run.state);
+  if (check === 'RESTART_CHANGED' || check === 'FACTS_UNREADABLE') skipNodeCheck(run, check);
+  else if (check !== undefined) (run.state.skippedDeletionChecks ??= []).push(check);
   else if (node !== undefined) run.state.skipped.push(node);
   else run.procedure.skip?.apply?.(run);
 }

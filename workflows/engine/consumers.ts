@@ -3,6 +3,7 @@ import { act } from './activities.js';
 import { failStep } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import { interruptible, type Run } from './run.js';
+import { addUnverified } from './follow-ups.js';
 
 /*
  * Checks at the end of a run that the consumers of the primary's WAL (archiving and logical subscribers)
@@ -56,6 +57,8 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
 export async function verifyConsumers(run: Run): Promise<void> {
   const { consumers = [] } = run.state;
   const { accept, timeouts } = run.settings;
+  if (run.state.skippedDeletionChecks?.includes('CONSUMER_STALLED'))
+    return addUnverified(run, ['an operator skipped the check for CONSUMER_STALLED']);
   addEvent(run, 'step', 'Waiting for WAL archiving and subscribers to resume');
   const stalled = await interruptible(run, () =>
     act('findStalledConsumers', 'Verify that WAL archiving and subscribers resumed', {

@@ -1,5 +1,5 @@
 import { patched } from '@temporalio/workflow';
-import { failedDeletionCheck } from '../../core/run/deletion-checks.js';
+import { failedSafetyCheck } from '../../core/run/deletion-checks.js';
 import { isOver } from '../../core/pipeline/chapter.js';
 import { stepName } from '../../core/plan/step-name.js';
 import type { ControlInput } from '../../core/run/control.js';
@@ -17,7 +17,7 @@ import { areValidCalendars } from '../../core/schedule/validate-calendars.js';
 import type { Run } from './run.js';
 import { needsSignature } from './signed-requests.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
-import { hasRestartChanged } from './node-facts.js';
+import { nodeOfFailedRestart } from './record.js';
 
 /* Decides whether a control request applies to the current state of a run. `controls.ts` lists the conditions. */
 
@@ -108,10 +108,9 @@ function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signa
   if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
     return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
   }
-  if (isCheckStep(failed) || hasRestartChanged(run) || failedDeletionCheck(state) !== undefined)
-    return undefined;
+  if (isCheckStep(failed) || failedSafetyCheck(state) !== undefined) return undefined;
   if (run.procedure.skip) return run.procedure.skip.whyRejected(run);
-  const node = state.nodes.find((n) => failed === `replace/${n.id}`);
+  const node = nodeOfFailedRestart(state);
   if (!node) return 'only a check or a step that upgrades a node can be skipped';
   return node.status !== 'pending'
     ? `${node.id} cannot be skipped because the run has already stopped it; retry or roll back instead`

@@ -5,6 +5,9 @@ import { addUnverified } from './follow-ups.js';
 import type { Run } from './run.js';
 import { isAcknowledged } from '../../core/risks.js';
 import { currentFailure } from '../../core/run/status.js';
+import type { NodeCheck, RestartBaseline } from '../../core/safety/state.js';
+import type { SafetyCheck } from '../../core/run/deletion-checks.js';
+import { unverifiedIn } from '../../core/safety/unverified.js';
 
 /* Enforces the restart and candidate rules of `core/safety`. Neither rule can block a rollback. */
 
@@ -20,36 +23,53 @@ export async function checkNodeFacts(
   candidates: readonly NodeId[] = [],
 ): Promise<void> {
   if (!comparesNodes(run)) return;
-  const { state, settings, target } = run;
   await verifyEarlierRestart(run);
+  run.state.restart = await readBaseline(run, { node, candidates });
+}
+
+async function readBaseline(
+  run: Run,
+  check: Pick<NodeCheck, 'node' | 'candidates' | 'isJoint'>,
+): Promise<RestartBaseline | undefined> {
+  const { state, settings, target } = run;
+  const { node, candidates } = check;
   const summary =
     candidates.length === 0
       ? `Check what a restart would change on ${node}`
       : `Check that ${candidates.join(' or ')} can replace ${node}`;
   const { baseline, unverified } = await act('checkNodeFacts', summary, {
     ...target,
-    node,
-    candidates,
+    ...check,
+    unverified: unverifiedIn(state),
     accept: settings.accept,
     changes: state.plan?.safety?.changes ?? [],
     appliesEdits: state.kind === 'Maintenance' || isAcknowledged('pending-restart', settings.accept),
   });
-  state.restart = baseline;
+  addUnverified(run, unverified);
+  return baseline;
+}
+
+async function compareWith(run: Run, baseline: RestartBaseline): Promise<void> {
+  const { unverified } = await act(
+    'verifyNodeFacts',
+    `Verify that ${baseline.node} is unchanged after its restart`,
+    {
+      ...run.target,
+      baseline,
+      accept: run.settings.accept,
+      unverified: unverifiedIn(run.state),
+    },
+  );
   addUnverified(run, unverified);
 }
 
 /** Fails the step unless the node is as {@link checkNodeFacts} found it. */
 export async function verifyRestart(run: Run, node: NodeId): Promise<void> {
-  const { state, settings, target } = run;
+  const { state } = run;
   if (state.restart?.node !== node || !comparesNodes(run)) return;
   state.restart.hasRestarted = true;
-  const { unverified } = await act('verifyNodeFacts', `Verify that ${node} is unchanged after its restart`, {
-    ...target,
-    baseline: state.restart,
-    accept: settings.accept,
-  });
+  await compareWith(run, state.restart);
   state.restart = undefined;
-  addUnverified(run, unverified);
 }
 
 /** Repeats a verification that failed at the end of a step, because a retry does not select that step again. */
@@ -57,13 +77,24 @@ export async function verifyEarlierRestart(run: Run): Promise<void> {
   if (run.state.restart?.hasRestarted) await verifyRestart(run, run.state.restart.node);
 }
 
-export const hasRestartChanged = ({ state }: Run): boolean =>
-  currentFailure(state)?.code === 'RESTART_CHANGED';
+/** Does the work of {@link checkNodeFacts} for nodes that stop together. */
+export async function checkJointRestart(run: Run, nodes: readonly NodeId[]): Promise<void> {
+  if (!comparesNodes(run) || !patched('joint-restarts-are-compared')) return;
+  const baselines = [];
+  for (const node of nodes) baselines.push(await readBaseline(run, { node, candidates: [], isJoint: true }));
+  run.state.jointRestart = baselines.filter((baseline) => baseline !== undefined);
+}
 
-/** Lets the node rejoin as it is. The candidate rule still applies before it can be promoted. */
-export function skipRestartCheck(run: Run): void {
-  addUnverified(run, [
-    `an operator skipped the check for RESTART_CHANGED: ${currentFailure(run.state)?.message ?? ''}`,
-  ]);
-  run.state.restart = undefined;
+export async function verifyJointRestart(run: Run): Promise<void> {
+  const { jointRestart = [] } = run.state;
+  for (; jointRestart[0]; jointRestart.shift()) await compareWith(run, jointRestart[0]);
+}
+
+/** Lets the node continue as it is. The candidate rule still applies before it can be promoted. */
+export function skipNodeCheck(run: Run, code: SafetyCheck): void {
+  const { state } = run;
+  addUnverified(run, [`an operator skipped the check for ${code}: ${currentFailure(state)?.message ?? ''}`]);
+  if (code !== 'RESTART_CHANGED') return;
+  state.restart = undefined;
+  state.jointRestart?.shift();
 }

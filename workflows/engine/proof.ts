@@ -10,6 +10,8 @@ import { capitalized, listed } from '../../core/format.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import { addFollowUps, addUnverified } from './follow-ups.js';
 import { isInLedger } from './saga.js';
+import { hasEffect } from '../../core/plan/step-types.js';
+import { archivingCheck } from '../../core/safety/rules.js';
 
 /* Enforces the rules that what worked before works afterward, and that nothing irreversible happens without proof. */
 
@@ -36,10 +38,14 @@ function failUnlessSkipped(
  */
 export async function requireArchiving(
   run: Run,
-  verify: () => Promise<readonly FollowUp[]>,
+  verify: () => Promise<readonly FollowUp[] | undefined>,
   action?: string,
 ): Promise<readonly FollowUp[]> {
   const tasks = await interruptible(run, verify);
+  if (!tasks) {
+    addUnverified(run, ['archiving on the new version: the plugin does not implement `verifyArchiving`']);
+    return [];
+  }
   for (const { what, command } of tasks)
     failUnlessSkipped(run, 'ARCHIVING_FAILED', what, `${capitalized(command)}. Then retry the step.`, action);
   if (tasks.length === 0)
@@ -65,20 +71,47 @@ export async function verifyWritesBeforeDeleting(run: Run, data: string): Promis
   await verifyWrites(run, `deleting ${data}`, data);
 }
 
-/** Whether the current step is the first irreversible one. Nodes can be changed in a different order than planned. */
-export function isAtPointOfNoReturn({ state: { direction, plan, step, steps } }: Run): boolean {
+/** A rollback can start before the probe does. */
+export async function verifyWritesInRollback(run: Run, data: string): Promise<void> {
+  if (isInLedger(run, 'probe') && patched('rollback-needs-proof'))
+    await verifyWritesBeforeDeleting(run, data);
+}
+
+/**
+ * Whether the current step is the first irreversible one of its replication group. Nodes can be changed in a different
+ * order than planned.
+ */
+export function isAtPointOfNoReturn({ state: { direction, plan, step, steps, nodes } }: Run): boolean {
   if (direction === 'back' || step === undefined || !plan?.safety) return false;
   const isIrreversible = (id: string): boolean =>
     id === plan.pointOfNoReturn || plan.steps.some((s) => s.id === id && s.reversibility === 'none');
-  return isIrreversible(step) && !steps.some(({ id, result }) => result === 'done' && isIrreversible(id));
+  const groupOf = (node: string | undefined) => nodes.find(({ id }) => id === node)?.group;
+  const group = groupOf(steps.at(-1)?.node);
+  const earlier = steps.filter(
+    ({ node, result }) => result === 'done' && (!group || (groupOf(node) ?? group) === group),
+  );
+  return isIrreversible(step) && !earlier.some(({ id }) => isIrreversible(id));
 }
 
-/** Verifies what is observable before the point of no return. A probe that has not started has no writes. */
+function deletesData({ state: { direction, plan, steps } }: Run): boolean {
+  const step = steps.at(-1);
+  return direction === 'forward' && !!plan?.safety && !!step && hasEffect(step, 'deletes-data');
+}
+
+/** Verifies what is observable before the point of no return or a deletion. A probe that has not started has no writes. */
 export async function requireProof(run: Run): Promise<void> {
-  if (!isAtPointOfNoReturn(run) || !patched('point-of-no-return-needs-proof')) return;
+  const isFirst = isAtPointOfNoReturn(run);
+  // The cluster may be unable to serve clients until a partial change is complete.
+  if (!(isFirst || deletesData(run)) || run.procedure.isHalfDone?.(run)) return;
+  if (!patched('point-of-no-return-needs-proof')) return;
   await requireNoDamage(run);
   if (isInLedger(run, 'probe'))
-    await verifyWrites(run, 'the point of no return', "each node's data", 'continue');
+    await verifyWrites(
+      run,
+      isFirst ? 'the point of no return' : 'deleting data',
+      "each node's data",
+      'continue',
+    );
   checkInterrupt(run);
 }
 
@@ -116,11 +149,13 @@ const recoveryMs = 60_000;
 /** Fails the step unless the health checks that passed in the plan still pass. What remains broken becomes a task. */
 export async function requireNoDamage(run: Run): Promise<void> {
   const { state, settings, target } = run;
-  const working = state.plan?.safety?.working ?? [];
+  const planned = state.plan?.safety?.working ?? [];
+  const skipped = state.skippedDeletionChecks ?? [];
+  const working = planned.filter((name) => name !== archivingCheck || !skipped.includes('ARCHIVING_FAILED'));
   if (state.direction === 'back' || working.length === 0 || !patched('damage-is-detected')) return;
   addEvent(run, 'step', `Verifying what worked before the run: ${listed(working, 3)}`);
-  const isSkipped = state.skippedDeletionChecks?.includes('DAMAGE_DETECTED') === true;
-  const { unexpected, acknowledged } = await interruptible(run, () =>
+  const isSkipped = skipped.includes('DAMAGE_DETECTED');
+  const { damaged, unexpected, acknowledged } = await interruptible(run, () =>
     act('findDamage', 'Verify that what worked before the run still works', {
       ...target,
       working,
@@ -131,6 +166,9 @@ export async function requireNoDamage(run: Run): Promise<void> {
   state.followUps &&= state.followUps.filter(({ code }) => code !== 'DAMAGE_DETECTED');
   addFollowUps(run, [...unexpected, ...acknowledged]);
   if (unexpected.length === 0) return;
+  if (damaged.some((name) => !state.damaged?.includes(name)))
+    state.skippedDeletionChecks = skipped.filter((code) => code !== 'DAMAGE_DETECTED');
+  state.damaged = damaged;
   const remedy = unexpected.map(({ command }) => `${capitalized(command)}.`).join(' ');
   failUnlessSkipped(
     run,

@@ -9,6 +9,9 @@ import { publish } from './publish.js';
 import type { Run } from './run.js';
 import { setWork } from './status.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
+import { nodeCompletedBy, typeOf } from '../../core/plan/step-types.js';
+import { currentFailure } from '../../core/run/status.js';
+import type { RunState } from '../../core/run/state.js';
 
 /*
  * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
@@ -185,3 +188,11 @@ export function startRollback(run: Run, eventText: string): void {
 /** Adds an error that does not fail the step to the timeline. */
 export const recordError = (run: Run, context: string, error: unknown): void =>
   addEvent(run, 'failure', `${context}: ${toRunFailure(error).message}`);
+
+/** Returns the node that the failed step was to restart, if any. */
+export function nodeOfFailedRestart(state: RunState): RunState['nodes'][number] | undefined {
+  const step = state.steps.findLast(({ id }) => id === currentFailure(state)?.step);
+  return step && typeOf(step) === 'restart'
+    ? state.nodes.find(({ id }) => id === nodeCompletedBy(step))
+    : undefined;
+}

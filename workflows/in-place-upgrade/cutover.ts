@@ -19,6 +19,7 @@ import {
   upgradeChangeId,
 } from './in-place-run.js';
 import { install } from './steps.js';
+import { checkJointRestart } from '../engine/node-facts.js';
 
 /** The retries are frequent because clients are waiting, and they outlast the reboot of a host. */
 const actDuringOutage = callerWith({
@@ -38,6 +39,9 @@ export async function cutOver(run: InPlaceRun): Promise<void> {
   addEvent(run, 'migration', 'Repeating the preflight checks and preparing the cutover');
   await awaitHealthy(run);
   await interruptible(run, () => actToPlan('checkInPlace', 'Repeat the preflight checks', inputOf(run)));
+  // The spare keeps the old version until the finalization.
+  const nodes = run.state.nodes.map(({ id }) => id).filter((id) => id !== planOf(run).layout.spare);
+  await checkJointRestart(run, nodes);
   run.state.inPlace.stage = 'undecided';
   try {
     await prepareAndConvert(run);

@@ -32,6 +32,8 @@ import {
   verifyBeforeFinalizing,
 } from './steps.js';
 import { inPlaceStepTypes } from '../../core/kinds/in-place-upgrade/steps.js';
+import { verifyJointRestart } from '../engine/node-facts.js';
+import { addUnverified } from '../engine/follow-ups.js';
 
 /*
  * `state.inPlace.stage` determines the next step, and what happens if that step fails:
@@ -71,6 +73,8 @@ async function planRun(run: InPlaceRun, expectedHash: string | undefined): Promi
   if (!plan.inPlace?.unfinished) return;
   state.inPlace.stage = 'undecided';
   trackUpgrade(run);
+  if (plan.safety && plan.inPlace.unfinished === 'opened')
+    addUnverified(run, ['the settings and health from before the cutover: an earlier run performed it']);
 }
 
 function iterate(run: InPlaceRun): Promise<StepResult | 'complete'> {
@@ -130,6 +134,11 @@ function remainingSteps(run: InPlaceRun): readonly Step[] {
 function attemptOnlineStep(run: InPlaceRun): Promise<StepResult | 'complete'> {
   if (needsPrepare(run)) return attemptPrepare(run);
   const [next] = remainingSteps(run);
+  // The comparison follows the refresh, so that a difference does not leave clients without statistics.
+  if (next?.[0] === 'accept' && run.state.jointRestart?.length)
+    return attempt(run, { id: 'compare-settings', type: 'background', title: 'Compare the settings' }, () =>
+      verifyJointRestart(run),
+    );
   if (next) {
     const [id, title, body] = next;
     const deletion = { data: 'the data of the previous version', verify: () => verifyBeforeFinalizing(run) };

@@ -6,7 +6,7 @@ import type { DrainInput } from '../../core/run/input.js';
 import type { DrainRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { attempt, attemptObserve, type StepResult } from '../engine/attempt.js';
+import { attempt, attemptObserve, type StepResult, attemptFinish } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
@@ -78,6 +78,9 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   if (state.direction === 'back') return 'complete';
   if (needsPrepare(run)) return attemptPrepare(run);
   const step = sameVersionStep(run, node);
+  const checksHealth = (state.plan?.safety?.working.length ?? 0) > 0;
+  if (checksHealth && progress.status === 'complete' && !isUnderMaintenance(progress))
+    return attemptFinish(run, () => Promise.resolve());
   if (isUnderMaintenance(progress)) {
     const result = await attempt(
       run,
@@ -90,7 +93,7 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
       },
       () => rejoinAfterMaintenance(run, step),
     );
-    return result === 'done' && progress.status === 'complete' ? 'complete' : result;
+    return result === 'done' && progress.status === 'complete' && !checksHealth ? 'complete' : result;
   }
   const view = await attemptObserve(run, async () => {
     await reconcileGroups(run);

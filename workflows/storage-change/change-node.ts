@@ -25,6 +25,7 @@ import { nodesOutOfService } from '../nodes/reconcile.js';
 import { withProgress } from '../engine/progress.js';
 import { addFollowUps } from '../engine/follow-ups.js';
 import { acceptedRisks } from '../nodes/accepted-risks.js';
+import { verifyWritesInRollback } from '../engine/proof.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
@@ -99,6 +100,7 @@ export async function revertNode(run: StorageRun, pending: PendingNode, view: Cl
   await startReplica(run, step);
   // Remove the new storage only after the node has caught up on the old storage.
   if (nodesOutOfService(run.state).includes(node)) await catchUp(run, step);
+  await verifyWritesInRollback(run, 'the new storage');
   await dropStorage(run, node, 'new');
   await rejoin(run, step);
 }

@@ -3,7 +3,7 @@ import { changingNodes, type StorageViews } from '../../core/kinds/storage-chang
 import type { Plan } from '../../core/plan/plan.js';
 import type { StorageInput } from '../../core/run/input.js';
 import type { RunState, StorageRunState } from '../../core/run/state.js';
-import { type Ending, currentFailure } from '../../core/run/status.js';
+import { type Ending } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../engine/attempt.js';
@@ -13,7 +13,7 @@ import { finish, verifyFinalState } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
-import { progressOf, setNodeStatus, startRollback } from '../engine/record.js';
+import { progressOf, setNodeStatus, startRollback, nodeOfFailedRestart } from '../engine/record.js';
 import { newState, type Procedure, createRun } from '../engine/run.js';
 import { lockNodes } from '../engine/safeguards.js';
 import { forgetChange } from '../engine/saga.js';
@@ -271,7 +271,7 @@ const storageProcedure: Procedure<StorageRunState> = {
       : undefined,
   skip: {
     whyRejected({ state }) {
-      const node = state.nodes.find((n) => currentFailure(state)?.step === `change/${n.id}`);
+      const node = nodeOfFailedRestart(state);
       const isUntouched =
         node?.status === 'pending' && !state.borrowed.some((b) => b.kind === 'storage' && b.node === node.id);
       return isUntouched && state.direction === 'forward'

@@ -51,7 +51,8 @@ export function planFormation(input: FormationPlanInput): Plan {
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),
-    safety: planSafety('ClusterFormation', input.formation),
+    // A run that only converts the seed leaves it stopped.
+    safety: planSafety('ClusterFormation', formation, stages.join() === 'init' ? undefined : input.safety),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,
   };

@@ -16,6 +16,7 @@ import type { FormationView } from '../../run/activities.js';
 import { knownMembers, membersOf } from '../../run/members.js';
 import type { ClusterFormationSpec, ClusterSpec, FormationStage } from '../../spec.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
+import type { PlannedSafety } from '../../safety/state.js';
 
 /*
  * The plan checks of a cluster formation, which converts a standalone node (the seed) to a cluster. Each
@@ -42,6 +43,7 @@ export interface FormationPlanInput {
   readonly serviceManagedNode?: NodeId | undefined;
   readonly capabilities: Capabilities & { readonly formation: boolean };
   readonly rules: VersionRules;
+  readonly safety?: PlannedSafety;
   /** The time of the observation, in ISO 8601 format. */
   readonly observedAt: string;
   /** Returns a cryptographic hash in hexadecimal. The caller supplies it so that planning stays pure. */

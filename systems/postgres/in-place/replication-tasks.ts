@@ -6,6 +6,7 @@ import { databaseOn } from '../scratch/schema-size.js';
 import { queryAllNodes } from '../upgrade/preflight/query-nodes.js';
 import { slotOf } from '../upgrade/switchover-slots.js';
 import { hostOf, readState, type Upgrade, type UpgradeRecord } from './state.js';
+import { lostSlot } from '../health.js';
 
 /* Compares the upgraded cluster with its record, to find the replication that an operator has yet to restore. */
 
@@ -92,10 +93,8 @@ function consumerTasks(
       what: `Physical replication slot ${name} was recreated on ${nodesWith('retainingSlots', name).join(', ')}, and retains WAL without a client`,
       command: `connect its client, or run SELECT pg_drop_replication_slot('${name}')`,
     })),
-    ...missing('slots', logicalSlots).map((name): FollowUp => ({
-      code: 'PG_LOGICAL_SLOTS',
-      what: `Logical replication slot ${name} was not preserved`,
-      command: 'if the slot is still needed, recreate it and resynchronize its consumer',
-    })),
+    ...missing('slots', logicalSlots)
+      .map(lostSlot)
+      .map(({ message, remedy }): FollowUp => ({ code: 'PG_LOGICAL_SLOTS', what: message, command: remedy })),
   ];
 }

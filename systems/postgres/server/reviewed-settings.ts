@@ -46,3 +46,6 @@ const isPerCluster = nameMatcher(perCluster);
 
 export const mayDifferBetweenClusters = (name: string): boolean =>
   isPerCluster.test(name) || treatmentOf(name) !== 'block';
+
+/** Matches the text settings that cannot contain credentials, and that can therefore be displayed and stored. */
+export const isHarmlessText = nameMatcher('timezone* datestyle lc_* search_path default_t* temp_tablespaces');

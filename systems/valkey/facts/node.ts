@@ -42,7 +42,8 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
     facts[name] = changes ? { ...fact, isDefault: false, next: { value: next.get(name), cause } } : fact;
   }
   const unread: Unread[] = [];
-  if (start.kind === 'unknown') unread.push({ what: 'what the next start would load', reason: start.reason });
+  if (start.kind === 'unknown')
+    unread.push({ what: 'what the next start would load', reason: start.reason, kinds: [] });
   if (!hasCommandLine && Object.values(facts).some((fact) => fact.next))
     unread.push({
       what: 'command-line options, which override the files',

@@ -8,6 +8,7 @@ import {
   unplannedObstacles,
   userEditObstacles,
 } from '../../../core/safety/restart.js';
+import type { Reported } from '../../../core/safety/facts.js';
 
 const advice = { howToChange: {} };
 const node = (id: string, version: string, fact: Omit<Fact, 'treatment'>) => ({
@@ -45,4 +46,16 @@ it('applies an edit only if it was planned, and that of a user only in a restart
   expect(check([])).toMatchObject([{ code: 'RESTART_WOULD_CHANGE' }]);
   expect(check(plannedChanges([edited]))).toEqual([]);
   expect(userEditObstacles([edited])).toMatchObject([{ acceptAs: 'user/x', resolvedByRestart: true }]);
+});
+
+it('compares a node with its own earlier state if no other node keeps running', () => {
+  const configured = node('a', '1', { value: '5', isPublic: true });
+  const byDefault = node('a', '2', { value: '0', isPublic: true, isDefault: true });
+  const count = (before: Reported, after: Reported) =>
+    restartedObstacles(after, undefined, baselineOf(before), advice).length;
+  expect([count(configured, byDefault), count(byDefault, configured)]).toEqual([1, 1]);
+  expect(count(configured, { id: 'a', facts: {} })).toBe(1);
+  expect(count(configured, { id: 'a', facts: {}, isUnsupported: () => true })).toBe(0);
+  expect(count(node('a', '1', { value: '9', isDefault: true }), byDefault)).toBe(0);
+  expect(JSON.stringify(baselineOf(node('a', '1', { value: 'hunter2' })))).not.toContain('hunter');
 });

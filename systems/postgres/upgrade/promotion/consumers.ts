@@ -37,7 +37,7 @@ const activeSlots = `
  * A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for this
  * long.
  */
-const connectedMs = 2000;
+export const connectedMs = 2000;
 
 /** Returns why the consumer has not made progress yet, or `undefined` once it has. */
 type Check = () => Promise<string | undefined>;

@@ -1,0 +1,140 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { awaitedApproval, outcomeOf } from '../../../core/index.js';
+import { rulesByKind } from '../../../core/safety/kinds.js';
+import { withoutData } from '../../fakes/model-disks.js';
+import { InPlaceModel } from '../../fakes/model-in-place.js';
+import { Model } from '../../fakes/model.js';
+import { blockedBy } from '../../support/status.js';
+import { createHarness, type Harness, type TestRun } from './harness.js';
+import { drainedNode } from '../../../core/run/status.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+/** Makes the model report facts and health, and returns the set of its faults. `fault` appears at `effect`. */
+function breakAt(model: Model, effect: string, fault: string): Set<string> {
+  const faults = new Set<string>();
+  model.onEffect = (e) => void (e === effect && faults.add(fault));
+  model.safety = {
+    rules: rulesByKind.RollingUpgrade,
+    howToChange: {},
+    readNode: (_, node) =>
+      Promise.resolve(
+        faults.has('unreadable')
+          ? { facts: {}, unread: [{ what: 'the file', reason: 'denied', kinds: ['setting'] }] }
+          : {
+              facts: { 'setting/x': { value: String(faults.has(node)), treatment: 'block', isPublic: true } },
+            },
+      ),
+    readHealth: () =>
+      Promise.resolve({
+        checks: ['backups', 'logins'].map((name) => ({
+          name,
+          problem: faults.has(name) ? { message: name, remedy: 'fix it', isPermanent: true } : undefined,
+        })),
+      }),
+  };
+  return faults;
+}
+
+const failure = async (run: TestRun) =>
+  blockedBy(await run.until('blocked', (s) => blockedBy(s) !== undefined));
+
+async function skipAndComplete(run: TestRun, code: string): Promise<void> {
+  expect(await failure(run)).toMatchObject({ code });
+  await run.update('skip');
+  const state = await run.result();
+  expect(outcomeOf(state)).toBe('completed');
+  expect(state.unverified?.join()).toContain(code);
+}
+
+describe.concurrent('the safety rules', () => {
+  it.each(['probe', 'stop b'])('block if a file becomes unreadable at "%s"', async (effect) => {
+    const model = new Model();
+    breakAt(model, effect, 'unreadable');
+    await skipAndComplete(await harness.start(model), 'FACTS_UNREADABLE');
+  });
+
+  it('do not need a file that the plan could not read', async () => {
+    const model = new Model();
+    breakAt(model, '', '').add('unreadable');
+    const state = await (await harness.start(model, { onFailure: 'rollback' })).result();
+    expect(outcomeOf(state)).toBe('completed');
+    expect(state.plan?.safety?.unverified).toContain('the file: denied');
+  });
+
+  it('apply a skip only to the damage that was reported', async () => {
+    const model = new Model();
+    const faults = breakAt(model, 'stop b', 'backups');
+    const run = await harness.start(model);
+    expect(await failure(run)).toMatchObject({ message: 'backups' });
+    faults.add('logins');
+    await run.update('skip');
+    await run.until('blocked again', (s) => blockedBy(s)?.message === 'backups; logins');
+    await skipAndComplete(run, 'DAMAGE_DETECTED');
+  });
+
+  it('let an operator skip a stalled consumer', async () => {
+    const model = new Model();
+    model.brokenArchives = new Set(['b', 'c']);
+    await skipAndComplete(await harness.start(model), 'CONSUMER_STALLED');
+  });
+
+  it('check the health after a drain', async () => {
+    const model = new Model();
+    breakAt(model, 'drain b', 'backups');
+    const run = await harness.drain(model, 'b');
+    await run.until('drained', (s) => drainedNode(s) === 'b');
+    await run.update('rejoin', { node: 'b' });
+    await skipAndComplete(run, 'DAMAGE_DETECTED');
+    expect(model.effects.filter((e) => e === 'drain b')).toHaveLength(1);
+  });
+
+  it('compare the settings after an in-place upgrade', async () => {
+    const model = new InPlaceModel();
+    breakAt(model, 'convert', 'a');
+    await skipAndComplete(await harness.upgradeInPlace(model), 'RESTART_CHANGED');
+  });
+
+  it('need proof at the point of no return of each group', async () => {
+    const model = new Model('1.0', ['a', 'b', 'c', 'd', 'e', 'f'], {
+      groups: ['1', '1', '1', '2', '2', '2'],
+    });
+    model.reversible = 'never';
+    model.onEffect = (e) => void (e.startsWith('stop') && (model.lost = 1));
+    const run = await harness.start(model, { accept: ['no-rollback'] });
+    expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST', step: 'replace/e' });
+    await run.update('abort');
+  });
+
+  it('keep a new node that has been the primary in a rollback after a lost write', async () => {
+    const model = withoutData(new Model(), ['b', 'c']);
+    const run = await harness.grow(model, {
+      add: ['b', 'c'],
+      restart: true,
+      approvals: { before: ['finish'] },
+    });
+    await run.until('it asks', (s) => awaitedApproval(s) !== undefined);
+    model.lost = 1;
+    await run.update('rollback');
+    expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST', step: 'remove/b' });
+    await run.update('abort');
+  });
+
+  it('keep the new storage in a rollback after a lost write', async () => {
+    const model = new Model();
+    const run = await harness.changeStorage(model, { acceptance: true });
+    await run.until('it asks', (s) => awaitedApproval(s) !== undefined);
+    model.lost = 1;
+    await run.update('rollback');
+    expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST' });
+    expect(model.effects.filter((e) => /^drop [abc]/.test(e))).toEqual([]);
+    model.lost = 0;
+    await run.update('retry');
+    expect(outcomeOf(await run.result())).toBe('rolled-back');
+    expect(model.effects.filter((e) => /^drop [abc]/.test(e))).toHaveLength(3);
+  });
+});
