@@ -1,7 +1,19 @@
-import { attemptsOnce, detectsDamage, detectsDrift } from '../../support/safety/conformance.js';
+import {
+  attemptsOnce,
+  detectsDamage,
+  detectsDrift,
+  detectsChangedRestart,
+  detectsDamageAfterDrain,
+  requiresProof,
+} from '../../support/safety/conformance.js';
 import { postgres } from '../../support/safety/postgres.js';
 
 detectsDrift(postgres, 'upgrade');
 detectsDrift(postgres, 'restart');
 detectsDamage(postgres);
 attemptsOnce(postgres);
+detectsDamageAfterDrain(postgres);
+detectsChangedRestart(postgres, 'storage');
+detectsChangedRestart(postgres, 'in-place');
+requiresProof(postgres, 'rebuild');
+requiresProof(postgres, 'storage');

@@ -3,6 +3,7 @@ import {
   detectsDamage,
   detectsDrift,
   requiresProof,
+  detectsDamageAfterDrain,
 } from '../../support/safety/conformance.js';
 import { valkeyFamily } from '../../support/safety/valkey.js';
 
@@ -11,3 +12,4 @@ detectsDrift(valkeyFamily('redis'), 'restart');
 detectsDamage(valkeyFamily('redis'));
 attemptsOnce(valkeyFamily('redis'));
 requiresProof(valkeyFamily('redis'));
+detectsDamageAfterDrain(valkeyFamily('redis'));

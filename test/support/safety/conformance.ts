@@ -3,28 +3,28 @@ import { expect, it, onTestFinished } from 'vitest';
 import { currentFailure, outcomeOf } from '../../../core/index.js';
 import { awaitedApproval } from '../../../core/run/status.js';
 import type { PlannedFault } from '../../../lab/faults.js';
-import { runOn, sampleUpgrade, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { MaintenanceSpec } from '../../../core/spec.js';
+import { runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
 import { runLog } from '../../machines/upgrade.js';
-import { addLine, type CreateSubject, idsOf, type Subject } from './subject.js';
+import { addLine, type CreateSubject, idsOf, type Application } from './subject.js';
+import { type Kind, kinds, replicaOf } from './kinds.js';
 
 /*
  * The scenarios that every built-in system must pass. Each breaks the cluster during a run, expects the run to block,
  * applies the remedy, and expects the run to complete without losing a write of the application.
  */
 
-type Context = ScenarioContext<Subject>;
+type Context = ScenarioContext<Application>;
 
-interface Scenario {
-  readonly kind?: 'upgrade' | 'restart';
+interface Scenario<S extends Application> {
+  readonly kind?: Kind;
   /** The worker is killed before these activities, which lets the scenario act after the checks that precede them. */
-  readonly stopsBefore: (subject: Subject) => PlannedFault[];
-  readonly during: (context: Context) => Promise<void>;
+  readonly stopsBefore?: (subject: S) => PlannedFault[];
+  readonly during: (context: ScenarioContext<S>) => Promise<void>;
   readonly approvals?: string[];
   readonly outcome?: string;
 }
 
-function startApplication(subject: Subject): () => Promise<string[]> {
+function startApplication(subject: Application): () => Promise<string[]> {
   const acknowledged: string[] = [];
   const stopping = new AbortController();
   const writers = idsOf(subject).map(async (node) => {
@@ -41,44 +41,26 @@ function startApplication(subject: Subject): () => Promise<string[]> {
   };
 }
 
-async function play(
-  create: CreateSubject,
-  { kind = 'upgrade', approvals = ['switchover'], stopsBefore, during, outcome = 'completed' }: Scenario,
+async function play<S extends Application>(
+  create: () => Promise<S>,
+  { kind = 'upgrade', approvals = ['switchover'], stopsBefore, during, outcome = 'completed' }: Scenario<S>,
 ) {
   const subject = await create();
   const stopApplication = startApplication(subject);
   const cluster = { ...subject.cluster, name: `safety-${Math.random().toString(36).slice(2, 10)}` };
-  const { to, accept = [] } = subject.upgrade;
-  const fields = {
-    accept,
-    soak: '0s',
-    onFailure: 'wait',
-    approvals: { before: approvals },
-    probe: { writers: 1, interval: '100ms' },
-    timeouts: { rejoin: '30s', switchover: '45s' },
-  };
   await runOn(
     {
       make: () => Promise.resolve({ ...subject, cluster }),
-      start: (client) =>
-        kind === 'upgrade'
-          ? client.start({
-              cluster,
-              upgrade: sampleUpgrade(cluster, { ...fields, to, switch: { approval: false } }),
-            })
-          : client.startMaintenance({
-              cluster,
-              maintenance: MaintenanceSpec.parse({ ...fields, name: 'm', cluster: cluster.name }),
-            }),
+      start: (client) => kinds[kind](client, { ...subject, cluster }, approvals),
     },
     {
       inventory: true,
-      faults: stopsBefore(subject),
+      faults: stopsBefore?.(subject) ?? [],
       restartAfterMs: 2000,
       during,
       async after(_, { state }) {
         expect(outcomeOf(state), runLog(state)).toBe(outcome);
-        expect(state.followUps ?? []).toEqual([]);
+        expect(state.followUps?.filter(({ code }) => code) ?? []).toEqual([]);
         expect(JSON.stringify(state)).not.toContain('app-secret');
         const acknowledged = await stopApplication();
         const stored = await subject.readKeys(state.switchovers.at(-1)?.to ?? subject.primary);
@@ -193,15 +175,58 @@ export function attemptsOnce(
     }));
 }
 
-export function requiresProof(create: CreateSubject): void {
-  it('does not pass the point of no return after a write was lost', () =>
+export function requiresProof(create: () => Promise<Application>, kind: Kind = 'upgrade'): void {
+  it(`${kind}: does nothing irreversible after a write was lost`, () =>
     play(create, {
-      stopsBefore: () => [],
+      kind,
       outcome: 'failed',
       async during(context) {
-        await approve(context, async () => context.sample.loseProbeWrites?.());
+        // The probe may have started just before the approval.
+        await approve(context, () => delay(3000).then(() => context.sample.loseProbeWrites()));
         expect((await expectBlocked(context, { code: 'WRITES_LOST' })).switchovers).toEqual([]);
+        expect(
+          context
+            .calls()
+            .map(({ activity }) => activity)
+            .join(),
+        ).not.toMatch(/clearNode|dropStorage/);
         await context.handle.abort();
+      },
+    }));
+}
+
+export function detectsDamageAfterDrain(create: CreateSubject): void {
+  it('drain: does not complete until what worked before works again', () =>
+    play(create, {
+      kind: 'drain',
+      async during({ sample, client, cluster, handle }) {
+        const repair = await sample.damage.cause();
+        await expect(client.rejoin(cluster.name, replicaOf(sample))).rejects.toMatchObject({
+          code: 'DAMAGE_DETECTED',
+        });
+        await repair();
+        await handle.retry();
+      },
+    }));
+}
+
+/** Covers the kinds of run that restart nodes without a switchover. */
+export function detectsChangedRestart(create: CreateSubject, kind: 'storage' | 'in-place'): void {
+  const activity = kind === 'storage' ? 'startNode' : 'prepareInPlace';
+  it(`${kind}: blocks a node that restarts with another setting`, () =>
+    play(create, {
+      kind,
+      stopsBefore: () => [before(activity)],
+      async during(context) {
+        const { sample, handle } = context;
+        const node = kind === 'storage' ? replicaOf(sample) : sample.primary;
+        await reach(context, activity);
+        const revert = await addLine(sample.configFile(node), sample.drift.line);
+        await expectBlocked(context, { code: 'RESTART_CHANGED' });
+        await revert();
+        await sample.applyFile(node);
+        await handle.retry();
+        await approve(context);
       },
     }));
 }

@@ -9,10 +9,12 @@ import { stringify } from 'yaml';
 import { ClusterSpec, nodeSpec } from '../../../core/index.js';
 import { newReachableDirectory } from '../../../lab/artifact-cache.js';
 import { prepareEtcd } from '../../../lab/etcd/binaries.js';
-import { isHealthy, statusOf } from '../../../lab/etcd/inspect.js';
+import { isHealthy, statusOf, post as postTo, putAt } from '../../../lab/etcd/inspect.js';
 import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import type { CreateSubject } from './subject.js';
+import type { Application, CreateSubject } from './subject.js';
+import { z } from 'zod';
+import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
 
 const run = promisify(execFile);
 const serviceScript = `#!/bin/sh
@@ -24,6 +26,25 @@ case $2 in
   stop | kill) p=$(pid) || exit 0; kill "-$([ "$2" = kill ] && echo KILL || echo TERM)" "$p"; while [ -n "$(pid)" ]; do sleep 0.02; done ;;
 esac
 `;
+
+const appKeys = { key: btoa('app/'), range_end: btoa('app0') };
+const probeKeys = { key: btoa('rollgate/ledger/'), range_end: btoa('rollgate/ledger0') };
+
+/** An etcd upgrade has no point of no return. A rebuild has one, but needs systemd or members that rollgate starts. */
+export async function rebuildableEtcd(): Promise<Application> {
+  const sample = await createEtcdSampleCluster();
+  const address = (node: string) => nodeSpec(sample.cluster, node).address;
+  const Keys = z.object({ kvs: z.array(z.object({ key: z.string() })) });
+  const primary = await sample.leader();
+  return {
+    ...sample,
+    primary,
+    write: (node, key) => putAt(address(node), `app/${key}`, '1'),
+    readKeys: async (node) =>
+      (await postTo(address(node), '/v3/kv/range', appKeys, Keys)).kvs.map(({ key }) => atob(key).slice(4)),
+    loseProbeWrites: () => postTo(address(primary), '/v3/kv/deleterange', probeKeys, z.unknown()),
+  };
+}
 
 /** Each member runs as a service with its own configuration file, which the sample clusters do not. */
 export const etcd: CreateSubject = async () => {
@@ -123,7 +144,6 @@ export const etcd: CreateSubject = async () => {
   let primary = '';
   for (const { id, address } of nodes)
     if ((await awaitHealthy(id).then(() => statusOf(address))).isLeader) primary = id;
-  const appKeys = { key: btoa('app/'), range_end: btoa('app0') };
   for (const name of ['root', 'app']) {
     await post(primary, 'auth/user/add', { name, password: `${name}-secret` });
     await post(primary, 'auth/role/add', { name });
@@ -162,6 +182,7 @@ export const etcd: CreateSubject = async () => {
       (await post<{ kvs: { key: string }[] }>(node, 'kv/range', appKeys, 'app')).kvs.map(({ key }) =>
         atob(key).slice(4),
       ),
+    loseProbeWrites: () => post(primary, 'kv/deleterange', probeKeys, 'root'),
     damage: {
       code: 'DAMAGE_DETECTED',
       async cause() {

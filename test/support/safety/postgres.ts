@@ -6,11 +6,15 @@ import { nodeSpec } from '../../../core/index.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { type CreateSubject, idsOf } from './subject.js';
+import { newDisk } from '../../../lab/postgres/storage.js';
+import { loseProbeWrite } from '../postgres/kept-data.js';
 
 export const postgres: CreateSubject = async () => {
   const sample = await createSampleCluster({
+    artifacts: ['17.10', '18.4'],
     settings: { archive_mode: 'on', archive_command: 'test ! -e ../broken' },
   });
+  await newDisk(sample);
   const layout = (node: string) => layoutOf(nodeSpec(sample.cluster, node));
   async function sql<T extends object>(node: string, statement: string, login = {}): Promise<T[]> {
     // A failed connection also fails the query.
@@ -42,6 +46,7 @@ export const postgres: CreateSubject = async () => {
         options: '',
       }),
     readKeys: async (node) => (await sql<{ key: string }>(node, 'TABLE public.app')).map(({ key }) => key),
+    loseProbeWrites: () => loseProbeWrite(sample, 'pg-1'),
     damage: {
       code: 'CONSUMER_STALLED',
       async cause() {

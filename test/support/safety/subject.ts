@@ -3,9 +3,17 @@ import type { Sample } from '../../../lab/scenario/run.js';
 
 export type Undo = () => Promise<unknown>;
 
-/** A real cluster, with the operations that the scenarios of the safety rules need from every system. */
-export interface Subject extends Sample {
+/** A real cluster with an application's client. */
+export interface Application extends Sample {
   readonly primary: string;
+  /** Writes a key through a node, logged in as an application. */
+  write(node: string, key: string): Promise<unknown>;
+  readKeys(node: string): Promise<string[]>;
+  loseProbeWrites(): Promise<unknown>;
+}
+
+/** Adds the operations that the scenarios of the safety rules need from every system. */
+export interface Subject extends Application {
   /** The fields of an upgrade. */
   readonly upgrade: { to: string; accept?: string[] };
   /** The risk of a setting that affects clients, and a line that changes it. */
@@ -13,15 +21,10 @@ export interface Subject extends Sample {
   configFile(node: string): string;
   /** Makes a replica use its file. */
   applyFile(node: string): Promise<unknown>;
-  /** Writes a key through a node, logged in as an application. */
-  write(node: string, key: string): Promise<unknown>;
-  readKeys(node: string): Promise<string[]>;
   /** Breaks something that replication does not depend on. */
   readonly damage: { code: string; precedesSwitchover?: true; cause(): Promise<Undo> };
   /** Makes a switchover fail after it has interrupted clients, and counts the interruptions. */
   readonly failure?: { cause(): Promise<Undo>; count(): Promise<number> };
-  /** Deletes the probe's writes, if the switchover is the point of no return. */
-  loseProbeWrites?(): Promise<unknown>;
   /** Returns a change for each setting or user that the system exposes. */
   changes(): Promise<Change[]>;
 }

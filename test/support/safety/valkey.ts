@@ -73,7 +73,7 @@ export const valkeyFamily =
         count: async () =>
           Number(/cmdstat_failover:calls=(\d+)/.exec(await sample.call('n1', 'INFO', 'all'))?.[1]),
       },
-      ...(product === 'redis' && { loseProbeWrites: () => sample.call('n1', 'DEL', 'rollgate:{0}') }),
+      loseProbeWrites: () => sample.call('n1', 'DEL', 'rollgate:{0}'),
       async changes() {
         const settings = Object.entries(
           parsePairs((await sample.call('n2', 'CONFIG', 'GET', '*')).split('\n')),
