@@ -23,7 +23,7 @@ import { listResidue } from './finalize.js';
 import { chooseFenceMethod, type FenceMethod } from './cutover/database-fence.js';
 import { shortestWritePauseMs } from './cutover/fence-time.js';
 import { applyChecks, codeChecks } from './obstacles/code.js';
-import { configurationChecks, otherSettingObstacles } from './obstacles/configuration.js';
+import { configurationChecks } from './obstacles/configuration.js';
 import { localeChecks, missingDatabase, otherDatabasesCheck } from './obstacles/databases.js';
 import { destinationChecks } from './obstacles/destination.js';
 import { archiveObstacles, receiverNotes, synchronousNotes } from './obstacles/durability.js';
@@ -209,7 +209,6 @@ async function findObstacles(
     streamSettingsCheck(destination, source),
     ...destinationChecks(source, destination),
     ...configurationChecks(source, destination),
-    { what: 'the server settings', run: () => otherSettingObstacles(source, destination) },
     { what: 'WAL archiving', run: () => archiveObstacles(source, destination) },
     ...synchronousChecks(destination),
     ...probeChecks(sessions, source, destination),

@@ -1,9 +1,9 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryValues, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
-import { readSettings } from '../../server/effective-settings.js';
+import { readFacts } from '../../safety.js';
 import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './check.js';
-import { showValue } from '../../../../core/safety/facts.js';
+import { showValue, differs, labelOf, namesOf } from '../../../../core/safety/facts.js';
 
 /*
  * A major upgrade moves clients to a separately configured target cluster (`destination`). These checks
@@ -15,6 +15,7 @@ import { showValue } from '../../../../core/safety/facts.js';
 export const configurationChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   { what: 'the settings that affect clients', run: () => settingObstacles(source, destination) },
   { what: 'pg_hba.conf', run: () => hbaObstacles(source, destination) },
+  { what: 'the server settings', run: () => otherSettingObstacles(source, destination) },
 ];
 
 /**
@@ -109,19 +110,20 @@ async function settingObstacles(source: Inspected, destination: Inspected): Prom
  * Reports differences in all settings outside {@link mustMatch}, except those known to be allowed to differ
  * between clusters.
  */
-export async function otherSettingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
-  const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
-  const diffs = Object.entries(from).flatMap(([name, original]) => {
-    const other = to[name];
-    if (mustMatch.includes(name) || mayDifferBetweenClusters(name) || original.value === other?.value)
-      return [];
-    // The new version may have changed the default, or removed a built-in setting.
-    if (original.isDefault && other?.isDefault !== false) return [];
-    // Only the settings of extensions and applications have a dot in their name.
-    if (!other && !name.includes('.')) return [];
-    return [`${name} (source: ${showValue(original)}; target: ${showValue(other)})`];
-  });
-  return obstaclesFrom(destination, diffs.sort(), () => ({
+async function otherSettingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
+  const [from, to] = [await readFacts(source.client), await readFacts(destination.client)];
+  const diffs = namesOf([from], 'block')
+    .filter(
+      (name) =>
+        !mustMatch.includes(labelOf(name)) &&
+        !mayDifferBetweenClusters(labelOf(name)) &&
+        differs(name, from, to),
+    )
+    .map(
+      (name) =>
+        `${labelOf(name)} (source: ${showValue(from.facts[name])}; target: ${showValue(to.facts[name])})`,
+    );
+  return obstaclesFrom(destination, diffs, () => ({
     code: 'PG_SETTINGS_DIFFER',
     message: `these settings would change at the cutover: ${diffs.join(', ')}`,
     remedy:

@@ -181,6 +181,18 @@ describe('R-MIG-4: blockers that appear during a migration are detected before t
     expect(found).toMatchObject([{ code: 'PG_OTHER_DATABASES', acceptAs: 'other-databases' }]);
   });
 
+  it('PG_SETTINGS_DIFFER: detects a change of any setting that is not known to be harmless', async () => {
+    const change = (action: string) =>
+      two
+        .sql('destination', `ALTER SYSTEM ${action}`)
+        .then(() => two.sql('destination', 'SELECT pg_reload_conf()'));
+    await change('SET autovacuum = off');
+    await expect
+      .poll(() => findBlockers('forward'), { timeout: 60_000 })
+      .toMatchObject([{ code: 'PG_SETTINGS_DIFFER' }]);
+    await change('RESET autovacuum');
+  });
+
   it('PG_SETTINGS_DIFFER, PG_HOST_RULES: detects target changes that affect clients', async () => {
     await two.sql('destination', 'ALTER SYSTEM SET statement_timeout = 5000');
     const file = Object.values((await two.sql('destination', 'SHOW hba_file'))[0] ?? {}).join('');
