@@ -54,7 +54,8 @@ async function play<S extends Application>(
       start: (client) => kinds[kind](client, { ...subject, cluster }, approvals),
     },
     {
-      inventory: true,
+      // The inventory does not list the new storage.
+      ...(kind !== 'storage' && { inventory: true }),
       faults: stopsBefore?.(subject) ?? [],
       restartAfterMs: 2000,
       during,
