@@ -182,9 +182,10 @@ export function requiresProof(create: () => Promise<Application>, kind: Kind = '
       kind,
       outcome: 'failed',
       async during(context) {
+        const { switchovers } = await untilWaiting(context);
         // The probe may have started just before the approval.
         await approve(context, () => delay(3000).then(() => context.sample.loseProbeWrites()));
-        expect((await expectBlocked(context, { code: 'WRITES_LOST' })).switchovers).toEqual([]);
+        expect((await expectBlocked(context, { code: 'WRITES_LOST' })).switchovers).toEqual(switchovers);
         expect(
           context
             .calls()
@@ -211,7 +212,6 @@ export function detectsDamageAfterDrain(create: CreateSubject): void {
     }));
 }
 
-/** Covers the kinds of run that restart nodes without a switchover. */
 export function detectsChangedRestart(create: CreateSubject, kind: 'storage' | 'in-place'): void {
   const activity = kind === 'storage' ? 'startNode' : 'prepareInPlace';
   it(`${kind}: blocks a node that restarts with another setting`, () =>

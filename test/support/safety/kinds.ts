@@ -27,7 +27,7 @@ const fields = ({ cluster, upgrade }: Parameters<Start>[1], before: string[]) =>
   timeouts: { rejoin: '30s', switchover: '45s' },
 });
 
-/** Starts each kind of run. The kinds without a switchover wait for approval before they delete data. */
+/** Starts each kind of run. Those that delete data wait for approval first. */
 export const kinds = {
   upgrade: (client, subject, approvals) =>
     client.start({

@@ -22,6 +22,8 @@ export const postgres: CreateSubject = async () => {
     await client.connect();
     return (await client.query<T>(statement).finally(() => client.end())).rows;
   }
+  const countShutdowns = async () =>
+    (await readFile(layout('pg-1').log, 'utf8')).split('received fast shutdown request').length - 1;
   async function reload(node: string): Promise<void> {
     const loadedAt = () => sql(node, 'SELECT pg_conf_load_time()::text');
     const before = await loadedAt();
@@ -56,14 +58,20 @@ export const postgres: CreateSubject = async () => {
       },
     },
     failure: {
+      // The primary crashes during its shutdown, which leaves enough time for a second attempt.
       async cause() {
-        const replay = (verb: string) =>
-          Promise.all(['pg-2', 'pg-3'].map((id) => sql(id, `SELECT pg_wal_replay_${verb}()`)));
-        await replay('pause');
-        return () => replay('resume');
+        const launcher =
+          "SELECT pid FROM pg_stat_activity WHERE backend_type = 'logical replication launcher'";
+        const [{ pid } = expect.unreachable()] = await sql<{ pid: number }>('pg-1', launcher);
+        process.kill(pid, 'SIGSTOP');
+        try {
+          await expect.poll(countShutdowns, { timeout: 120_000 }).toBe(1);
+        } finally {
+          process.kill(pid, 'SIGKILL');
+        }
+        return () => Promise.resolve();
       },
-      count: async () =>
-        (await readFile(layout('pg-1').log, 'utf8')).split('received fast shutdown request').length - 1,
+      count: countShutdowns,
     },
     async changes() {
       // The excluded settings would stop the test's own sessions, or need a value of a particular form.
