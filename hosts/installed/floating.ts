@@ -49,10 +49,9 @@ async function findFloatingAddress(
   });
   const virtualIp = floating.find(({ ip }) => isListed('used', ip));
   if (!virtualIp) {
-    // The IP address is fixed, but the DNS name may move. `named` has the host name and the lines of
-    // /etc/hosts.
+    // The IP address is fixed, but the DNS name may move.
     const names = taggedValues(output, 'named').flatMap((value) => value.trimStart().split(/\s+/));
-    return isRoleAlias(host, names)
+    return isRoleAlias(host, taggedValues(output, 'canonical'), names)
       ? { floating: host, permanent: assigned.find(({ ip }) => isListed('used', ip))?.ip }
       : undefined;
   }
@@ -64,14 +63,17 @@ async function findFloatingAddress(
 }
 
 /**
- * Returns true if a name such as `primary.db.service.consul` suggests a role and is not one of the host's
- * names. This is a heuristic, because DNS does not show whether a name moves between hosts.
+ * Returns true if a name is not one of the host's own, and it or its CNAME target suggests a role, as
+ * `primary.db.service.consul` does. DNS does not show whether an alias moves, and most aliases never do.
  */
-function isRoleAlias(name: string, hostnames: readonly string[]): boolean {
+function isRoleAlias(name: string, targets: readonly string[], hostnames: readonly string[]): boolean {
   const firstLabel = (hostname: string): string | undefined => hostname.toLowerCase().split('.')[0];
+  const isAlias = (other: string): boolean => !hostnames.some((own) => firstLabel(own) === firstLabel(other));
   return (
-    /\b(?:primary|master|leader|writer?|rw|vip)\b/i.test(name) &&
-    !hostnames.some((hostname) => firstLabel(hostname) === firstLabel(name))
+    isAlias(name) &&
+    [name, ...targets.filter(isAlias)].some((alias) =>
+      /\b(?:primary|master|leader|writer?|rw|vip)\b/i.test(alias),
+    )
   );
 }
 

@@ -42,6 +42,9 @@ test.each([
   { what: 'a DNS name of the primary role', address: 'primary.db.service.consul', floats: true },
   { what: 'a host that is named after its role', address: 'pg-master.example.com', floats: false },
   { what: 'another DNS name', address: 'db-1.forward.example.com', floats: false },
+  { what: 'the name in reverse DNS', address: 'master-1.example.com', floats: false },
+  { what: 'a CNAME of a role', address: 'db.example.com', canonical: 'primary.db.consul', floats: true },
+  { what: 'a CNAME of the host', address: 'db.example.com', canonical: 'pg-master.lan', floats: false },
   { what: 'a second network', address: '198.51.100.1', floats: false },
   {
     what: 'an address of keepalived',
@@ -57,14 +60,15 @@ test.each([
   },
 ])(
   'R-PLAN-5: $what counts as floating: $floats',
-  async ({ address, network = '', keepalived = '', floats }) => {
+  async ({ address, canonical = address, network = '', keepalived = '', floats }) => {
     stub.stand(
       'ip',
       `printf '2: %s scope global\\n' 'eth0 inet 192.0.2.1/24' 'eth0 inet 192.0.2.100/32' 'eth1 inet 198.51.100.1/24'`,
     );
     stub.stand('grep', `case "$*" in */etc/network/*) echo '${network}' ;; esac`);
     stub.stand('uname', 'echo pg-master');
-    stub.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
+    stub.stand('getent', `case $2 in [a-z]*) echo 192.0.2.1 STREAM ${canonical} ;; esac`);
+    stub.stand('hostname', 'echo master-1.example.com');
     stub.stand('cat', `echo '${keepalived}'`);
     expect(await floatingObstacles(createNodeBinder()(node, ctx), `${address}:5432`)).toMatchObject(
       floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\b/ }] : [],
