@@ -94,7 +94,7 @@ export function requireServing(view: ClusterView, node: NodeId): void {
   if (primaries.length > 1 && primaries.includes(node)) {
     throw new RollgateError(
       'NODE_UNHEALTHY',
-      `cannot route client traffic to ${node} because multiple nodes are accepting writes: ${primaries.join(', ')}`,
+      `cannot return ${node} to service because multiple nodes are accepting writes: ${primaries.join(', ')}`,
       'Keep the node that clients have written to as the primary, and reconfigure any other primary as its replica. Then retry the step.',
     );
   }
@@ -102,7 +102,7 @@ export function requireServing(view: ClusterView, node: NodeId): void {
   if (!problem) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',
-    `cannot route client traffic to ${node}: ${problem.observed}`,
-    `Check the server log on ${node} and fix the problem. Then retry the step, or re-enable the node in the proxy manually.`,
+    `cannot return ${node} to service: ${problem.observed}`,
+    `Check the server log on ${node} and fix the problem. Then retry the step.`,
   );
 }

@@ -33,7 +33,7 @@ export function describeChange(id: string): string | undefined {
     'cluster-locks': 'the node locks on the source and target clusters',
     probe: 'the write probe process',
     scratch: 'the temporary test tables or keys',
-    routing: `the client routing change for ${subject}`,
+    routing: `the drain of ${subject}`,
     setting: `the override of ${setting.join('/')} on ${subject}`,
     retention: 'the WAL retention',
     learner: `learner ${subject}`,

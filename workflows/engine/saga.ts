@@ -9,6 +9,7 @@ import { act, actOnProbeHost } from './activities.js';
 import { toRunFailure, now } from './failure.js';
 import { addEvent } from './record.js';
 import { type Run, targetOf, targetWith } from './run.js';
+import { routersOf } from '../../core/plan/input.js';
 
 /*
  * Tracks and reverts a run's temporary changes (the saga pattern). The ledger, `state.borrowed`, lists the
@@ -36,6 +37,18 @@ export const isInLedger = ({ state }: Run, id: string): boolean => state.borrowe
 
 /** Returns the ID under which the ledger and the compensation stack record that a node is drained. */
 export const routingId = (node: NodeId): string => `routing/${node}`;
+
+/** Returns whether the cluster has a connection pooler or load balancer that rollgate controls. */
+export const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
+
+/** Returns the instructions for ending a drain manually. Without a proxy, a drain changes no routing. */
+export function manualReturn(run: Run, node: NodeId, staysDrained = false): string {
+  return [
+    `make sure that ${node} is running and healthy`,
+    ...(isRouted(run) && !staysDrained ? ['re-enable client traffic to it'] : []),
+    ...(run.state.plan?.means?.handsOver ? ['make it eligible for leadership again'] : []),
+  ].join(', then ');
+}
 
 const settingName = ({ name, node }: TemporaryChange): string => `${name} on ${node ?? 'the cluster'}`;
 
@@ -200,7 +213,10 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
         const failure = toRunFailure(error);
         run.state.leftUndone.push({
           what: compensation.id,
-          command: manualUndo(compensation),
+          command:
+            compensation.kind === 'restore-routing'
+              ? manualReturn(run, compensation.node, compensation.staysOut)
+              : manualUndo(compensation),
           error: `${failure.code}: ${failure.message}`,
         });
         addEvent(
@@ -252,7 +268,7 @@ async function undo(
       });
       return;
     case 'restore-routing':
-      await act('restoreNode', `Restore client routing for ${compensation.node}`, {
+      await act('restoreNode', `Return ${compensation.node} to service`, {
         ...run.target,
         node: compensation.node,
         ...(compensation.staysOut && { staysOut: true }),
@@ -303,7 +319,7 @@ function undoneText(compensation: Compensation): string {
     case 'restore-level':
       return `Restored feature level ${compensation.level}`;
     case 'restore-routing':
-      return `Restored client routing for ${compensation.node}`;
+      return `Returned ${compensation.node} to service`;
     case 'give-back':
       return `Restored ${settingName(compensation.borrowed)}`;
     case 'stop-probe':
@@ -327,7 +343,7 @@ function undoneText(compensation: Compensation): string {
 }
 
 /** Returns the instructions for an operator who has to perform a compensation manually. */
-export function manualUndo(compensation: Undo): string {
+export function manualUndo(compensation: Exclude<Undo, { kind: 'restore-routing' }>): string {
   switch (compensation.kind) {
     case 'remove-learner':
       return `remove learner ${compensation.node} from the member list with the database's own administration tools, then stop its process`;
@@ -335,8 +351,6 @@ export function manualUndo(compensation: Undo): string {
       return `cancel the downgrade of group ${compensation.group} with the database's own administration tools`;
     case 'restore-level':
       return `restore feature level ${compensation.level} with the database's own administration tools`;
-    case 'restore-routing':
-      return `make sure that ${compensation.node} is healthy, then ${compensation.staysOut ? 'make it eligible for leadership again' : 're-enable client traffic to it'}`;
     case 'give-back':
       return compensation.borrowed.giveBack;
     case 'release-retention':

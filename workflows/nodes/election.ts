@@ -6,7 +6,7 @@ import { now, toRunFailure } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { forgetChange, routingId, trackChange } from '../engine/saga.js';
+import { forgetChange, isRouted, routingId, trackChange } from '../engine/saga.js';
 import { attachToPrimary, readRouting } from './upgrade-node.js';
 import { upgradesInElection } from '../../core/plan/capabilities.js';
 import { hasTemplate } from './template.js';
@@ -43,7 +43,7 @@ export async function forceElection(run: Run, from: NodeId, limit: NotAfter): Pr
     id: routingId(from),
     kind: 'routing',
     node: from,
-    name: 'client routing',
+    name: isRouted(run) ? 'client routing' : 'service',
     formerValue: routing === 'drained' ? 'drained' : 'routed',
     value: 'drained',
     giveBack: `start ${from} if it is stopped${routing === 'routed' ? ', then re-enable client traffic to it' : ''}`,
@@ -111,7 +111,7 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
       { gate: 'caught-up', node },
     ],
   });
-  await act('restoreNode', `Restore client routing for ${node}`, {
+  await act('restoreNode', `Return ${node} to service`, {
     ...target,
     node,
     ...(entry.formerValue === 'drained' && { staysOut: true }),

@@ -1,5 +1,4 @@
 import { levelSupportGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/step-gates.js';
-import { routersOf } from '../../core/plan/input.js';
 import type { MembersView } from '../../core/run/activities.js';
 import { membersOf } from '../../core/run/members.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
@@ -10,7 +9,7 @@ import { passGates } from '../engine/gates.js';
 import { targetNodes } from '../engine/loop.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { hasCompensation, pushUndo, routingId, forgetChange } from '../engine/saga.js';
+import { hasCompensation, isRouted, pushUndo, routingId, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { trackDrain } from './upgrade-node.js';
 import { switchOver } from './switchover.js';
@@ -94,9 +93,6 @@ export async function addMember(
 }
 
 const learnerId = (node: NodeId): string => `learner/${node}`;
-
-/** Returns whether the cluster has a connection pooler or load balancer that rollgate controls. */
-const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
 /** Enables client traffic to a new member, unless that has already been done. */
 export async function enableTraffic(run: Run, node: NodeId): Promise<void> {

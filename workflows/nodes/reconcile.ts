@@ -84,7 +84,7 @@ export async function recoverTerminatedRun(run: Run, plan: Plan, groups: readonl
     const { did: changes, primary = '' } = await shielded(run, () => reconcilePrimary(run, group));
     // The terminated run drained each replica before stopping it.
     for (const node of new Set(changes.map((d) => d.node))) {
-      await act('restoreNode', `Restore client routing for ${node}`, { ...run.target, node });
+      await act('restoreNode', `Return ${node} to service`, { ...run.target, node });
     }
     const replicas = nodes.filter((n) => n.group === group && n.id !== primary).map((n) => n.id);
     await passGates(run, {
@@ -117,7 +117,7 @@ async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
   for (const node of nodesOutOfService(run.state)) {
     const isPrimary = view.groups.some((g) => g.primaries.includes(node));
     if (!isPrimary || isUnderMaintenance(progressOf(run, node))) continue;
-    await act('restoreNode', `Restore client routing for ${node}, which is now the primary`, {
+    await act('restoreNode', `Return ${node}, which is now the primary, to service`, {
       ...run.target,
       node,
     });

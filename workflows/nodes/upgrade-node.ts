@@ -21,6 +21,8 @@ import {
   type LedgerEntry,
   routingId,
   retentionId,
+  isRouted,
+  manualReturn,
   manualUndo,
   forgetChange,
   hasCompensation,
@@ -214,7 +216,8 @@ export async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'd
 }
 
 /**
- * Records a drain and its undo action.
+ * Records a drain and its undo action. Even without a proxy, the record marks the node as out of service, and
+ * the undo action verifies its health.
  * If the node was already drained (`staysDrained`), the undo action restores only its eligibility for
  * leadership.
  */
@@ -223,12 +226,10 @@ export function trackDrain(run: Run, node: NodeId, { staysDrained = false } = {}
     id: routingId(node),
     kind: 'routing',
     node,
-    name: 'client routing',
+    name: isRouted(run) ? 'client routing' : 'service',
     formerValue: staysDrained ? 'drained' : 'routed',
     value: 'drained',
-    giveBack: staysDrained
-      ? `make ${node} eligible for leadership again`
-      : `re-enable client traffic to ${node}`,
+    giveBack: manualReturn(run, node, staysDrained),
   };
   trackChange(run, entry, { kind: 'restore-routing', node, ...(staysDrained && { staysOut: true }) });
 }
@@ -369,7 +370,7 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   // After external maintenance, revert only a drain that this run recorded.
   if (!isMaintainedExternally(run) || isDrained(run, node)) {
     const staysDrained = drainRecord(run, node)?.formerValue === 'drained';
-    await act('restoreNode', `Restore client routing for ${node}`, {
+    await act('restoreNode', `Return ${node} to service`, {
       ...run.target,
       node,
       ...(staysDrained && { staysOut: true }),
