@@ -195,3 +195,7 @@ export const series = (version: string, rules: Pick<VersionRules, 'seriesDepth'>
   const parts = components(version);
   return Array.from({ length: rules.seriesDepth }, (_, i) => parts[i] ?? 0).join('.');
 };
+
+/** Returns the verb for a version change in the title of a step. */
+export const changeVerb = ({ from, to }: { readonly from: string; readonly to: string }): string =>
+  compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade';

@@ -3,12 +3,12 @@ import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { usesExternalUpdater } from '../../core/plan/input.js';
 import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
-import { isOfSeries } from '../../core/plan/version-path.js';
+import { changeVerb, isOfSeries } from '../../core/plan/version-path.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
 import type { RunState, UpgradeRunState } from '../../core/run/state.js';
 import { type Ending, currentFailure, type RunFailure } from '../../core/run/status.js';
-import type { ClusterView } from '../../core/view.js';
+import type { ClusterView, NodeId } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
 import {
   attempt,
@@ -199,9 +199,7 @@ async function executeStep(
   // `replace` upgrades a node in place, `switch` changes the feature level, and `switchover` changes the
   // primary.
   if (next.kind === 'replace') {
-    const id = `replace/${next.node}`;
-    const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;
-    return attempt(run, { id, type: 'restart', title, node: next.node }, async () => {
+    return attempt(run, nodeStep(run, next.node), async () => {
       await (isMaintainedExternally(run) ? upgradeExternally : upgradeNode)(run, next, view);
       const hasRemaining = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
       if (!hasRemaining) await awaitLevel(run, next.group, levelAtEnd(state));
@@ -222,6 +220,11 @@ async function executeStep(
       await selectVersion(run, next.from, targetVersions(state)[next.from] ?? '');
     await switchOver(run, next, view, upgradeSwitchoverGates(run, next));
   });
+}
+
+function nodeStep(run: Run, node: NodeId) {
+  const verb = run.state.direction === 'forward' ? changeVerb(progressOf(run, node)) : 'Roll back';
+  return { id: `replace/${node}`, type: 'restart', title: `${verb} ${node}`, node } as const;
 }
 
 const switchTitles = {

@@ -9,7 +9,7 @@ import { backupEffects } from '../../plan/capabilities.js';
 import { usesExternalUpdater, unknownLabel, type PlanInput } from '../../plan/input.js';
 import type { PlanStep, SwitchKind } from '../../plan/plan.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
-import { compareVersions, mayBeLaterSeries, series } from '../../plan/version-path.js';
+import { changeVerb, mayBeLaterSeries, series } from '../../plan/version-path.js';
 import { isDelayedReplica } from '../../gates/node-traits.js';
 import { levelChangeGates } from '../../gates/level-change-gates.js';
 import {
@@ -57,9 +57,11 @@ const withUpgradeInElection = (steps: readonly PlanStep[], to: string): PlanStep
         effects: [`verifies that ${previous.from} runs ${to}, replicates and stays healthy`],
       };
     if (action.kind !== 'switchover') return step;
+    const own = steps[i + 1]?.action;
+    const verb = own?.kind === 'replace' ? changeVerb(own).toLowerCase() : 'upgrade';
     return {
       ...step,
-      title: `Shut down and upgrade leader ${action.from}`,
+      title: `Shut down and ${verb} leader ${action.from}`,
       approval: step.approval || steps[i + 1]?.approval === true,
       effects: step.effects.map((effect) =>
         effect === restartEffect(action.from) ? restartEffect(action.from, to) : effect,
@@ -200,7 +202,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
   return {
     id: `replace/${node}`,
     type: 'restart',
-    title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
+    title: `${changeVerb({ from, to })} ${node} from ${from} to ${to}`,
     action: { kind: 'replace', node, from, to },
     reversibility: 're-roll',
     // An external updater supplies its own installation files (`artifact`), so rollgate does not verify them.
