@@ -116,6 +116,7 @@ export function modelSystem(model: Model): DataSystem {
       ...(model.attaching && { attaches: true }),
       ...(model.leading && { handsOver: true }),
       ...(model.lacksTransfer && { switchover: 'election' }),
+      ...(model.upgradesStoppedLeader && { upgradesStoppedLeader: true }),
     }),
   };
 }

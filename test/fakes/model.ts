@@ -176,6 +176,7 @@ export class Model {
   /** Whether candidates fail to catch up with the fenced primary. */
   stuckCandidates = false;
   lacksTransfer = false;
+  upgradesStoppedLeader = false;
 
   constructor(
     version = '1.0',

@@ -6,7 +6,7 @@ import { now, toRunFailure } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { forgetChange, isRouted, routingId, trackChange } from '../engine/saga.js';
+import { forgetChange, isRouted, manualReturn, routingId, trackChange } from '../engine/saga.js';
 import { attachToPrimary, readRouting } from './upgrade-node.js';
 import { upgradesInElection } from '../../core/plan/capabilities.js';
 import { hasTemplate } from './template.js';
@@ -30,6 +30,19 @@ export function upgradesLeader(run: Run, node: NodeId): boolean {
     status === 'pending' &&
     from !== to &&
     patched('stopped-leader-is-upgraded')
+  );
+}
+
+/** The plan moves only the original leader's approval to the switchover, but another node may lead by now. */
+export function lacksLeaderApproval(run: Run, node: NodeId): boolean {
+  const { plan, approved } = run.state;
+  const id = `replace/${node}`;
+  return (
+    progressOf(run, node).roleBefore !== 'primary' &&
+    plan?.steps.find((step) => step.id === id)?.approval === true &&
+    !approved.includes(id) &&
+    upgradesLeader(run, node) &&
+    patched('new-leader-is-approved')
   );
 }
 
@@ -71,6 +84,20 @@ export async function forceElection(run: Run, from: NodeId, limit: NotAfter): Pr
   }
 }
 
+/** Restores the previous version of a stopped leader on which the target version failed to install or start. */
+async function revertInstallation(run: Run, node: NodeId): Promise<void> {
+  const { state, target, settings } = run;
+  const progress = progressOf(run, node);
+  const { from, to, version, startedAt, swappedAt } = progress;
+  if (!upgradesInElection(state.plan?.means) || hasTemplate(run, node)) return;
+  if (startedAt === undefined || version === to || !patched('stopped-leader-is-reverted')) return;
+  const { accept, timeouts, poll: pollMs } = settings;
+  if (swappedAt !== undefined)
+    await act('stopNode', `Stop ${node}`, { ...target, node, accept, timeoutMs: timeouts.stop, pollMs });
+  await act('installArtifact', `Install ${from} on ${node}`, { ...target, node, version: from });
+  progress.swappedAt = undefined;
+}
+
 /** Starts the node that {@link forceElection} stopped and restores its client traffic, unless that is done. */
 export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void> {
   const { state, target, settings } = run;
@@ -83,11 +110,15 @@ export async function returnPreviousLeader(run: Run, node: NodeId): Promise<void
   if (isUpgraded && progress.swappedAt === undefined) {
     progress.startedAt ??= now();
     if (!hasTemplate(run, node)) {
+      // After an abort, the operator must not start the old version or a partial installation.
+      const giveBack = `make sure that version ${to} is installed on ${node}, ${manualReturn(run, node, entry.formerValue === 'drained')}`;
+      state.borrowed = state.borrowed.map((other) => (other === entry ? { ...entry, giveBack } : other));
       addEvent(run, 'switchover', `Installing version ${to} on ${node}`, node);
       await act('installArtifact', `Install ${to} on ${node}`, { ...target, node, version: to });
     }
     progress.swappedAt = now();
   }
+  if (state.direction === 'back') await revertInstallation(run, node);
   addEvent(run, 'switchover', `Returning ${node} to service`, node);
   await act('startNode', `Start ${node}`, { ...target, node, replica: true });
   const attach = () => attachToPrimary(run, { kind: 'replace', node, group, to, resume: false }, timeoutMs);

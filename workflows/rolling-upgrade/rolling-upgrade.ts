@@ -12,6 +12,7 @@ import type { ClusterView, NodeId } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
 import {
   attempt,
+  attemptApproval,
   attemptFinish,
   attemptObserve,
   type StepResult,
@@ -43,6 +44,7 @@ import {
   requireReversible,
   upgradeNode,
 } from '../nodes/upgrade-node.js';
+import { lacksLeaderApproval } from '../nodes/election.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import {
   whyReconcileFirst,
@@ -213,6 +215,7 @@ async function executeStep(
     );
   }
   const id = `switchover/${next.group}`;
+  if (lacksLeaderApproval(run, next.from)) return attemptApproval(run, nodeStep(run, next.from));
   const title = `Switch over from ${next.from}`;
   return attempt(run, { id, type: 'switchover', title, node: next.from }, async () => {
     // A switchover can be irreversible, so the version must not have been withdrawn from the template.

@@ -4,6 +4,7 @@ import {
   currentFailure,
   drainedNode,
   outcomeOf,
+  RollgateError,
   type RunState,
 } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
@@ -118,5 +119,96 @@ describe.concurrent('R-OWN-1: a service without leadership transfer', () => {
     const state = await run.result();
     expectEnd(model, state);
     expect(state.switchovers).toMatchObject([{ to: 'c', result: 'done' }]);
+  });
+});
+
+describe.concurrent('R-ROLL-7: a leader that is upgraded while it is stopped', () => {
+  const upgrading = (): Model => Object.assign(electing(), { upgradesStoppedLeader: true });
+  type Started = Awaited<ReturnType<Harness['start']>>;
+  async function approve(run: Started, step: string, beforehand: () => void): Promise<void> {
+    const { plan } = await run.until(step, (s) => awaitedApproval(s)?.step === step);
+    beforehand();
+    await run.update('approve', { step, planHash: plan?.hash });
+  }
+
+  it('keeps running while a skipped standby could win the election', async () => {
+    const model = upgrading();
+    model.onEffect = (effect) => {
+      if (effect === 'restore b') model.brokenArtifacts.add('c/1.1');
+    };
+    const run = await harness.start(model, { timeouts: { gate: '1s' } });
+    await run.until('blocked', blocked);
+    await run.update('skip');
+    await run.until('blocked again', (s) => blocked(s) && currentFailure(s)?.step === 'switchover/default');
+    expect(stopped(model)).toBe('b');
+    await run.update('rollback');
+    expectEnd(model, await run.result(), 'rolled-back');
+  });
+
+  it('is not stopped without an approval if its own step needs one', async () => {
+    const model = upgrading();
+    const run = await harness.start(model, { approvals: { before: ['replace/a'] } });
+    await approve(run, 'switchover/default', () => expect(stopped(model)).toBe('bc'));
+    await approve(run, 'replace/a', () => expect(model.node('a').version).toBe('1.1'));
+    expectEnd(model, await run.result());
+    expect(stopped(model)).toBe('bca');
+  });
+
+  it('needs the approval of its own step if it became the leader after the plan', async () => {
+    const model = upgrading();
+    const run = await harness.start(model, { approvals: { before: ['replace/b', 'replace/c'] } });
+    await approve(run, 'replace/b', () => {
+      model.nextEpoch('default');
+      for (const n of model.nodes)
+        [n.role, n.upstream] = n.id === 'c' ? ['primary', undefined] : ['replica', 'c'];
+    });
+    await approve(run, 'replace/c', () => expect(stopped(model)).toBe('ab'));
+    expectEnd(model, await run.result());
+  });
+
+  async function failInstallation() {
+    const model = upgrading();
+    model.onEffect = (effect) => {
+      if (effect === 'install a 1.1') throw new RollgateError('ARTIFACT_MISMATCH', 'corrupt', 'Repair it.');
+    };
+    const run = await harness.start(model);
+    await run.until('blocked', blocked);
+    expect(model.node('a')).toMatchObject({ running: false, routed: false });
+    return { model, run };
+  }
+
+  it('stays stopped after a failed installation, until a retry installs the version', async () => {
+    const { model, run } = await failInstallation();
+    await expect(run.update('skip')).rejects.toThrow();
+    model.onEffect = () => undefined;
+    await run.update('retry');
+    expectEnd(model, await run.result());
+    expect(model.effects).not.toContain('start a 1.0');
+  });
+
+  it('gets the previous version back before it starts in the rollback of a partial installation', async () => {
+    const { model, run } = await failInstallation();
+    model.node('a').installed = 'partial';
+    model.dyingVersions.add('partial');
+    await run.update('rollback');
+    await run.until('a decision', (s) => s.direction === 'back' && (blocked(s) || model.node('a').running));
+    expect(model.effects).toContain('install a 1.0');
+    expectEnd(model, await run.result(), 'rolled-back');
+  });
+
+  it('is rolled back if the target version does not start', async () => {
+    const model = upgrading();
+    model.onEffect = (effect) => {
+      if (effect === 'stop a') model.dyingVersions.add('1.1');
+      if (effect === 'install a 1.0') model.dyingVersions.clear();
+    };
+    expectEnd(model, await (await harness.start(model, { onFailure: 'rollback' })).result(), 'rolled-back');
+  });
+
+  it('names the version to install if the run is aborted after a failed installation', async () => {
+    const { model, run } = await failInstallation();
+    await run.update('abort');
+    expect((await run.result()).borrowed).toMatchObject([{ node: 'a', giveBack: /1\.1/ }]);
+    expect(model.node('a').running).toBe(false);
   });
 });
