@@ -9,7 +9,7 @@ import { makeDrainPlan, makePlan, makeSwitchPlan } from './make-plan.js';
 import { makePipelinePlan } from './pipeline-plan.js';
 import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
-import { awaitOrchestrator } from './templates.js';
+import { awaitOrchestrator, findDrift } from './templates.js';
 import { withProbeRetries } from './probe-host.js';
 import { inspectSafety } from './safety/inspect.js';
 import { findDamage } from './safety/health.js';
@@ -47,6 +47,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
         ...contract.switchoverBlockers,
         ...(dependents?.obstacles ?? []),
         ...switchoverBlockers,
+        ...(await findDrift(deps, cluster, ctx)),
       ]);
       return { ...view, obstacles: [...view.obstacles, ...obstacles] };
     },

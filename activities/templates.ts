@@ -3,10 +3,12 @@ import {
   type Dependents,
   type EffectContext,
   nodeSpec,
+  type Obstacle,
   type ReadingActivities,
 } from '../core/index.js';
 import { type ActivityDependencies, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
+import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
 
 /* Read-only checks for nodes that an orchestrator recreates from a template (see `NodeTemplate`). */
 
@@ -31,6 +33,20 @@ export async function inspectTemplates(
     notes: [...new Set(results.flatMap((r) => r.notes))],
     obstacles: results.flatMap((r) => r.obstacles),
   };
+}
+
+/** Reports the nodes that would change if they were recreated now. A change of the version hides other differences. */
+export async function findDrift(
+  deps: ActivityDependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  const { obstacles } = await inspectTemplates(deps, cluster, undefined, ctx);
+  if (obstacles.length > 0) return distinctObstacles(obstacles);
+  const hosts = cluster.nodes.map(deps.host).filter((host) => host.has('template'));
+  return (await Promise.all(hosts.map(({ template }) => template.whyDrifted(ctx)))).flatMap(
+    (drift) => drift ?? [],
+  );
 }
 
 const checks = {
