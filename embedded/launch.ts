@@ -1,16 +1,24 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rename, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { RollgateError } from '../core/index.js';
 import { Duration } from '../core/spec-values.js';
-import { openForAppend, withFile } from '../hosts/local/durable-file.js';
+import { openForAppend, pathExists, withFile } from '../hosts/local/durable-file.js';
 import { ifExists } from '../util/errors.js';
 import { sleep } from '../util/poll.js';
 import { isAlive, startError, startTimeoutMs } from './child.js';
 import type { Terminal } from './choose.js';
 import { type Exchange, type Request, send } from './protocol.js';
-import { createStateDirectory, type Environment, logFile, readState, unfinishedWorkflows } from './state.js';
+import {
+  createStateDirectory,
+  databaseFile,
+  type Environment,
+  logFile,
+  readState,
+  unfinishedWorkflows,
+} from './state.js';
 import { findTemporal } from './temporal-binary.js';
 
 const maxLogBytes = 10_000_000;
@@ -28,7 +36,9 @@ export async function sendOrLaunch(
   const idleMs = idleTimeoutOf(env);
   await createStateDirectory(directory);
   const state = await readState(directory);
-  const binary = await findTemporal(log, { env, signal, databaseVersion: state.databaseVersion });
+  const hasDatabase = !state.isCreatingDatabase && (await pathExists(databaseFile(directory)));
+  const databaseVersion = hasDatabase ? state.databaseVersion : undefined;
+  const binary = await findTemporal(log, { env, signal, databaseVersion, copy: join(directory, 'temporal') });
   const unfinished = unfinishedWorkflows(state).join(', ');
   log(
     `Starting the embedded Temporal service${unfinished && ` to resume ${unfinished}`} (state in ${directory})`,

@@ -3,7 +3,6 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
@@ -14,7 +13,7 @@ import { connectLoopback } from '../temporal/connection.js';
 import { waitUntil } from '../util/poll.js';
 import { isAlive, log, startError, startTimeoutMs, stopChild } from './child.js';
 import { processToken } from './lock.js';
-import { type State, writeState } from './state.js';
+import { databaseFile, type State, writeState } from './state.js';
 import { supportedServerVersion } from './temporal-binary.js';
 
 /* Runs the Temporal CLI's development server on loopback, with a SQLite database in the state directory. */
@@ -49,7 +48,7 @@ const settings = [
 /** Starts the server, and stores its ports and identity in `state`. */
 export async function startServer(binary: string, directory: string, state: State): Promise<Server> {
   await killOrphan(state);
-  const database = join(directory, 'temporal.db');
+  const database = databaseFile(directory);
   // The server creates its schema only in a new file, so it cannot recover from an interrupted first start.
   if (state.isCreatingDatabase)
     for (const suffix of ['', '-wal', '-shm']) await rm(database + suffix, { force: true });

@@ -24,6 +24,8 @@ export const cacheDirectory = (env: Environment = process.env): string =>
 
 export const artifactsDirectory = (directory: string): string => join(directory, 'artifacts');
 
+export const databaseFile = (directory: string): string => join(directory, 'temporal.db');
+
 export const logFile = (directory: string): string => join(directory, 'embedded.log');
 
 /** Throws unless the directory is missing or only this user can change it. Commands send secrets to its socket. */

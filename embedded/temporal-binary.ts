@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises';
+import { constants, existsSync } from 'node:fs';
+import { chmod, copyFile, mkdir, mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf, RollgateError } from '../core/index.js';
 import { withFile } from '../hosts/local/durable-file.js';
-import { cacheDirectory, type Environment } from './state.js';
+import { cacheDirectory, type Environment, stateDirectory } from './state.js';
 
 /* Finds the Temporal CLI, which contains the server, or downloads a release with a pinned checksum. */
 
@@ -51,42 +51,59 @@ interface FindOptions {
   readonly sources?: readonly Source[];
   /** The server version that created the database, if there is one. */
   readonly databaseVersion?: string | undefined;
+  /** Where to keep a copy of a CLI from the PATH, so that the database can be opened after that CLI is updated. */
+  readonly copy?: string;
 }
 
 const seriesOf = (version: string): string => version.split('.', 2).join('.');
 
 /**
- * Returns the path of the Temporal CLI from the PATH, the cache or a download, in that order. The CLI never migrates
- * an existing database, so a server of another minor version than the database is the last resort.
+ * Returns the path of the Temporal CLI from the PATH, the copy, the cache or a download, in that order. The CLI never
+ * migrates an existing database, so its server must have the minor version that created the database.
  */
 export async function findTemporal(log: (line: string) => void, options: FindOptions = {}): Promise<string> {
-  const { env = process.env, signal, databaseVersion } = options;
+  const { env = process.env, databaseVersion, copy } = options;
   const cached = join(cacheDirectory(env), `temporal-${release}`, 'temporal');
-  const directories = (env['PATH'] ?? '').split(delimiter).filter((directory) => isAbsolute(directory));
+  const installed = (env['PATH'] ?? '')
+    .split(delimiter)
+    .filter((directory) => isAbsolute(directory))
+    .map((directory) => join(directory, 'temporal'));
   const matchesDatabase = (version: string): boolean =>
     seriesOf(version) === seriesOf(databaseVersion ?? version);
-  let fallback: string | undefined;
-  for (const binary of [...directories.map((directory) => join(directory, 'temporal')), cached]) {
-    if (!existsSync(binary)) continue;
+  for (const binary of [...installed, copy, cached]) {
+    if (binary === undefined || !existsSync(binary)) continue;
     try {
-      if (matchesDatabase(await supportedServerVersion(binary))) return binary;
-      fallback ??= binary;
+      if (!matchesDatabase(await supportedServerVersion(binary))) continue;
+      if (
+        copy !== undefined &&
+        installed.includes(binary) &&
+        (databaseVersion === undefined || !existsSync(copy))
+      )
+        await keepCopy(binary, copy, log);
+      return binary;
     } catch (error) {
       log(`Ignoring ${binary}: ${messageOf(error)}`);
     }
   }
-  if (matchesDatabase(oldestServer)) {
-    try {
-      return await downloadRelease(cached, log, options);
-    } catch (error) {
-      if (fallback === undefined || signal?.aborted === true) throw error;
-    }
-  }
-  fallback ??= await downloadRelease(cached, log, options);
-  log(
-    `Warning: Temporal server ${databaseVersion ?? ''} created the embedded database, but ${fallback} has another minor version. If the service fails, install a Temporal CLI with the original server version on the PATH, and run "rollgate embedded stop".`,
+  if (matchesDatabase(oldestServer)) return downloadRelease(cached, log, options);
+  throw new RollgateError(
+    'TEMPORAL_UNREACHABLE',
+    `Temporal server ${databaseVersion ?? ''} created the embedded database, but no Temporal CLI with that minor server version was found`,
+    `Add a CLI with that server version to the PATH (https://github.com/temporalio/cli/releases). If no run is unfinished, you can instead move ${join(stateDirectory(env), 'temporal.db*')} elsewhere, which removes the history of finished runs.`,
   );
-  return fallback;
+}
+
+/** A failure is only logged, because it must not keep a run from resuming. */
+async function keepCopy(binary: string, copy: string, log: (line: string) => void): Promise<void> {
+  const partial = `${copy}.partial-${process.pid}`;
+  try {
+    await copyFile(binary, partial, constants.COPYFILE_FICLONE);
+    await withFile(open(partial), (file) => file.sync());
+    await rename(partial, copy);
+  } catch (error) {
+    log(`Warning: could not copy ${binary}: ${messageOf(error)}. Finish your runs before you update it.`);
+    await rm(partial, { force: true });
+  }
 }
 
 async function downloadRelease(
@@ -112,7 +129,7 @@ async function downloadRelease(
   throw new RollgateError(
     'TEMPORAL_UNREACHABLE',
     `could not download the Temporal CLI: ${failures.join('; ') || `no release is available for ${platform}`}`,
-    `Install Temporal CLI ${release} or later on the PATH (https://docs.temporal.io/cli), or set HTTPS_PROXY if this host needs a proxy.`,
+    `Install Temporal CLI ${release}${options.databaseVersion === undefined ? ' or later' : ''} on the PATH (https://docs.temporal.io/cli), or set HTTPS_PROXY if this host needs a proxy.`,
   );
 }
 

@@ -100,14 +100,28 @@ it('prefers the server version that created the database to a newer one on the P
   const env = { PATH: directory, XDG_CACHE_HOME: directory };
   const find = (databaseVersion: string) => findTemporal(log, { env, sources, databaseVersion });
   await install('1.33.1');
-  // A failed download must not prevent the start.
-  expect(await findTemporal(log, { env, sources: [], databaseVersion: '1.31.2' })).toBe(installed);
+  await expect(findTemporal(log, { env, sources: [], databaseVersion: '1.31.2' })).rejects.toMatchObject(
+    unreachable,
+  );
   await serve(archive);
   const cached = await find('1.31.2');
   expect(cached).not.toBe(installed);
   log.mockClear();
   expect([await find('1.31.2'), await find('1.33.0')]).toEqual([cached, installed]);
   expect(log).not.toHaveBeenCalled();
-  expect(await find('1.32.0')).toBe(installed);
-  expect(log).toHaveBeenCalledWith(expect.stringContaining('1.32.0'));
+  await expect(find('1.32.0')).rejects.toMatchObject(unreachable);
+});
+
+it('keeps a copy of the CLI on the PATH, which opens the database after an update', async () => {
+  const install = (server: string) =>
+    writeFile(join(directory, 'temporal'), `#!/bin/sh\necho 'Server ${server}'\n`, { mode: 0o755 });
+  const options = {
+    env: { PATH: directory, XDG_CACHE_HOME: directory },
+    sources: [],
+    copy: join(directory, 'copy'),
+  };
+  await install('1.32.0');
+  await findTemporal(vi.fn(), options);
+  await install('1.33.0');
+  expect(await findTemporal(vi.fn(), { ...options, databaseVersion: '1.32.0' })).toBe(options.copy);
 });
