@@ -6,6 +6,7 @@ import { deadNode, deadPrimary, frozenNode } from './node-failures.js';
 import { type Check, CheckFailure, fails, type Finding, skipped } from './check.js';
 import { backup, copies } from './copies.js';
 import { drain } from './drain.js';
+import { facts } from './facts.js';
 import { level } from './feature-level.js';
 import { requiredFields, oneCluster, sameProcess, stableObservations } from './observation.js';
 import { holderId, releaseStaleLocks } from './locks.js';
@@ -24,6 +25,7 @@ const checks: readonly Check[] = [
   stableObservations,
   oneCluster,
   sameProcess,
+  facts,
   writes,
   ledger,
   copies,

@@ -35,6 +35,7 @@ const all = {
   steady: 'holds',
   'one-cluster': 'holds',
   'same-process': 'holds',
+  facts: 'holds',
   writes: 'holds',
   ledger: 'holds',
   'frozen-node': 'holds',
@@ -49,6 +50,7 @@ test('R-OWN-2: a service with a custom adapter passes every check', async () => 
   const { kinds, told } = await runChecks(() => createShelfCluster({ version: '2.0.0' }));
   expect(kinds, told).toEqual({
     ...all,
+    facts: 'not-offered',
     copies: 'holds',
     backup: 'holds',
     level: 'holds',

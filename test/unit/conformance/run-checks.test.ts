@@ -1,8 +1,15 @@
 import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { known, type Member, type MembershipFacet, type NodeView } from '../../../core/index.js';
+import {
+  known,
+  type Member,
+  type MembershipFacet,
+  type NodeView,
+  RollgateError,
+} from '../../../core/index.js';
 import { runChecks, type CheckResult } from '../../../conformance/run-checks.js';
 import { type Flaws, SmallService } from '../../fakes/small-service.js';
+import type { NodeFacts } from '../../../core/ports/safety.js';
 
 const run = async (
   service: SmallService,
@@ -253,4 +260,24 @@ it.each<[string, Flaws]>([
   expect(result?.seen).toContain(seen);
   expect(result?.kind).toBe(Object.keys(flaws).length === 0 ? 'holds' : 'fails');
   expect(hasNodeIn(service, 'dead')).toBe(false);
+});
+
+const secretFact = (value: string | number, treatment: 'block' | 'per-node' = 'block'): NodeFacts => ({
+  facts: { 'user/app': { value: `hunter${value}`, treatment } },
+});
+it.each<[string, CheckResult['kind'], (node: string) => NodeFacts | Promise<NodeFacts>]>([
+  ['are equal', 'holds', () => secretFact(2)],
+  ['differ as declared', 'holds', (node) => secretFact(node, 'per-node')],
+  ['are not reported', 'not-offered', () => ({ facts: {} })],
+  ['differ between nodes', 'fails', (node) => secretFact(node)],
+  ['change between calls', 'fails', () => secretFact(++looks, 'per-node')],
+  ['predict a failed start', 'fails', () => ({ facts: {}, startFailure: 'no license' })],
+  ['cannot be read', 'fails', () => Promise.reject(new RollgateError('SYSTEM_REFUSED', 'invalid', ''))],
+])('R-OWN-2: facts that %s: %s', async (_, kind, read) => {
+  const service = new SmallService();
+  const readNode = (_cluster: unknown, node: string) => Promise.resolve(read(node));
+  Object.assign(service.system, { safety: { howToChange: {}, readNode } });
+  const result = (await run(service, { breakNodes: false })).find((t) => t.name === 'facts');
+  expect(result?.kind).toBe(kind);
+  expect(result?.seen).not.toContain('hunter');
 });
