@@ -17,6 +17,7 @@ import { openWriters } from './stray-writes.js';
 import { inventory as largeObjectInventory } from '../unreplicated/large-objects.js';
 import { sequentially } from '../databases/each.js';
 import { remainingDatabases } from '../databases/record.js';
+import { findUnreplicatedWrites } from '../unreplicated/synchronize.js';
 
 /*
  * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
@@ -167,6 +168,15 @@ export const requireNoFencedWrites = (
         'FENCE_BYPASSED',
         `the fenced source (${source.node}) has open write transactions: ${writers.join(', ')}`,
         `Terminate these sessions and point their clients at the target cluster. Then run: rollgate retry ${source.cluster.name}`,
+      );
+    }
+    // This check reads the data, which is too slow for the periodic audit.
+    const changed = await findUnreplicatedWrites(source, ctx);
+    if (changed.length > 0) {
+      throw new RollgateError(
+        'FENCE_BYPASSED',
+        `the fenced source (${source.node}) accepted writes that are missing on the target: ${listed(changed)}`,
+        `Apply the changes that you need on the target. On ${source.node}, empty the listed tables with TRUNCATE, and delete the listed large objects with lo_unlink(). Then run: rollgate retry ${source.cluster.name}. ${howToConnect(source)}`,
       );
     }
     // This fact exists once any write was found. The audit above reported none, so an operator has marked

@@ -182,6 +182,17 @@ export async function countUnlistedLargeObjects(client: ClientBase): Promise<num
   return (await scalar<number>(client, `SELECT count(*)::int FROM pg_largeobject_metadata m ${filter}`)) ?? 0;
 }
 
+/** Lists the objects that changed after their last synchronization. The caller must roll back its transaction. */
+export async function changedLargeObjects(client: ClientBase): Promise<number[]> {
+  if (!(await relationExists(client, inventory))) return [];
+  await client.query(`CREATE TABLE ${staged} AS SELECT oid, checksum FROM ${inventory}`);
+  await updateInventory(client, 'true');
+  return queryValues(
+    client,
+    `SELECT oid FROM ${inventory} i JOIN ${staged} s USING (oid) WHERE i.checksum <> s.checksum ORDER BY 1`,
+  );
+}
+
 /** Deletes the copies from a target that is being discarded. Call it outside a transaction. Idempotent. */
 export async function unlinkCopiedLargeObjects(client: ClientBase): Promise<void> {
   const unlinkBatch = `

@@ -56,6 +56,22 @@ export async function synchronizeRelation(
   return true;
 }
 
+/**
+ * Whether an unlogged table has other rows than at its last synchronization. An empty table has nothing to lose, and
+ * results from any crash. The caller must roll back its transaction, which would replace the saved checksum.
+ */
+export async function hasChangedRows(client: ClientBase, table: UnreplicatedRelation): Promise<boolean> {
+  const copy: Copy = { ...table, client, rows: migratedRows(table, table) };
+  const saved = await scalar<string>(
+    client,
+    `SELECT value ->> 'checksum' FROM ${factTable} WHERE name = $1`,
+    [checksumFact(copy)],
+  );
+  return (
+    saved !== undefined && ![saved, empty].includes((await savedChecksum(copy)) ?? (await checksum(copy)))
+  );
+}
+
 /** A cutover by an earlier release did not copy extension tables, so the source has the only copy of its rows. */
 const wasLeftOnSource = async ({ direction, receiver }: Transfer, copy: Copy): Promise<boolean> =>
   direction === 'back' &&

@@ -14,8 +14,8 @@ import { longSession } from '../long-session.js';
 import { onBothSides, pairPrimaries } from '../servers.js';
 import { readSettings } from '../validation/row-hash.js';
 import { unreplicatedRelations } from './catalog.js';
-import { hasLargeObjects, synchronizeLargeObjects } from './large-objects.js';
-import { synchronizeRelation } from './relations.js';
+import { changedLargeObjects, hasLargeObjects, synchronizeLargeObjects } from './large-objects.js';
+import { hasChangedRows, synchronizeRelation } from './relations.js';
 
 /*
  * Migrates the data that logical replication does not deliver: materialized views, unlogged tables, extension
@@ -46,15 +46,15 @@ const settings = {
 };
 
 /** The session name lets a newer activity terminate the session. SQL_ASCII text may be invalid as UTF-8. */
-const withSession = (
+const withSession = <T>(
   server: Server,
   ctx: EffectContext,
-  body: (client: ClientBase) => Promise<void>,
-): Promise<void> =>
+  body: (client: ClientBase) => Promise<T>,
+): Promise<T> =>
   longSession(server, ctx, { name: nameWithToken('fence', ctx), settings }, async (client) => {
     await client.query(`SET ${guardBypassSetting} = on;
       SELECT set_config('client_encoding', 'SQL_ASCII', false) WHERE current_setting('server_encoding') = 'SQL_ASCII'`);
-    await body(client);
+    return body(client);
   });
 
 /**
@@ -91,6 +91,22 @@ export const synchronize = (
         await synchronizeLargeObjects(transfer);
     }),
   );
+
+/**
+ * Lists the unlogged tables and large objects that were written on a fenced cluster after the last pass. Extension
+ * tables are omitted, because background workers such as pg_cron keep their logs there.
+ */
+export const findUnreplicatedWrites = (server: Server, ctx: EffectContext): Promise<string[]> =>
+  withSession(server, ctx, async (client) => {
+    // After an error, the end of the session rolls back the transaction.
+    await client.query('BEGIN');
+    const names = (await changedLargeObjects(client)).map((oid) => `large object ${oid}`);
+    for (const relation of await unreplicatedRelations(client))
+      if (relation.kind === 'unlogged table' && (await hasChangedRows(client, relation)))
+        names.push(`unlogged table ${relation.name}`);
+    await client.query('ROLLBACK');
+    return names;
+  });
 
 /** Whether a pass could have anything to copy or delete. */
 export async function hasUnreplicatedData(...servers: readonly Server[]): Promise<boolean> {

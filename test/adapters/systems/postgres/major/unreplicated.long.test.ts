@@ -16,6 +16,7 @@ import { createSessions } from '../../../../../systems/postgres/server/sessions.
 import { createStandbyFixture, ctx } from '../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf } from './copying-pair.js';
 import { validated } from './cutover/cutover-pair.js';
+import { requireNoFencedWrites } from '../../../../../systems/postgres/major/cutover/fence-audit.js';
 
 /** `checked` fails if it has or can regain the privileges of a superuser, or can bypass the DDL guard. */
 const schema = String.raw`
@@ -201,6 +202,22 @@ describe.each([
       code: 'FENCE_VOID',
     });
     expect(await sql('destination', contents)).toEqual(before);
+  });
+
+  it('blocks the finalization while the fenced source has changes that its WAL does not show', async () => {
+    const { source } = await pairPrimaries(sessions, pair);
+    const check = () => requireNoFencedWrites(source, pair, {}, ctx);
+    await sql('source', 'VACUUM FULL cache, pg_largeobject');
+    await check();
+    for (const [write, repair] of [
+      ['SET SESSION AUTHORIZATION app; UPDATE cache SET n = 7', 'TRUNCATE cache'],
+      ["SELECT lo_put(1, 0, 'lost')", 'SELECT lo_unlink(1)'],
+    ] as const) {
+      await sql('source', write);
+      for (let i = 0; i < 2; i++) await expect(check()).rejects.toMatchObject({ code: 'FENCE_BYPASSED' });
+      await sql('source', repair);
+      await check();
+    }
   });
 
   it('keeps a large object that bypassed the fence, and an extension table that was never copied', async () => {
