@@ -117,7 +117,7 @@ export const postgresCodes = {
   },
   PG_REPLICA_LEFT_OUT: {
     means:
-      'A streaming replica is missing from the cluster file. rollgate would neither upgrade it nor verify that it streams from the new primary. After an in-place major upgrade, such a replica or WAL receiver must start again from an empty directory.',
+      'A streaming replica is missing from the cluster file, or an inactive physical slot suggests that a disconnected one is. rollgate would neither upgrade the replica nor verify that it streams from the new primary. After an in-place major upgrade, such a replica or WAL receiver must start again from an empty directory.',
     help: 'Add the replica to `nodes` in the cluster file, or acknowledge the risk.',
     accept: 'replicas-left-out',
   },

@@ -58,7 +58,7 @@ export async function completeNodes(
   return nodes;
 }
 
-/** An inactive slot can also belong to a backup tool, so an unattended setup only prints the warning. */
+/** An inactive slot can also belong to a backup tool, so an unattended setup leaves the decision to the plan. */
 async function confirmNodeList({ options, questions }: SetupContext, { id }: DiscoveredNode): Promise<void> {
   if (options.yes === true || !questions.isInteractive) return;
   if (await questions.confirm('Continue with only the connected replicas?', '--yes')) return;

@@ -40,6 +40,7 @@ import { clearGuard } from './upgrade/switchover/guard.js';
 import { createSwitchover } from './upgrade/switchover/switchover.js';
 import { findBlockedWriters } from './upgrade/blocked-writers.js';
 import { createSafety } from './safety.js';
+import { inactiveSlotRisks } from './upgrade/preflight/inactive-slots.js';
 
 /**
  * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented
@@ -87,12 +88,13 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
     },
     // Tells the plan about services that depend on the cluster, such as WAL archiving.
     async dependents(cluster: ClusterSpec) {
-      const [archives, ...notes] = await Promise.all([
+      const [archives, slots, ...notes] = await Promise.all([
         checkArchiving(sessions, cluster),
+        inactiveSlotRisks(sessions, cluster),
         scratchNotes(sessions, cluster),
         repmgrNotes(sessions, cluster),
       ]);
-      return { ...archives, notes: [...archives.notes, ...notes.flat()] };
+      return { obstacles: [...archives.obstacles, ...slots], notes: [...archives.notes, ...notes.flat()] };
     },
     consumers: createConsumers({ sessions, host: deps.host }),
     waiting: (cluster: ClusterSpec) => findBlockedWriters(sessions, cluster),

@@ -31,6 +31,7 @@ import { removedExtensions, serverObstacles } from './server.js';
 import { slotObstacles } from './slots.js';
 import { supervisorMs } from './trial.js';
 import { archiverOf } from '../../server/archiver.js';
+import { inactiveSlotRisks } from '../../upgrade/preflight/inactive-slots.js';
 
 /** The blockers of `observe` that concern only a switchover, or that server.ts reports in terms of `pg_upgrade`. */
 const switchoverCodes = [
@@ -84,6 +85,7 @@ export async function inspectInPlace(
       // Patroni reports pending restarts itself.
       ...(isManaged(cluster) ? [] : await pendingRestarts(sessions, cluster, ids)),
       ...(await serverObstacles(members)),
+      ...(await inactiveSlotRisks(sessions, cluster)),
       ...(await removedExtensions(sessions, members.primary, request.to)),
       ...archive.flatMap((findings) => findings.obstacles),
     );

@@ -226,6 +226,18 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
     expect(seen[0]?.message).toMatch(/pg-3 \(127\.0\.0\.1\) streams from pg-1/);
   });
 
+  it('PG_REPLICA_LEFT_OUT: an inactive slot retains WAL for no node in the cluster file', async () => {
+    await real.sql(
+      'pg-1',
+      "SELECT pg_create_physical_replication_slot(name, name <> 'unused') FROM unnest('{away,unused,pg_1}'::name[]) name",
+    );
+    const dependents = await real.system.dependents?.(real.cluster, [], real.ctx);
+    await real.sql('pg-1', "SELECT pg_drop_replication_slot(unnest('{away,unused,pg_1}'::name[]))");
+    expect(dependents?.obstacles).toMatchObject([
+      { code: 'PG_REPLICA_LEFT_OUT', subject: 'away', acceptAs: 'replicas-left-out' },
+    ]);
+  });
+
   it("PG_APPLICATION_NAME: a replica's application_name differs from its node ID", async () => {
     const [row] = await real.sql<{ now: string }>(
       'pg-3',

@@ -200,11 +200,14 @@ test('a subscription acknowledges nothing until the new version is opened', asyn
   await until('the row arrives', async () => (await f.value('pg-2', 'TABLE public.events')) === 1);
 }, 240_000);
 
-test('the plan rejects overrides of the login gate, and a WAL link into the data directory', async () => {
+test('the plan rejects an inactive slot, overrides of the login gate, and a WAL link into the data directory', async () => {
   const f = await conversionFixture({ mode: 'copy', replicas: [] }, { nodes: 1, synchronous: null });
   const codes = async () => (await f.facet.inspect(f.job, f.ctx)).obstacles.map(({ code }) => code);
   await f.real.sql('pg-1', "ALTER ROLE replicator SET session_preload_libraries = 'plpgsql'");
   expect(await codes()).toEqual([]);
+  await f.real.sql('pg-1', "SELECT pg_create_physical_replication_slot('away', true)");
+  expect(await codes()).toEqual(['PG_REPLICA_LEFT_OUT']);
+  await f.real.sql('pg-1', "SELECT pg_drop_replication_slot('away')");
   await f.real.sql('pg-1', "ALTER ROLE replicator SET local_preload_libraries = 'plpgsql'");
   await f.real.stop('pg-1');
   await f.shell('pg-1', 'mv data/pg_wal data/wal; ln -s "$PWD/data/wal" data/pg_wal');
