@@ -91,6 +91,10 @@ export function createInstalledHost({
           if (options.wholly) await stopService(host, options.timeoutMs);
         },
         nextStart: (ctx) => retryOnce(() => readNextStart(bind(ctx))),
+        startCommand(ctx) {
+          const { service } = bind(ctx);
+          return service.kind === 'command' ? service.start : undefined;
+        },
         // A run records this identity, to detect an address that later moves to another host.
         async identify(ctx) {
           const host = bind(ctx);

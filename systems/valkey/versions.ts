@@ -7,6 +7,7 @@ import { asProgram } from './adapter.js';
 import type { Product, Valkey } from './context.js';
 import { hostOf, readRecord, recordFile, runOnHost } from './host-files.js';
 import { readConfig, readReachable, type Server, solePrimary } from './server.js';
+import type { Fields } from './connection.js';
 
 /*
  * A release series can change the RDB format, which is used on disk and for a full resynchronization, or the syntax
@@ -35,7 +36,18 @@ const Files = z.object({
   rdb: z.string(),
   aof: z.string(),
   aofDirectory: z.string().default('appendonlydir'),
+  /** The memory limit before a run first stopped the node. */
+  memory: z.object({ runId: z.string(), limit: z.string() }).optional(),
 });
+
+export const memoryLimitOf = (info: Fields): string =>
+  [info['maxmemory'], info['maxmemory_policy']].join(' ');
+
+/** Returns `undefined` unless the current run has drained the node. */
+export async function readOriginalLimit(v: Valkey, node: NodeId): Promise<string | undefined> {
+  const { memory } = (await readRecord(v, node, recordFile(v, node, 'files'), Files)) ?? {};
+  return memory?.runId === v.ctx.runId ? memory.limit : undefined;
+}
 
 /** Records the files of a node before it stops, because only the running server reports them. */
 export async function recordFiles(v: Valkey, { id, version, info }: Server): Promise<void> {
@@ -49,6 +61,7 @@ export async function recordFiles(v: Valkey, { id, version, info }: Server): Pro
     rdb: dbfilename,
     aof: appendfilename,
     aofDirectory: appenddirname,
+    memory: { runId: v.ctx.runId, limit: (await readOriginalLimit(v, id)) ?? memoryLimitOf(info) },
   });
   await hostOf(v, id).files.write(recordFile(v, id, 'files'), JSON.stringify(files), v.ctx);
 }

@@ -39,6 +39,8 @@ export interface NodeLifecycle {
    * @throws `HOST_UNKNOWN`.
    */
   nextStart?(ctx: EffectContext): Promise<NextStart | undefined>;
+  /** Returns the custom command that starts the server, if there is one. The command may be a wrapper script. */
+  startCommand?(ctx: EffectContext): readonly string[] | undefined;
   /**
    * Returns an identifier that survives reboots and distinguishes this host from all others, including its
    * clones. After the identifier is recorded in `EffectContext.identities`, any call that reaches a different

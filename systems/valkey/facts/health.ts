@@ -1,8 +1,10 @@
-import { listed, type NodeId } from '../../../core/index.js';
+import { listed, type NodeId, nodeSpec } from '../../../core/index.js';
 import type { Health, HealthCheck } from '../../../core/ports/safety.js';
 import { sleep } from '../../../util/poll.js';
+import { nodesIn } from '../../program/groups.js';
 import { type Fields, parseInfo } from '../connection.js';
 import type { Valkey } from '../context.js';
+import { memoryLimitOf, readOriginalLimit } from '../versions.js';
 
 const sampleMs = 2000;
 
@@ -25,17 +27,32 @@ async function isRejectingClients(v: Valkey, node: NodeId, info: Fields): Promis
   return count > previous;
 }
 
+/** A cache that fills under its original limit works as configured. The nodes of a shard have the same limit. */
+async function evictsUnexpectedly(v: Valkey, node: NodeId, info: Fields): Promise<boolean> {
+  if (Number(info['evicted_keys'] ?? 0) === 0) return false;
+  const shard = nodesIn(v.cluster, nodeSpec(v.cluster, node).group);
+  const limits = (await Promise.all(shard.map((id) => readOriginalLimit(v, id)))).flatMap(
+    (limit) => limit ?? [],
+  );
+  return limits.length === 0 || limits.some((limit) => limit !== memoryLimitOf(info));
+}
+
 /** Reads the signs of damage from `INFO`, whose counters start at zero with each restart. */
 export async function readHealth(v: Valkey): Promise<Health> {
   const nodes = await Promise.all(
     v.cluster.nodes.map(async ({ id }) => {
       const info = await readInfo(v, id);
-      return { id, info, isRejecting: await isRejectingClients(v, id, info) };
+      return {
+        id,
+        info,
+        isEvicting: await evictsUnexpectedly(v, id, info),
+        isRejecting: await isRejectingClients(v, id, info),
+      };
     }),
   );
   const where = (test: (node: (typeof nodes)[number]) => boolean): string =>
     listed(nodes.filter(test).map(({ id }) => id));
-  const evicting = where(({ info }) => Number(info['evicted_keys']) > 0);
+  const evicting = where(({ isEvicting }) => isEvicting);
   const rejecting = where(({ isRejecting }) => isRejecting);
   const failing = where(({ info }) =>
     Object.keys(info).some((name) => /^(rdb|aof)_last_.*_status$/.test(name) && info[name] !== 'ok'),

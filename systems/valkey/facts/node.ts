@@ -47,7 +47,7 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
   if (!hasCommandLine && Object.values(facts).some((fact) => fact.next))
     unread.push({
       what: 'command-line options, which override the files',
-      reason: 'the service is not a systemd unit',
+      reason: 'host.service.start does not run the server directly',
     });
   if (!users) unread.push(unreadUsers(v, saved !== undefined));
   const version = versionOf(info);
@@ -85,16 +85,28 @@ interface NextStart {
 
 async function readNextStart(v: Valkey, node: NodeId, info: Fields, directory: string): Promise<NextStart> {
   const file = info['config_file'];
-  const service = await hostOf(v, node).lifecycle.nextStart?.(v.ctx);
-  if (!file && !service) throw new Error('the server has no configuration file');
+  const command = await readCommandLine(v, node, file);
+  if (!file && !command) throw new Error('the server has no configuration file');
   const directives = [
     ...(file ? await readDirectives(v, node, await fileOfNextStart(v, node, file), directory) : []),
-    ...commandLineDirectives(service?.command ?? []),
+    ...commandLineDirectives(command ?? []),
   ];
   return {
     directives,
-    hasCommandLine: service !== undefined,
+    hasCommandLine: command !== undefined,
   };
+}
+
+/** The server overwrites its command line with a process title, so only the service definition has the options. */
+async function readCommandLine(v: Valkey, node: NodeId, file = ''): Promise<readonly string[] | undefined> {
+  const { lifecycle } = hostOf(v, node);
+  const custom = lifecycle.startCommand?.(v.ctx);
+  if (!custom) return (await lifecycle.nextStart?.(v.ctx))?.command;
+  // The options before the configuration file belong to a launcher such as sudo or start-stop-daemon.
+  const server = custom.findIndex((word) => /(^|\/)(valkey|redis)-server$/.test(word));
+  return server >= 0 && custom.includes(file, server)
+    ? custom.slice(custom.indexOf(file, server))
+    : undefined;
 }
 
 function valuesOf({ config, users, modules }: Replies): Values {

@@ -57,6 +57,40 @@ it('reports evictions as damage', async () => {
   expect(await problems()).toMatchObject([{ isPermanent: true }]);
 });
 
+it('does not report a cache that fills under the limit that it had before the run', async () => {
+  const { sample, system, ctx } = await startSystem({
+    config: ['maxmemory-policy allkeys-lru', 'maxmemory 20mb'],
+  });
+  const problems = async (runId = ctx.runId) =>
+    (await system.safety?.readHealth?.(sample.cluster, { ...ctx, runId }))?.checks.flatMap(
+      (c) => c.problem ?? [],
+    );
+  await system.keepUpstream?.(sample.cluster, 'n1', ctx);
+  for (let i = 0; i < 12; i++) await sample.call('n1', 'SETRANGE', `key${i}`, '2000000', 'x');
+  expect(await problems()).toEqual([]);
+  expect(await problems('another')).toHaveLength(1);
+  await sample.call('n1', 'CONFIG', 'SET', 'maxmemory', '10mb');
+  await system.keepUpstream?.(sample.cluster, 'n1', ctx);
+  expect(await problems()).toHaveLength(1);
+});
+
+it('takes the options in a custom start command into account', async () => {
+  const { sample } = await startSystem({});
+  for (const id of ids) await sample.call(id, 'CONFIG', 'SET', 'maxmemory', '1gb');
+  const nodes = sample.cluster.nodes.map((node) => {
+    const start = [
+      'setsid',
+      '--fork',
+      '/bin/valkey-server',
+      configFileOf(sample, node.id),
+      '--maxmemory',
+      '1gb',
+    ];
+    return { ...node, host: { ...node.host, service: { ...(node.host['service'] as object), start } } };
+  });
+  expect(await inspectRules({ ...sample.cluster, nodes })).toMatchObject({ risks: [], notes: [] });
+});
+
 it('names a command that only a replica disables, and the users that lose their channels after Redis 6.2', async () => {
   const config = ['user app on >secret +get +set +del +ping +info +publish'];
   const { sample, system, ctx } = await startSystem({ product: 'redis', versions: ['6.2.6'], config });
