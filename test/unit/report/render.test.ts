@@ -128,7 +128,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(text).toContain('RUNNING (rolling)');
     expect(text).toContain('last updated 2026-03-04 03:52:31');
     expect(text).toContain('not measured yet');
-    expect(text).toMatch(/^Temporary .*routing .*pg-3.* drained/m);
+    expect(text).toMatch(/^Temporary .*drain .*pg-3.* drained/m);
     expect(text).toMatch(/Next +rollgate watch orders/);
   });
 });
