@@ -129,8 +129,13 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   };
 }
 
-/** Whether a blocker only reflects the state that the steps before `prepare` resolve. */
-export function isExpected({ start, cluster }: GrowthPlanInput, { code, acceptAs }: Obstacle): boolean {
+/** Whether a blocker only reflects a state that the growth resolves. */
+export function isExpected(
+  { start, cluster, wanted }: GrowthPlanInput,
+  { code, acceptAs, cause }: Obstacle,
+): boolean {
+  // The system inspects only the members, so it does not know the nodes to rebuild or resume.
+  if (cause === 'disconnected-replica') return wanted.rebuild.length + wanted.begun.length > 0;
   if (code === 'MEMBERS_UNKNOWN') return acceptAs === undefined && hasStartSteps(start);
   // A standalone server can be converted now and grown later.
   if (code === 'TOO_FEW_MEMBERS') return needsConversion(start) && cluster.nodes.length === 1;

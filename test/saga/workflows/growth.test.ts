@@ -139,6 +139,9 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
   it('rebuilds a stopped replica and reports where its old data is kept', async () => {
     const model = new Model();
     Object.assign(model.node('c'), { running: false, inSync: false });
+    model.nodeRehearsal = () => [
+      { code: 'SLOT', cause: 'disconnected-replica', message: '', remedy: '', acceptAs: 'replicas-left-out' },
+    ];
     const state = await grown(model, { rebuild: ['c'] });
     expect(outcomeOf(state)).toBe('completed');
     expect(did(model, /^(retire|fill|admit)/)).toEqual(['retire c', 'fill c', 'admit c']);

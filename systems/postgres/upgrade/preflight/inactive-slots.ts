@@ -34,6 +34,7 @@ export async function inactiveSlotRisks(sessions: Sessions, cluster: ClusterSpec
       .map((slot) => ({
         code: 'PG_REPLICA_LEFT_OUT',
         node: id,
+        cause: 'disconnected-replica',
         subject: slot,
         message: `physical replication slot ${slot} on ${id} is inactive and belongs to no node in the cluster file. If a disconnected replica uses the slot, rollgate would neither upgrade nor reconfigure that replica`,
         remedy: `Reconnect the slot's client, and add it to the cluster file if it is a replica. If the slot is obsolete, run "SELECT pg_drop_replication_slot('${slot}');" on ${id}.`,
