@@ -174,7 +174,7 @@ export async function requireNoDamage(run: Run): Promise<void> {
     run,
     'DAMAGE_DETECTED',
     unexpected.map(({ what }) => what).join('; '),
-    remedy,
+    `${remedy} Then run \`rollgate retry ${clusterOfRun(state)}\`.`,
     'continue',
   );
 }

@@ -40,8 +40,17 @@ const units: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-function isApplied({ current, configured, type, unit }: Entry): boolean {
+/** Enum values that the server accepts, but displays under another name. */
+const aliases = ['on=pglz', 'on=md5', 'debug=debug2'];
+
+function isApplied({ name, current, configured, type, unit }: Entry): boolean {
   if (configured === null) return false;
+  if (type === 'enum' && aliases.includes(`${canonical(configured)}=${current}`)) return true;
+  // An entry can set only the format or only the field order.
+  if (name === 'datestyle')
+    return canonical(configured)
+      .split(',')
+      .every((part) => canonical(current).split(',').includes(part));
   if (type !== 'integer' && type !== 'real') return canonical(configured) === canonical(current);
   const given = units[/[a-z]+$/i.exec(configured)?.[0] ?? ''];
   const amount = parseFloat(configured) * (given === undefined ? 1 : given / (units[unit ?? ''] ?? 1));

@@ -2,8 +2,11 @@ import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { readHealth } from '../../../systems/postgres/health.js';
+import { appendFile, utimes } from 'node:fs/promises';
+import { scalar } from '../../../systems/postgres/server/query.js';
+import { readUnloadedEdits } from '../../../systems/postgres/server/unloaded-edits.js';
 
-it('reports a subscriber and an archiver that stop working', async () => {
+async function startServer() {
   const sample = await createSampleCluster({
     nodes: 1,
     artifacts: [],
@@ -18,6 +21,22 @@ it('reports a subscriber and an archiver that stop working', async () => {
   const client = new pg.Client(sample.connection('pg-1'));
   await client.connect();
   onTestFinished(() => client.end());
+  return client;
+}
+
+it('does not mistake another spelling of a value for a pending edit', async () => {
+  const client = await startServer();
+  const file = (await scalar<string>(client, 'SHOW config_file')) ?? '';
+  await appendFile(file, "\nwal_compression = on\nlog_min_error_statement = debug\ndatestyle = 'dmy'\n");
+  expect(await readUnloadedEdits(client)).toHaveLength(3);
+  await client.query('SELECT pg_reload_conf()');
+  await expect.poll(() => scalar(client, 'SHOW wal_compression'), { timeout: 60_000 }).toBe('pglz');
+  await utimes(file, new Date(), new Date(Date.now() + 60_000));
+  expect(await readUnloadedEdits(client)).toEqual([]);
+});
+
+it('reports a subscriber and an archiver that stop working', async () => {
+  const client = await startServer();
   const sql = async (...statements: string[]) => {
     for (const statement of statements) await client.query(statement);
   };

@@ -94,7 +94,7 @@ const formatServerLog = (stderr: string): string =>
 const wouldNotStart = (node: string, qualifier: string, reason: string): Obstacle => ({
   code: 'PG_WOULD_NOT_START',
   node,
-  message: `${node} is running, but would fail to start ${qualifier}: ${reason}`,
+  message: `${node} would fail to start ${qualifier}: ${reason}`,
   remedy: `Fix the startup error on ${node} before the server is restarted.`,
 });
 
