@@ -8,7 +8,12 @@ import {
   valueOf,
 } from '../../core/index.js';
 import { whyUnreachable } from '../../core/gates/checks.js';
-import { candidateObstacles, divergenceObstacles, tuningNotes } from '../../core/safety/candidate.js';
+import {
+  candidateObstacles,
+  divergenceObstacles,
+  tuningNotes,
+  reloadObstacles,
+} from '../../core/safety/candidate.js';
 import {
   changeNotes,
   plannedChanges,
@@ -71,8 +76,11 @@ export async function inspectSafety(
     );
     return primary ? [[primary, candidates] as const] : [];
   });
-  const unsaved = unsavedObstacles(nodes, facet);
-  const isNew = ({ acceptAs }: Obstacle): boolean => !unsaved.some((other) => other.acceptAs === acceptAs);
+  const unintended = [
+    ...unsavedObstacles(nodes, facet),
+    ...groups.flatMap((group) => reloadObstacles(...group, facet)),
+  ];
+  const isNew = ({ acceptAs }: Obstacle): boolean => !unintended.some((other) => other.acceptAs === acceptAs);
   return {
     safety: {
       comparesNodes: nodes.some(
@@ -85,7 +93,7 @@ export async function inspectSafety(
     blockers: [
       ...results.flatMap((r) => (r.kind === 'unknown' ? notTried(r.id, deps.secrets.redact(r.reason)) : [])),
       ...startObstacles(nodes),
-      ...unsaved,
+      ...unintended,
       ...userEditObstacles(nodes).filter(isNew),
     ],
     switchoverBlockers: groups

@@ -11,7 +11,7 @@ import {
 } from '../../core/index.js';
 import { enforceRisks } from '../../core/plan/enforce-risks.js';
 import { candidateObstacles } from '../../core/safety/candidate.js';
-import type { Reported } from '../../core/safety/facts.js';
+import { differs, type Reported } from '../../core/safety/facts.js';
 import {
   baselineOf,
   restartedObstacles,
@@ -23,6 +23,7 @@ import { observed } from '../observed.js';
 import { requireNoBlockers } from '../preflight.js';
 import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
 import type { Exemptions } from '../../core/safety/state.js';
+import type { FactName } from '../../core/ports/safety.js';
 
 /* Applies the restart and candidate rules during a run. If the node or a candidate does not respond, the check fails. */
 
@@ -37,6 +38,8 @@ const noReference = (node: NodeId): string =>
 
 const hiddenValues =
   'that values which may contain secrets were unchanged after a restart: no other node kept running for the comparison';
+
+const hiddenEdits = 'what the restarts changed: a start script or an unreadable file supplies the settings';
 
 const unreadObstacles = (
   deps: SafetyDependencies,
@@ -95,14 +98,23 @@ export const checkNodeFacts: Effect<'checkNodeFacts'> = async (deps, input, ctx)
     const [own, ...others] = await Promise.all([read(node), ...candidates.map(read)]);
     const reference = others[0] ?? (await readAny(deps, cluster, peers, ctx));
     const compared = [...new Set([own, ...others, reference ?? own])];
+    // A change cannot be told from an edit, which the restarted candidates must then agree on.
+    const expectsChanges = input.onlyRestarts === true && own.hidesEdits === true;
     result = {
-      baseline: baselineOf(own, reference),
-      unverified: [...describeUnread(deps, compared), ...(reference ? [] : [hiddenValues])],
+      baseline: expectsChanges ? undefined : baselineOf(own, reference),
+      unverified: [
+        ...describeUnread(deps, compared),
+        ...(reference ? [] : [hiddenValues]),
+        ...(expectsChanges ? [hiddenEdits] : []),
+      ],
     };
     return enforceRisks(
       [
         ...unreadObstacles(deps, compared, input.unverified),
-        ...candidateObstacles(own, others, facet),
+        ...candidateObstacles(own, others, facet).filter(
+          ({ acceptAs }) =>
+            !expectsChanges || others.some((other) => differs(acceptAs as FactName, reference ?? own, other)),
+        ),
         ...(candidates.length > 0 ? await switchoverRisks(deps.system(cluster), cluster, node, ctx) : []),
         ...startObstacles([own]),
         ...unplannedObstacles(own, input, facet),

@@ -37,6 +37,8 @@ export interface NodeFacts {
   readonly isUnsupported?: (name: FactName) => boolean;
   /** Nodes with different notations print the same state differently, and are compared by `Fact.portable`. */
   readonly notation?: string;
+  /** Whether the next start reads files that rollgate cannot find, so that `Fact.next` misses their edits. */
+  readonly hidesEdits?: boolean;
   /** The reason why the node would not start with its current files. */
   readonly startFailure?: string | undefined;
   readonly unread?: readonly Unread[];
@@ -74,6 +76,8 @@ interface PendingValue {
    * - `side-effect`: another pending change may affect the value.
    */
   readonly cause: 'edit' | 'runtime' | 'side-effect';
+  /** Whether a reload also applies the value. Any run can reload any node. */
+  readonly isReloadable?: boolean;
 }
 
 /** Something that could not be read. The plan and the report list it as not verified. */

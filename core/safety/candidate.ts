@@ -85,6 +85,27 @@ export const divergenceObstacles = (
     };
   });
 
+/** Reports edits that were made on only some nodes, and that a run applies even to nodes that it does not restart. */
+export const reloadObstacles = (
+  primary: Reported,
+  candidates: readonly Reported[],
+  advice: Advice,
+): Obstacle[] =>
+  namesOf([primary, ...candidates], 'block').flatMap((name) => {
+    const nodes = [primary, ...candidates];
+    const edited = nodes.filter(
+      (node) => node.facts[name]?.next?.isReloadable && nodes.some((other) => !converges(name, node, other)),
+    );
+    if (edited.length === 0) return [];
+    const values = nodes.map(({ id, facts }) => [id, showNext(facts[name])] as const);
+    return {
+      code: advice.differenceCode ?? 'CANDIDATE_DIFFERS',
+      message: `${labelOf(name)} was edited on ${listed(edited.map(({ id }) => id))}, and would differ between the nodes after the run reloads them (${byNodes(values).join('; ')})`,
+      remedy: 'Revert the edit, or make it on all nodes.',
+      acceptAs: name,
+    };
+  });
+
 export function tuningNotes(primary: Reported, candidates: readonly Reported[]): string[] {
   const names = namesOf([primary, ...candidates], 'note').filter((name) =>
     candidates.some((node) => changesAtPromotion(name, primary, node)),

@@ -53,6 +53,8 @@ export interface NodeCheck extends Exemptions {
   readonly changes: PlannedSafety['changes'];
   /** Whether the purpose of the run is to apply edited files. */
   readonly appliesEdits: boolean;
+  /** Whether the run changes no files itself, so that only the operator's edits can change a node. */
+  readonly onlyRestarts?: boolean;
   /** Whether all other nodes stop too. */
   readonly isJoint?: boolean;
 }

@@ -197,6 +197,7 @@ export const inputRules = {
   force: flag,
   hosts: flag,
   isJoint: flag,
+  onlyRestarts: flag,
   isRollback: flag,
   replica: flag,
   staysOut: flag,

@@ -1,4 +1,4 @@
-import { type NodeId, nodeSpec } from '../../core/index.js';
+import { type NodeId, nodeSpec, valueOf } from '../../core/index.js';
 import type { Health, NodeFacts, SafetyFacet } from '../../core/ports/safety.js';
 import { orUnknown } from '../failures.js';
 import { treatmentOf } from './reviewed-settings.js';
@@ -33,14 +33,39 @@ async function readNode({ cluster, ctx, ...deps }: EtcdOperation, node: NodeId):
   const configs = await orUnknown(readStartupConfigs(host, cluster, ctx), ctx);
   // A YAML error continues with an excerpt of the file.
   if (configs.kind === 'unknown') return unreadableConfig(configs.reason.replace(/\n.*/s, ''));
-  const { current, next, caveat } = configs.value;
+  const { current, next, caveat, isScripted } = configs.value;
+  const saved = settingsOf(next);
+  const inUse = current
+    ? settingsOf(current)
+    : { ...saved, ...(await readQuota({ ...deps, cluster, ctx }, node)) };
   return {
-    facts: startupFacts(settingsOf(current ?? next), settingsOf(next), treatmentOf),
+    facts: startupFacts(withQuota(inUse), withQuota(saved), treatmentOf),
+    hidesEdits: !next.file && (isScripted === true || caveat !== undefined),
     unread: [
       ...(current ? [] : [editedSinceStart]),
       ...(caveat === undefined ? [] : [{ what: 'what the next start would load', reason: caveat }]),
     ],
   };
+}
+
+const quota = 'quota-backend-bytes';
+
+/** A missing or zero quota means 2 GiB. https://etcd.io/docs/v3.6/dev-guide/limit/ */
+const withQuota = (settings: Record<string, string>): Record<string, string> => ({
+  ...settings,
+  [quota]: String(Number(settings[quota]) || 2 ** 31),
+});
+
+/** A member reports its quota, unlike its other settings. After a failure, `editedSinceStart` covers it too. */
+async function readQuota(
+  { client, cluster, ctx }: EtcdOperation,
+  node: NodeId,
+): Promise<Record<string, string>> {
+  const metrics = valueOf(
+    await orUnknown(client.get(cluster, node, '/metrics', { signal: ctx.signal }), ctx),
+  );
+  const bytes = /^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics ?? '')?.[1];
+  return bytes === undefined ? {} : { [quota]: bytes };
 }
 
 /** Returns the settings by the names of their flags. With a configuration file, etcd ignores the other sources. */

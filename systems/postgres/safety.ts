@@ -72,6 +72,8 @@ function asFact(name: string, setting: Setting, isEdited: (name: string) => bool
     // Two nodes without an entry are configured alike.
     configured: JSON.stringify(setting.configured),
     treatment: treatmentOf(name),
-    ...(cause && { next: { value: configured, cause } }),
+    ...(cause && {
+      next: { value: configured, cause, isReloadable: cause === 'edit' && !setting.isPending },
+    }),
   };
 }

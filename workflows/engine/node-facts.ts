@@ -43,6 +43,7 @@ async function readBaseline(
     unverified: unverifiedIn(state),
     accept: settings.accept,
     changes: state.plan?.safety?.changes ?? [],
+    onlyRestarts: state.kind === 'Maintenance' && state.spec.maintenance.task === undefined,
     appliesEdits: state.kind === 'Maintenance' || isAcknowledged('pending-restart', settings.accept),
   });
   addUnverified(run, unverified);

@@ -28,6 +28,8 @@ export interface StartupConfigs {
   readonly current: EtcdConfig | undefined;
   /** The reason why the next start may differ from `next`. */
   readonly caveat?: string;
+  /** Whether a script supplies flags or variables, which `next` then assumes to be unchanged. */
+  readonly isScripted?: boolean;
 }
 
 /**
@@ -48,9 +50,10 @@ export async function readStartupConfigs(
   }
   const { pid, startedAt } = await requireProcess(host, cluster, ctx);
   const running = await readProcessConfig(host, pid, ctx);
+  const service = own ? undefined : await host.lifecycle.nextStart?.(ctx);
   const { caveat, ...next } = own
     ? { ...own, caveat: undefined }
-    : predictConfig(running, await host.lifecycle.nextStart?.(ctx), startedAt);
+    : predictConfig(running, service, startedAt);
   const file = configFilePath(running);
   const modifiedSeconds =
     file === undefined ? 0 : Number(await runOnHost(host, ['stat', '-Lc', '%Y', file], ctx));
@@ -59,6 +62,7 @@ export async function readStartupConfigs(
     current:
       modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withConfigFile(host, running, ctx),
     ...(caveat !== undefined && { caveat }),
+    ...(!own && !isEtcd(service?.command[0]) && { isScripted: true }),
   };
 }
 

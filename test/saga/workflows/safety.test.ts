@@ -26,6 +26,7 @@ function breakAt(model: Model, effect: string, fault: string): Set<string> {
         faults.has('unreadable')
           ? { facts: {}, unread: [{ what: 'the file', reason: 'denied', kinds: ['setting'] }] }
           : {
+              hidesEdits: true,
               facts: { 'setting/x': { value: String(faults.has(node)), treatment: 'block', isPublic: true } },
             },
       ),
@@ -91,6 +92,19 @@ describe.concurrent('the safety rules', () => {
     await run.update('rejoin', { node: 'b' });
     await skipAndComplete(run, 'DAMAGE_DETECTED');
     expect(model.effects.filter((e) => e === 'drain b')).toHaveLength(1);
+  });
+
+  it.each([
+    ['abc', undefined],
+    ['b', 'CANDIDATE_DIFFERS'],
+    ['c', 'CANDIDATE_DIFFERS'],
+  ])('let a restart apply hidden edits on nodes %s, with the failure %s', async (nodes, code) => {
+    const model = new Model();
+    const faults = breakAt(model, '', '');
+    model.onEffect = (e) => void (new RegExp(`^stop [${nodes}]$`).test(e) && faults.add(e.slice(-1)));
+    const state = await (await harness.maintain(model, { onFailure: 'rollback' })).result();
+    expect([state.cause?.code, outcomeOf(state)]).toEqual([code, code ? 'rolled-back' : 'completed']);
+    expect(state.unverified?.join()).toContain('what the restarts changed');
   });
 
   it('compare the settings after an in-place upgrade', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Fact } from '../../../core/ports/safety.js';
-import { candidateObstacles } from '../../../core/safety/candidate.js';
+import { candidateObstacles, reloadObstacles } from '../../../core/safety/candidate.js';
 import {
   baselineOf,
   plannedChanges,
@@ -58,4 +58,10 @@ it('compares a node with its own earlier state if no other node keeps running', 
   expect(count(configured, { id: 'a', facts: {}, isUnsupported: () => true })).toBe(0);
   expect(count(node('a', '1', { value: '9', isDefault: true }), byDefault)).toBe(0);
   expect(JSON.stringify(baselineOf(node('a', '1', { value: 'hunter2' })))).not.toContain('hunter');
+});
+
+it('rejects a reloadable edit unless all nodes end up with its value', () => {
+  const edited = node('a', '1', { value: '1', next: { value: '2', cause: 'edit', isReloadable: true } });
+  const others = [node('b', '1', { value: '1' }), node('b', '1', { value: '2' }), { ...edited, id: 'b' }];
+  expect(others.map((other) => reloadObstacles(edited, [other], advice).length)).toEqual([1, 0, 0]);
 });
