@@ -23,7 +23,7 @@ export async function replicationTasks(upgrade: Upgrade): Promise<FollowUp[]> {
   ];
 }
 
-/** An enabled subscription replicates nothing until its table list is refreshed. */
+/** An enabled subscription replicates nothing until its table list is refreshed and its tables are copied. */
 async function subscriptionTasks({ deps }: Upgrade, primary: Member): Promise<FollowUp[]> {
   const databases = await primary.withClient((client) =>
     queryValues<string>(
@@ -31,21 +31,24 @@ async function subscriptionTasks({ deps }: Upgrade, primary: Member): Promise<Fo
       'SELECT datname::text FROM pg_database WHERE oid IN (SELECT subdbid FROM pg_subscription) ORDER BY 1',
     ),
   );
-  const stopped = `SELECT subname AS name FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid
-    WHERE datname = current_database()
-      AND NOT (subenabled AND EXISTS (SELECT FROM pg_subscription_rel WHERE srsubid = s.oid)) ORDER BY 1`;
+  const stopped = `SELECT subname AS name, subenabled AND count(srrelid) > 0 AS "isCopying"
+     FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid LEFT JOIN pg_subscription_rel r ON srsubid = s.oid
+    WHERE datname = current_database() GROUP BY subname, subenabled
+   HAVING (subenabled AND bool_and(srsubstate IN ('s', 'r'))) IS NOT TRUE ORDER BY 1`;
   const tasks: FollowUp[] = [];
   for (const database of databases) {
     const rows = await databaseOn(deps.sessions, primary, database).withClient(
-      (client) => queryRows<{ name: string }>(client, stopped),
+      (client) => queryRows<{ name: string; isCopying: boolean }>(client, stopped),
       { fresh: true },
     );
-    for (const { name } of rows) {
+    for (const { name, isCopying } of rows) {
       const alter = `ALTER SUBSCRIPTION ${escapeIdentifier(name)}`;
       tasks.push({
         code: 'PG_UPGRADE_SUBSCRIPTIONS',
-        what: `Subscription ${name} in database ${database} is not replicating, because pg_upgrade disabled it and discarded its table list`,
-        command: `remove the previously replicated rows, then copy them again with ${alter} ENABLE and ${alter} REFRESH PUBLICATION`,
+        what: `Subscription ${name} in database ${database} ${isCopying ? 'has not finished copying its tables' : 'is not replicating, because pg_upgrade disabled it and discarded its table list'}`,
+        command: isCopying
+          ? 'check pg_subscription_rel and the server log, and remove any rows that conflict with the copy'
+          : `remove the previously replicated rows, then copy them again with ${alter} ENABLE and ${alter} REFRESH PUBLICATION`,
       });
     }
   }

@@ -1,4 +1,5 @@
 import type { ClientBase } from 'pg';
+import { posix } from 'node:path';
 
 interface Entry {
   readonly name: string;
@@ -46,6 +47,7 @@ const aliases = ['on=pglz', 'on=md5', 'debug=debug2'];
 function isApplied({ name, current, configured, type, unit }: Entry): boolean {
   if (configured === null) return false;
   if (type === 'enum' && aliases.includes(`${canonical(configured)}=${current}`)) return true;
+  if (name === 'log_directory') return posix.relative(configured, current) === '';
   // An entry can set only the format or only the field order.
   if (name === 'datestyle')
     return canonical(configured)

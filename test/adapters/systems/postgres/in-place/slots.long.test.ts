@@ -161,14 +161,16 @@ test('replication that the upgrade has interrupted is a task until it is restore
   expect((await facet.refresh(job, ctx)).flatMap(({ code }) => code ?? [])).toEqual(broken);
   const remaining = async () => (await facet.remainingTasks?.(job, ctx))?.map(({ code }) => code);
   await sql(
-    "TRUNCATE public.t; ALTER SUBSCRIPTION orders ENABLE; CREATE EXTENSION hstore SCHEMA public VERSION '1.4'",
+    "TRUNCATE public.t; ALTER TABLE public.t ADD CONSTRAINT fails CHECK (false); ALTER SUBSCRIPTION orders ENABLE; CREATE EXTENSION hstore SCHEMA public VERSION '1.4'",
   );
   expect(await remaining()).toEqual([...broken, 'PG_EXTENSION_VERSION']);
   await sql('ALTER SUBSCRIPTION orders REFRESH PUBLICATION');
   await sql('ALTER EXTENSION hstore UPDATE');
   await sql(createFeed);
   await startReceiver('18.4');
-  expect(await remaining()).toEqual([]);
+  expect(await remaining()).toEqual(['PG_UPGRADE_SUBSCRIPTIONS']);
+  await sql('ALTER TABLE public.t DROP CONSTRAINT fails');
+  await expect.poll(remaining, { timeout: 60_000 }).toEqual([]);
   await expect.poll(() => sql('SELECT FROM public.t'), { timeout: 30_000 }).toHaveLength(1000);
 }, 300_000);
 
