@@ -37,6 +37,12 @@ export type KindOfRun = (typeof kindsOfRun)[number];
 /** The kinds of run that `--kind` selects. */
 export const selectedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
 
+/** The upgrades that have no model, each with the approximate number of its operations. */
+const variants = { valkey: 31, vault: 31, etcd: 28, 'in-place': 14 };
+export type Variant = keyof typeof variants;
+
+export const isVariant = (kind: string): kind is Variant => kind in variants;
+
 /** How the independent client of a run on real servers behaves. */
 export interface ClientProfile {
   readonly role: 'ordinary' | 'superuser' | 'settings.user';
@@ -74,6 +80,9 @@ export interface RandomRun {
     readonly version: SourceVersion;
     readonly from: 'rows' | 'standby';
   };
+  /** Replaces the rolling upgrade of PostgreSQL with that of another system, or with an in-place major upgrade. */
+  readonly variant?: Variant;
+  readonly transferMode?: 'link' | 'copy';
   /** The faults. Each is injected before the cluster operation with the index `before`. */
   readonly mishaps: readonly (InjectedFault & { readonly before: number })[];
 }
@@ -206,6 +215,44 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
   };
 }
 
+/** Generates an upgrade of three nodes with a node fault, a fault of a worker or Temporal, and an operator's action. */
+export function generateVariant(seed: number, variant: Variant): RandomRun {
+  const run = generate(seed);
+  const next = random(seed + 1_000_003 * (2 + Object.keys(variants).indexOf(variant)));
+  const upTo = (n: number): number => Math.floor(next() * n);
+  const oneOf = <const T>(...choices: [T, ...T[]]): T => choices[upTo(choices.length)] ?? choices[0];
+  const nodes = 3;
+  const faults: InjectedFault[] = [
+    { kind: oneOf('killed-node', 'killed-node', 'frozen-node'), node: upTo(nodes), ms: 10 + upTo(200) },
+    { kind: oneOf('killed-worker', 'killed-worker', 'frozen-worker', 'killed-temporal'), ms: 10 + upTo(400) },
+    next() < 0.2
+      ? { kind: 'terminated' }
+      : { kind: 'operator', asks: oneOf('pause', 'pause', 'rollback', 'rollback', 'abort') },
+  ];
+  const times = faults.map(() => 1 + upTo(variants[variant])).sort((a, b) => a - b);
+  // The operator acts last, because a rollback or an abort could end the run before the other faults.
+  const order = [...shuffledIndexes(2, upTo), 2];
+  return {
+    ...run,
+    variant,
+    nodes,
+    groups: Array.from({ length: nodes }, () => 'default'),
+    commits: variant === 'valkey' ? 'nobody' : 'any',
+    settings: {},
+    swapped: false,
+    latencyMs: [],
+    client: { ...run.client, order: shuffledIndexes(nodes, upTo) },
+    mishaps: faults
+      .map((fault, i) => ({ ...fault, before: times[order.indexOf(i)] ?? 0 }))
+      .sort((a, b) => a.before - b.before),
+    ...(variant === 'in-place' && {
+      transferMode: oneOf('link', 'copy'),
+      onFailure: 'rollback',
+      approvals: run.approvals.length > 0 ? ['cutover', 'finalize'] : [],
+    }),
+  };
+}
+
 /** The topologies that `--shards` or `--no-shards` selects. */
 export const selectedShapes = (['one group', 'shards'] as const).filter(
   (shape) => (process.env['ROLLGATE_SHAPE'] ?? shape) === shape,
@@ -219,7 +266,7 @@ export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boole
 
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>
   [
-    `${run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], rebuilt [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
-    `  ${JSON.stringify({ client: run.client, latencyMs: run.latencyMs, major: run.major })}`,
+    `${run.variant ?? run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], rebuilt [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
+    `  ${JSON.stringify({ client: run.client, latencyMs: run.latencyMs, major: run.major, transferMode: run.transferMode })}`,
     ...run.mishaps.map(({ before, ...what }) => `  before effect ${before}: ${JSON.stringify(what)}`),
   ].join('\n');

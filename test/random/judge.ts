@@ -8,8 +8,11 @@ const minimumWrites = 20;
 
 /** The test's interventions in a run. */
 export interface Interventions {
-  /** The faults that were injected, each with its time in ISO 8601. */
-  readonly injected: readonly (InjectedFault & { readonly at: string })[];
+  /**
+   * The faults that were injected, each with its time in ISO 8601.
+   * A fault has `missed` if its node was not running, or if the run rejected the request.
+   */
+  readonly injected: readonly (InjectedFault & { readonly at: string; readonly missed: boolean })[];
   /** How often the operator sent `retry`. */
   readonly retries: number;
 }
@@ -59,12 +62,31 @@ export function checkRunInvariants(plan: RandomRun, state: RunState, evidence: E
   if (borrowed.some((b) => b.kind !== 'storage' || isSettled) && leftUndone.length === 0)
     violations.push(`settings are not restored: ${borrowed.map((b) => b.id).join(', ')}`);
   if (outcome === 'running') violations.push('the run does not end');
+  if (plan.variant && injected.every(({ missed }) => missed)) violations.push('no fault took effect');
 
-  const faults = injected.map((fault) => (fault.kind === 'operator' ? fault.asks : fault.kind));
+  const faults = injected.map(describeFault);
   return {
     summary: `${outcome}${failure ? ` (${[failure, ...(state.plan?.refusals ?? [])].map(({ code }) => code).join(' ')})` : ''}, ${acknowledged} acknowledged, ${lost} lost, ${fences} of at most ${limit} fences, ${evidence.retries} retries, faults: ${faults.join(' ') || 'none'}`,
     violations,
   };
+}
+
+const describeFault = (fault: Interventions['injected'][number]): string =>
+  `${fault.kind === 'operator' ? fault.asks : fault.kind}${fault.missed ? ' (missed)' : ''}`;
+
+/** Compares the version that each node reports with the outcome of an upgrade. */
+export function checkVersions(
+  observed: Readonly<Record<string, string>>,
+  [from, to]: readonly [string, string],
+  state: RunState,
+): string[] {
+  const outcome = outcomeOf(state);
+  return Object.entries(observed).flatMap(([id, version]) => {
+    // A rolling rollback does not revert the nodes that a terminated run has upgraded.
+    const initial = state.plan?.inPlace ? from : state.plan?.nodes.find((node) => node.id === id)?.from;
+    const expected = outcome === 'completed' ? [to] : outcome === 'rolled-back' ? [initial] : [from, to];
+    return expected.includes(version) ? [] : `${id} runs ${version} after the outcome ${outcome}`;
+  });
 }
 
 /** Whether the fault can be the reason why the run did not complete. */
@@ -73,7 +95,7 @@ function explains(fault: Interventions['injected'][number], state: RunState): bo
     return fault.asks !== 'pause' && state.decisions.some((d) => d.action === fault.asks && d.accepted);
   const failure =
     state.cause ?? currentFailure(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
-  if (!failure || failure.at < fault.at) return false;
+  if (fault.missed || !failure || failure.at < fault.at) return false;
   if ('node' in fault || fault.kind === 'terminated') return true;
   // A run survives the loss of a worker or of Temporal, unless that uses up the time limit for blocking writes.
   return state.steps.some(

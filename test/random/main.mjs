@@ -4,8 +4,8 @@ import { parseArgs } from 'node:util';
 /*
  * Executes seeded random runs (see generate.ts) on real servers, or on models with `--model`.
  *
- * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|restart|major]
- * [--shards | --no-shards]
+ * npm run test:random -- --seed 7 [--seeds 20] [--model] [--shards | --no-shards]
+ * [--kind upgrade|growth|storage|restart|major|in-place|valkey|vault|etcd]
  */
 const { values } = parseArgs({
   options: {
@@ -25,7 +25,7 @@ const env = {
   ROLLGATE_SHAPE: values.shards ? 'shards' : values['no-shards'] ? 'one group' : undefined,
 };
 const files = values.model ? 'test/random/model.test' : `test/random/clusters/${values.kind ?? ''}`;
-// Major upgrades have no sharded clusters.
-const excluded = values.shards ? ['--exclude=**/major.long.test.ts'] : [];
+// These kinds have no sharded clusters.
+const excluded = values.shards ? ['--exclude=**/{major,in-place,valkey,vault,etcd}.long.test.ts'] : [];
 const vitest = spawn('npx', ['vitest', 'run', files, ...excluded], { stdio: 'inherit', env });
 vitest.on('exit', (code) => process.exit(code ?? 1));

@@ -1,7 +1,13 @@
 import { chmod, readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Pool } from 'pg';
-import { changingMigrationActivities, migrationIn, type RunState } from '../../core/index.js';
+import {
+  changingActivities,
+  changingMigrationActivities,
+  migrationIn,
+  outcomeOf,
+  type RunState,
+} from '../../core/index.js';
 import { withOnly } from '../../core/with-only.js';
 import type { Link } from '../../lab/network-cut.js';
 import {
@@ -23,13 +29,14 @@ import { createSwitchover } from '../../systems/postgres/upgrade/switchover/swit
 import { createSecretResolver } from '../../registry/secrets.js';
 import { ifExists } from '../../util/errors.js';
 import type { DedicatedTemporal } from '../support/dedicated-temporal.js';
-import { findLost, type IndependentClient, startClient } from './client.js';
+import { findLost, type IndependentClient, query, startClient } from './client.js';
 import type { RandomRun } from './generate.js';
-import { checkRunInvariants, type Verdict } from './judge.js';
-import { type RandomSample, stageOf } from './stage.js';
-import { type Servers, succeeds, World } from './world.js';
+import { checkRunInvariants, checkVersions, type Verdict } from './judge.js';
+import { inPlaceVersions, type RandomSample, stageOf } from './stage.js';
+import { countCalls, type Servers, succeeds, World } from './world.js';
 
 const MiB = 1024 ** 2;
+const inPlaceActivities = changingActivities.filter((name) => name.endsWith('InPlace'));
 
 /** The infrastructure used for fault injection. Proxies and disks are keyed by node ID. */
 interface Infrastructure {
@@ -92,12 +99,13 @@ async function runWithFaults(plan: RandomRun, infra: Infrastructure): Promise<Ve
           }
           const state = await context.handle.result();
           const { violations, lost } = await checkLedger(client, sample, state);
+          if (plan.variant) violations.push(...(await checkInPlaceVersions(sample.source, state)));
           const verdict = checkRunInvariants(plan, state, {
             ...world.interventions,
             acknowledged: client.ledger.size,
             lost,
-            fences: await countFences(context),
-            plannedFences: sample.target ? 1 : world.plannedSwitchovers,
+            fences: await countFences(context, plan),
+            plannedFences: sample.target || plan.variant ? 1 : world.plannedSwitchovers,
           });
           summary = verdict.summary;
           for (const violation of [...violations, ...verdict.violations]) found.add(violation);
@@ -145,9 +153,30 @@ async function checkLedger(
   return { violations, lost: lost.length };
 }
 
+async function checkInPlaceVersions(sample: SampleCluster, state: RunState): Promise<string[]> {
+  const isSettled = ['completed', 'rolled-back'].includes(outcomeOf(state));
+  const versions: Record<string, string> = {};
+  for (const { id } of sample.cluster.nodes) {
+    // The spare remains stopped until finalization.
+    if (!isSettled && id === state.plan?.inPlace?.layout.spare) continue;
+    await until(
+      `${id} reports its version`,
+      async () => {
+        const [row] = await query<{ server_version: string }>(sample.connection(id), 'SHOW server_version');
+        versions[id] = row?.server_version ?? '';
+        return true;
+      },
+      90_000,
+    );
+  }
+  if (new Set(Object.values(versions)).size > 1) return [`mixed versions: ${JSON.stringify(versions)}`];
+  return checkVersions(versions, inPlaceVersions, state);
+}
+
 /** A switchover fences by shutting the primary down. Only a primary logs a shutdown checkpoint; a replica logs a restartpoint. */
-async function countFences(context: Context): Promise<number> {
-  if (context.sample.target) return context.calls().filter(({ activity }) => activity === 'fenceSide').length;
+async function countFences(context: Context, plan: RandomRun): Promise<number> {
+  if (context.sample.target) return countCalls(context, ['fenceSide']);
+  if (plan.variant) return countCalls(context, ['cutOverInPlace']);
   const logs = await Promise.all(
     context.cluster.nodes.map((node) => ifExists(readFile(layoutOf(node).log, 'utf8'))),
   );
@@ -188,10 +217,10 @@ const serversOf = (context: Context, infra: Infrastructure): Servers => ({
   // After the cutover, rollgate rejects this request.
   bringUp: async () => context.sample.discard?.(context.client).catch(console.error),
   async effects() {
-    const changing: readonly string[] = changingMigrationActivities;
-    if (context.sample.target)
-      return context.calls().filter(({ activity }) => changing.includes(activity)).length;
-    return (await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))))).flat().length;
+    if (context.sample.target) return countCalls(context, changingMigrationActivities);
+    const journals = await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))));
+    // An in-place upgrade writes few journal entries outside its outage.
+    return journals.flat().length + countCalls(context, inPlaceActivities);
   },
   async suffer(fault, node, later) {
     const sample = clustersByNode(context.sample).get(node);

@@ -8,7 +8,8 @@ import type { ShelfCluster } from '../../lab/shelf/cluster.js';
 import type { DedicatedTemporal } from '../support/dedicated-temporal.js';
 import type { RandomRun } from './generate.js';
 import { checkRunInvariants, type Verdict } from './judge.js';
-import { type ShelfClient, startShelfClient } from './shelf-client.js';
+import type { KeyClient } from './key-client.js';
+import { startShelfClient } from './shelf-client.js';
 import { type Servers, succeeds, World } from './world.js';
 
 /** Executes a random run on shards of the sample service, shelf, and checks its invariants. */
@@ -31,7 +32,7 @@ export async function runOnShelf(plan: RandomRun, temporal: DedicatedTemporal): 
   const links = new Map<string, Link>();
   /** The nodes that are allowed to be down because they are added, rebuilt or killed. */
   const excused = new Set([...add, ...rebuild]);
-  const clients: ShelfClient[] = [];
+  const clients: KeyClient[] = [];
   const writes = { acknowledged: 0, lost: 0 };
   let world: World | undefined;
   try {

@@ -6,10 +6,12 @@ import {
   StorageChangeSpec,
   StorageMigrationSpec,
 } from '../../core/index.js';
+import { InPlaceUpgradeSpec } from '../../core/spec.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../lab/postgres/sample-cluster.js';
 import { withSpareNodes } from '../../lab/postgres/spare-nodes.js';
+import { newDisk } from '../../lab/postgres/storage.js';
 import { makeMigrationSample } from '../../lab/scenario/migration.js';
 import { sampleGrowth } from '../../lab/scenario/postgres-growth.js';
 import { type Sample, sampleUpgrade, type ScenarioSetup } from '../../lab/scenario/run.js';
@@ -17,8 +19,8 @@ import { createRole, createTable } from './client.js';
 import type { RandomRun } from './generate.js';
 
 const rules = { any: undefined, first: 'FIRST 1 (*)', nobody: null };
-const probe = { writers: 2, interval: '200ms' };
-const timeouts = { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' };
+export const probe = { writers: 2, interval: '200ms' };
+export const timeouts = { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' };
 
 /** `cluster` has the addresses of the proxies. `source` and `target` have those of the servers. */
 export interface RandomSample extends Sample {
@@ -40,6 +42,7 @@ export function stageOf(
   dataOf: (node: string) => string | undefined,
 ): ScenarioSetup<RandomSample> {
   if (plan.major) return majorStage(plan, plan.major, links);
+  if (plan.variant === 'in-place') return inPlaceStage(plan);
   const { kind, nodes, commits, approvals, onFailure } = plan;
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `pg-${i + 1}`));
   const fields = {
@@ -80,6 +83,36 @@ export function stageOf(
         cluster,
         storageChange: StorageChangeSpec.parse({ ...change, ...fields }),
       });
+    },
+  };
+}
+
+export const inPlaceVersions = ['14.23', '18.4'] as const;
+
+function inPlaceStage(plan: RandomRun): ScenarioSetup<RandomSample> {
+  const [version, to] = inPlaceVersions;
+  return {
+    async make(where) {
+      const source = await createSampleCluster({ ...where, version, artifacts: [to] });
+      // This lets the server's user create directories next to its data directory.
+      await newDisk(source);
+      await createRole(source.connection('pg-1'), plan.client);
+      await createTable(source.connection('pg-1'));
+      return { ...source, source };
+    },
+    start(client, cluster) {
+      const inPlace = InPlaceUpgradeSpec.parse({
+        name: 'u',
+        method: 'pg-upgrade',
+        cluster: cluster.name,
+        to: '18',
+        transferMode: plan.transferMode,
+        cutover: { approval: plan.approvals.includes('cutover'), maxWritePause: '10m' },
+        approveFinalize: plan.approvals.includes('finalize'),
+        timeouts,
+        probe,
+      });
+      return client.startInPlaceUpgrade({ cluster, inPlace });
     },
   };
 }

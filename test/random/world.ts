@@ -25,7 +25,7 @@ export interface Servers {
   effects(): Promise<number>;
   /**
    * Injects a fault into a node.
-   * @param later schedules a callback for the end of the fault
+   * @param later schedules a callback for the end of the fault. A fault with a duration has missed unless it calls this.
    */
   suffer(
     fault: Extract<InjectedFault, { node: number }>,
@@ -88,6 +88,7 @@ export class World {
       return false;
     }
     await Promise.all(this.#pending);
+    console.error(`the run ended after ${(await this.servers.effects()) - (this.#before ?? 0)} operations`);
     return true;
   }
 
@@ -131,18 +132,19 @@ export class World {
     }
   }
 
-  /** Sends a control request. The run may have moved on, so a rejection is ignored. */
-  async #ask(
+  /** Sends a control request. The run may have moved on, so a rejection only returns false. */
+  #ask(
     what: 'approve' | 'resume' | 'retry' | 'rollback' | 'abort' | 'pause',
     input: ControlInput = {},
-  ): Promise<void> {
-    await this.context.handle[what](input).catch(() => undefined);
+  ): Promise<boolean> {
+    return succeeds(() => this.context.handle[what](input));
   }
 
   async #happen(fault: InjectedFault): Promise<void> {
     const { worker, cluster } = this.context;
     const at = new Date().toISOString();
-    this.#injected.push({ ...fault, at });
+    const record = { ...fault, at, missed: false };
+    this.#injected.push(record);
     console.error(`${at} injected ${JSON.stringify(fault)}`);
     switch (fault.kind) {
       case 'lost-reply':
@@ -168,7 +170,7 @@ export class World {
         await succeeds(() => this.context.startAgain());
         return;
       case 'operator':
-        await this.#ask(fault.asks);
+        record.missed = !(await this.#ask(fault.asks));
         return;
       case 'killed-node':
       case 'frozen-node':
@@ -176,7 +178,9 @@ export class World {
       case 'full-disk':
       case 'restart-by-hand':
       case 'moved-by-hand':
+        record.missed = 'ms' in fault;
         await this.servers.suffer(fault, this.servers.nodes[fault.node] ?? '', (happens) => {
+          record.missed = false;
           if ('ms' in fault) this.#later(fault.ms, happens);
         });
     }
@@ -193,3 +197,6 @@ export const succeeds = (body: () => Promise<unknown>): Promise<boolean> =>
     () => true,
     () => false,
   );
+
+export const countCalls = (context: ScenarioContext<Sample>, activities: readonly string[]): number =>
+  context.calls().filter(({ activity }) => activities.includes(activity)).length;

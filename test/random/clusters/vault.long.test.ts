@@ -1,0 +1,3 @@
+import { testRandomRuns } from './define.js';
+
+testRandomRuns('vault');
