@@ -10,7 +10,7 @@ const minimumWrites = 20;
 export interface Interventions {
   /**
    * The faults that were injected, each with its time in ISO 8601.
-   * A fault has `missed` if its node was not running, or if the run rejected the request.
+   * A fault has `missed` if its node was not running, or if the run did not accept the request.
    */
   readonly injected: readonly (InjectedFault & { readonly at: string; readonly missed: boolean })[];
   /** How often the operator sent `retry`. */
@@ -93,6 +93,9 @@ export function checkVersions(
 function explains(fault: Interventions['injected'][number], state: RunState): boolean {
   if (fault.kind === 'operator')
     return fault.asks !== 'pause' && state.decisions.some((d) => d.action === fault.asks && d.accepted);
+  // The next run rolls back an in-place upgrade that was terminated before the new version accepted writes.
+  if (fault.kind === 'terminated' && state.plan?.inPlace?.unfinished && outcomeOf(state) === 'rolled-back')
+    return true;
   const failure =
     state.cause ?? currentFailure(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
   if (fault.missed || !failure || failure.at < fault.at) return false;

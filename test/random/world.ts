@@ -36,10 +36,12 @@ export interface Servers {
   bringUp?(): Promise<unknown>;
 }
 
+type FaultRecord = InjectedFault & { at: string; missed: boolean };
+
 /** Injects the planned faults into a run on real servers, and responds as an operator would. */
 export class World {
   terminated = false;
-  readonly #injected: Interventions['injected'][number][] = [];
+  readonly #injected: FaultRecord[] = [];
   #retries = 0;
   #loggedUntil = '';
   #queriedAt = -Infinity;
@@ -57,7 +59,7 @@ export class World {
 
   constructor(
     private readonly context: ScenarioContext<Sample>,
-    plan: RandomRun,
+    private readonly plan: RandomRun,
     private readonly temporal: DedicatedTemporal,
     private readonly servers: Servers,
   ) {
@@ -96,6 +98,9 @@ export class World {
     const all = await this.servers.effects();
     this.#before ??= all;
     const effects = all - this.#before;
+    // An in-place upgrade stops all nodes, so a fault that missed waits until its node has started again.
+    if (this.#isPlanned && this.plan.variant === 'in-place')
+      for (const fault of this.#injected) if (fault.missed) await this.#strikeNode(fault);
     // A fault injected before planning would only cause the plan to be refused.
     while (this.#isPlanned && (this.#left[0]?.before ?? Infinity) <= effects) {
       const fault = this.#left.shift();
@@ -178,12 +183,18 @@ export class World {
       case 'full-disk':
       case 'restart-by-hand':
       case 'moved-by-hand':
-        record.missed = 'ms' in fault;
-        await this.servers.suffer(fault, this.servers.nodes[fault.node] ?? '', (happens) => {
-          record.missed = false;
-          if ('ms' in fault) this.#later(fault.ms, happens);
-        });
+        await this.#strikeNode(record);
     }
+  }
+
+  async #strikeNode(fault: FaultRecord): Promise<void> {
+    if (!('node' in fault)) return;
+    fault.at = new Date().toISOString();
+    fault.missed = 'ms' in fault;
+    await this.servers.suffer(fault, this.servers.nodes[fault.node] ?? '', (happens) => {
+      fault.missed = false;
+      if ('ms' in fault) this.#later(fault.ms, happens);
+    });
   }
 
   #later(ms: number, happens: () => unknown): void {
