@@ -302,6 +302,8 @@ const gracePeriodsMs: Readonly<Record<string, number>> = {
   UPGRADE_UNDER_WAY: 600_000,
   // A node may be restarting outside rollgate.
   ROUTER_NO_LOGIN: 60_000,
+  // A connection to the host may have been interrupted.
+  FACTS_UNREADABLE: 5000,
   // A failed eviction by any client counts against a PodDisruptionBudget for two minutes.
   EVICTION_REFUSED: 150_000,
 };

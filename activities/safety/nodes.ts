@@ -57,16 +57,17 @@ const unreadObstacles = (
       })),
   );
 
-/** Returns the facts of the first node that responds. */
+/** Returns the facts of the first node that is as readable as in the plan. */
 async function readAny(
   deps: SafetyDependencies,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
+  known: Exemptions['unverified'],
   ctx: EffectContext,
 ): Promise<Reported | undefined> {
   for (const id of nodes) {
     const facts = valueOf(await observed(() => readFacts(deps, cluster, id, ctx), ctx));
-    if (facts) return facts;
+    if (facts && unreadObstacles(deps, [facts], known).length === 0) return facts;
   }
   return undefined;
 }
@@ -96,9 +97,9 @@ export const checkNodeFacts: Effect<'checkNodeFacts'> = async (deps, input, ctx)
   let result: Awaited<ReturnType<Activities['checkNodeFacts']>> = { unverified: [] };
   await requireNoBlockers(async () => {
     const [own, ...others] = await Promise.all([read(node), ...candidates.map(read)]);
-    const reference = others[0] ?? (await readAny(deps, cluster, peers, ctx));
+    const reference = others[0] ?? (await readAny(deps, cluster, peers, input.unverified, ctx));
     const compared = [...new Set([own, ...others, reference ?? own])];
-    // A change cannot be told from an edit, which the restarted candidates must then agree on.
+    // Any change may be an edit, so the restarted candidates only have to match each other.
     const expectsChanges = input.onlyRestarts === true && own.hidesEdits === true;
     result = {
       baseline: expectsChanges ? undefined : baselineOf(own, reference),
@@ -135,7 +136,7 @@ export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
   const check = async (): Promise<readonly Obstacle[]> => {
     const [own, reference] = await Promise.all([
       readFacts(deps, cluster, baseline.node, ctx),
-      readAny(deps, cluster, [baseline.reference ?? []].flat(), ctx),
+      readAny(deps, cluster, [baseline.reference ?? []].flat(), known, ctx),
     ]);
     const isComparable = baseline.reference === reference?.id;
     const compared = reference ? [own, reference] : [own];

@@ -17,13 +17,15 @@ afterAll(() => harness.close());
 /** Makes the model report facts and health, and returns the set of its faults. `fault` appears at `effect`. */
 function breakAt(model: Model, effect: string, fault: string): Set<string> {
   const faults = new Set<string>();
-  model.onEffect = (e) => void (e === effect && faults.add(fault));
+  model.onEffect = (e) => {
+    if (e === effect) faults.add(fault);
+  };
   model.safety = {
     rules: rulesByKind.RollingUpgrade,
     howToChange: {},
     readNode: (_, node) =>
       Promise.resolve(
-        faults.has('unreadable')
+        faults.has('unreadable') || faults.has(`unreadable ${node}`)
           ? { facts: {}, unread: [{ what: 'the file', reason: 'denied', kinds: ['setting'] }] }
           : {
               hidesEdits: true,
@@ -67,6 +69,13 @@ describe.concurrent('the safety rules', () => {
     expect(state.plan?.safety?.unverified).toContain('the file: denied');
   });
 
+  it('compare a node with another peer if the first is unreadable', async () => {
+    const model = new Model();
+    breakAt(model, 'probe', 'unreadable a');
+    const state = await (await harness.maintain(model, { nodes: ['b'], onFailure: 'rollback' })).result();
+    expect(outcomeOf(state)).toBe('completed');
+  });
+
   it('apply a skip only to the damage that was reported', async () => {
     const model = new Model();
     const faults = breakAt(model, 'stop b', 'backups');
@@ -101,7 +110,9 @@ describe.concurrent('the safety rules', () => {
   ])('let a restart apply hidden edits on nodes %s, with the failure %s', async (nodes, code) => {
     const model = new Model();
     const faults = breakAt(model, '', '');
-    model.onEffect = (e) => void (new RegExp(`^stop [${nodes}]$`).test(e) && faults.add(e.slice(-1)));
+    model.onEffect = (e) => {
+      if (new RegExp(`^stop [${nodes}]$`).test(e)) faults.add(e.slice(-1));
+    };
     const state = await (await harness.maintain(model, { onFailure: 'rollback' })).result();
     expect([state.cause?.code, outcomeOf(state)]).toEqual([code, code ? 'rolled-back' : 'completed']);
     expect(state.unverified?.join()).toContain('what the restarts changed');
@@ -118,7 +129,9 @@ describe.concurrent('the safety rules', () => {
       groups: ['1', '1', '1', '2', '2', '2'],
     });
     model.reversible = 'never';
-    model.onEffect = (e) => void (e.startsWith('stop') && (model.lost = 1));
+    model.onEffect = (e) => {
+      if (e.startsWith('stop')) model.lost = 1;
+    };
     const run = await harness.start(model, { accept: ['no-rollback'] });
     expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST', step: 'replace/e' });
     await run.update('abort');
