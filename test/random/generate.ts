@@ -35,7 +35,7 @@ const kindsOfRun = ['upgrade', 'growth', 'storage', 'restart', 'major'] as const
 export type KindOfRun = (typeof kindsOfRun)[number];
 
 /** The kinds of run that `--kind` selects. */
-export const selectedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
+const selectedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
 
 /** The upgrades that have no model, each with the approximate number of its operations. */
 const variants = { valkey: 31, vault: 31, etcd: 28, 'in-place': 14 };

@@ -57,8 +57,10 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
 export async function verifyConsumers(run: Run): Promise<void> {
   const { consumers = [] } = run.state;
   const { accept, timeouts } = run.settings;
-  if (run.state.skippedDeletionChecks?.includes('CONSUMER_STALLED'))
-    return addUnverified(run, ['an operator skipped the check for CONSUMER_STALLED']);
+  if (run.state.skippedDeletionChecks?.includes('CONSUMER_STALLED')) {
+    addUnverified(run, ['an operator skipped the check for CONSUMER_STALLED']);
+    return;
+  }
   addEvent(run, 'step', 'Waiting for WAL archiving and subscribers to resume');
   const stalled = await interruptible(run, () =>
     act('findStalledConsumers', 'Verify that WAL archiving and subscribers resumed', {

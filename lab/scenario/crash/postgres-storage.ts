@@ -73,7 +73,7 @@ function scenario(end: CrashExpectation, nodes: readonly string[] | undefined): 
   });
 }
 
-export function runChange(nodes: readonly string[] | undefined, steps: ScenarioSteps) {
+function runChange(nodes: readonly string[] | undefined, steps: ScenarioSteps) {
   let disk = '';
   return runOn(
     {

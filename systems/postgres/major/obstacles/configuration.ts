@@ -1,7 +1,7 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryValues, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
-import { readFacts } from '../../safety.js';
+import { readFacts } from '../../server/facts.js';
 import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './check.js';
 import { showValue, differs, labelOf, namesOf } from '../../../../core/safety/facts.js';
 
