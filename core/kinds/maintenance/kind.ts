@@ -4,7 +4,6 @@ import type { MaintenanceSpec } from '../../spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import { line } from '../../run/view-block.js';
-import { isCheckStep } from '../../hooks/check-steps.js';
 
 /** Names the goal of the run, such as `rolling restart` or `task patch`. */
 export const describeMaintenance = ({ task }: Pick<MaintenanceSpec, 'task'>): string =>
@@ -37,7 +36,7 @@ export const maintenance: RunKind<MaintenanceRunState> = {
   aim: ({ direction, spec }) =>
     `${direction === 'forward' ? '' : 'cancellation of '}${describeMaintenance(spec.maintenance)}`,
   undo: () => 'returns all nodes to service and ends the run; applied settings and tasks are not undone',
-  canSkip: ({ step }) => isCheckStep(step),
+  canSkip: ({ step }) => step?.startsWith('check/') === true,
   isOutagePlanned: ({ plan, step, status }) =>
     status.kind === 'running' && plan?.steps.find(({ id }) => id === step)?.action.kind === 'restart-primary',
   details: ({ current, nodes }) =>
