@@ -101,8 +101,9 @@ function deletesData({ state: { direction, plan, steps } }: Run): boolean {
 /** Verifies what is observable before the point of no return or a deletion. A probe that has not started has no writes. */
 export async function requireProof(run: Run): Promise<void> {
   const isFirst = isAtPointOfNoReturn(run);
-  // The cluster may be unable to serve clients until a partial change is complete.
-  if (!(isFirst || deletesData(run)) || run.procedure.isHalfDone?.(run)) return;
+  // A partial change can leave the cluster unable to respond. A probe's writes always need proof at the point of no return.
+  const isExempt = run.procedure.isHalfDone?.(run) === true && !(isFirst && isInLedger(run, 'probe'));
+  if (!(isFirst || deletesData(run)) || isExempt) return;
   if (!patched('point-of-no-return-needs-proof')) return;
   await requireNoDamage(run);
   if (isInLedger(run, 'probe'))

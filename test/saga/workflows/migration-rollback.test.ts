@@ -61,6 +61,20 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
     },
   );
 
+  it('keeps the source if a write is missing at the finalization', async () => {
+    const model = new MigrationModel();
+    model.clusters.destination.lost = 1;
+    const run = await harness.migrate(model);
+    const state = await run.until(
+      'it stops',
+      (s) => s.status.kind === 'blocked' || outcomeOf(s) !== 'running',
+    );
+    expect(blockedBy(state)).toMatchObject({ code: 'WRITES_LOST', step: 'accept' });
+    model.clusters.destination.lost = 0;
+    await run.update('retry');
+    expectAccepted(model, await run.result());
+  });
+
   const effects = [
     'prepare',
     'export',
