@@ -2,7 +2,7 @@ import type { NodeFacts, SafetyFacet } from '../../core/ports/safety.js';
 import type { SafetyDeclaration } from '../../core/safety/rules.js';
 import { sqlState } from './server/query.js';
 import { isManaged, type Sessions } from './server/sessions.js';
-import { readHealth } from './health.js';
+import { readHealth } from './server/health.js';
 import { locatePrimary } from './server/primary.js';
 import { readFacts } from './server/facts.js';
 

@@ -6,7 +6,7 @@ import { databaseOn } from '../scratch/schema-size.js';
 import { queryAllNodes } from '../upgrade/preflight/query-nodes.js';
 import { slotOf } from '../upgrade/switchover-slots.js';
 import { hostOf, readState, type Upgrade, type UpgradeRecord } from './state.js';
-import { lostSlot } from '../health.js';
+import { lostSlot } from '../server/health.js';
 
 /* Compares the upgraded cluster with its record, to find the replication that an operator has yet to restore. */
 

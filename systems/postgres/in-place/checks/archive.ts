@@ -4,7 +4,7 @@ import { type HostContext, runUnchecked } from '../../clone/host-context.js';
 import type { Member, Members } from '../../clone/members.js';
 import type { Findings } from '../../scratch/restore.js';
 import { yieldsRows } from '../../server/query.js';
-import { archivingWorks } from '../../upgrade/promotion/consumers.js';
+import { archivingWorks } from '../../server/test-archiving.js';
 import { archiverOf } from '../../server/archiver.js';
 
 /*

@@ -2,12 +2,14 @@ import { isAcknowledged } from '../../../../core/risks.js';
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
-import { locatePrimary, type Server } from '../../server/primary.js';
-import { queryValues, yieldsRows, scalar } from '../../server/query.js';
+import { locatePrimary } from '../../server/primary.js';
+import { queryValues, yieldsRows } from '../../server/query.js';
 import { findAbandonedSlots } from './abandoned-slots.js';
 import { isManaged, settingsOf } from '../../server/sessions.js';
 import { whyVirtualIpIsUnused } from '../virtual-ip.js';
 import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } from './unarchived.js';
+import { activeSlots, type Watch, watchArchiving, watchSubscriber } from '../../server/health.js';
+import { archivingWorks } from '../../server/test-archiving.js';
 
 /*
  * Consumers depend on the primary and must follow it after a switchover. They are WAL archiving, logical
@@ -17,80 +19,15 @@ import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } fr
  * not count as stalled.
  */
 
-/**
- * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
- * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW
- */
-export const archivingWorks = `
-  SELECT FROM pg_stat_archiver
-   WHERE current_setting('archive_mode') <> 'off' AND coalesce(last_archived_time, '-infinity') >= coalesce(last_failed_time, '-infinity')
-     AND concat(current_setting('archive_library', true), current_setting('archive_command')) <> ''
-     AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir()
-                      WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute')`;
-
-/** Selects the active logical slots, except the short-lived slots of initial table synchronization. */
-const activeSlots = `
-  SELECT slot_name::text FROM pg_replication_slots
-   WHERE slot_type = 'logical' AND active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1`;
-
-/**
- * A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for this
- * long.
- */
-export const connectedMs = 2000;
-
 /** Returns why the consumer has not made progress yet, or `undefined` once it has. */
 type Check = () => Promise<string | undefined>;
 
-async function watchArchiving({ node, withClient }: Server, accept: readonly string[]): Promise<Check> {
-  const read = (statement: string) => withClient((client) => scalar<string>(client, statement));
-  if ((await read('SHOW archive_mode')) === 'off') {
-    return () =>
-      Promise.resolve(
-        isAcknowledged('setting/archive_mode', accept) ? undefined : `archive_mode is off on ${node}`,
-      );
-  }
-  const archived = 'SELECT archived_count::text FROM pg_stat_archiver';
-  const before = await read(archived);
-  // An idle server completes no segment. The restore point gives pg_switch_wal a record to close the segment with.
-  await withClient((client) =>
-    client.query("SELECT pg_create_restore_point('rollgate'); SELECT pg_switch_wal()"),
-  );
-  return async () =>
-    (await read(archived)) === before
-      ? `${node} is not archiving WAL (failed attempts: ${(await read('SELECT failed_count::text FROM pg_stat_archiver')) ?? '0'})`
-      : undefined;
-}
-
-async function watchSubscriber(
-  { node, withClient }: Server,
-  slot: string,
-  accept: readonly string[],
-): Promise<Check> {
-  const target = await withClient((client) =>
-    scalar<string>(client, 'SELECT pg_current_wal_flush_lsn()::text'),
-  );
-  let first: string | null | undefined;
-  return async () => {
-    // Some subscribers confirm nothing while their tables are idle, so having been sent all WAL counts too.
-    const { rows } = await withClient((client) =>
-      client.query<{ confirmed: string | null; active: boolean; current: boolean | null }>(
-        `SELECT s.confirmed_flush_lsn::text AS confirmed, s.active,
-                r.sent_lsn >= $2::pg_lsn AND r.backend_start < now() - interval '${connectedMs} ms' AS current
-           FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid WHERE s.slot_name = $1`,
-        [slot, target],
-      ),
-    );
-    const [row] = rows;
-    if (!row)
-      return isAcknowledged('logical-slots-lost', accept)
-        ? undefined
-        : `the slot ${slot} does not exist on ${node}`;
-    first ??= row.confirmed;
-    if (row.current === true || row.confirmed !== first) return undefined;
-    return `the subscriber of slot ${slot} ${row.active ? 'is not making progress on' : 'is not connected to'} ${node}`;
+const asCheck =
+  (watch: Watch, accept: readonly string[]): Check =>
+  async () => {
+    const problem = await watch();
+    return problem?.risks?.every((risk) => isAcknowledged(risk, accept)) ? undefined : problem?.message;
   };
-}
 
 /**
  * Creates the facet that lists working consumers before a switchover, and reports those that have not resumed
@@ -126,9 +63,9 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
     const watch = async (consumer: Consumer): Promise<Check> => {
       switch (consumer.kind) {
         case 'archive':
-          return watchArchiving(primary, accept);
+          return asCheck(await watchArchiving(primary), accept);
         case 'subscriber':
-          return watchSubscriber(primary, consumer.slot, accept);
+          return asCheck(await watchSubscriber(primary, consumer.slot), accept);
         case 'virtual-ip':
           return () => whyVirtualIpIsUnused(sessions, cluster, primary.node);
         case 'failover-manager':

@@ -34,7 +34,7 @@ it('archiving is verified by archiving a segment', async () => {
   expect(await stalled(archive, 0)).toEqual(['archive_mode is off on pg-1']);
   expect(await stalled(archive, 0, ['setting/archive_mode'])).toEqual([]);
   await archiveWith('false');
-  expect(await stalled(archive, 1000)).toEqual([expect.stringMatching(/pg-1 .*failed attempts/)]);
+  expect(await stalled(archive, 1000)).toEqual([expect.stringMatching(/pg-1 has not archived/)]);
   await expect
     .poll(() => backlogObstacles(sessions, real.cluster))
     .toMatchObject([{ code: 'PG_ARCHIVE_BACKLOG' }]);
@@ -55,7 +55,7 @@ it('WAL that could not be saved without a data directory becomes a task', async 
 
 it('a subscriber counts while it is connected and receives WAL', async () => {
   const subscriber = { kind: 'subscriber', slot: 'cdc' } as const;
-  expect(await stalled(subscriber, 0)).toEqual(['the slot cdc does not exist on pg-1']);
+  expect(await stalled(subscriber, 0)).toEqual([expect.stringContaining('slot cdc was not preserved')]);
   expect(await stalled(subscriber, 0, ['logical-slots-lost'])).toEqual([]);
   await real.sql('pg-1', 'CREATE PUBLICATION nothing');
   await real.sql('pg-1', "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')");
