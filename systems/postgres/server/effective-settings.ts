@@ -1,12 +1,13 @@
 import type { ClientBase } from 'pg';
 import { queryRow } from './query.js';
+import type { SettingType } from './setting-values.js';
 
 /*
  * Reads the effective settings of a server, so that preflight checks can compare nodes and detect pending
  * restarts.
  */
 
-export interface Setting {
+export interface Setting extends SettingType {
   readonly value: string;
   /** False for free text, which may contain credentials. */
   readonly isPublic: boolean;
@@ -14,6 +15,10 @@ export interface Setting {
   /** The entry in the configuration files, and whether it awaits a restart. */
   readonly configured: string | null;
   readonly isPending: boolean;
+  /** Whether `value` comes from the files, because this session cannot see the server's value. */
+  readonly isHidden: boolean;
+  /** Whether the file with the entry was modified after the last reload. */
+  readonly isFileNewer: boolean;
 }
 
 type Settings = Readonly<Record<string, Setting>>;
@@ -30,9 +35,10 @@ export const pendingOptionsSql = `
  */
 const statement = `
   WITH files AS (
-    SELECT DISTINCT ON (1) lower(name) AS name, setting, error FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC),
+    SELECT DISTINCT ON (1) lower(name) AS name, setting, error, sourcefile FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC),
   effective AS (
-    SELECT coalesce(lower(s.name), f.name) AS name, s.context, f.setting AS configured,
+    SELECT coalesce(lower(s.name), f.name) AS name, s.context, f.setting AS configured, s.vartype, s.unit, hidden,
+           ((pg_stat_file(f.sourcefile, true)).modification > pg_conf_load_time()) IS TRUE AS is_file_newer,
            (s.context = 'postmaster' AND s.source <> 'command line'
             AND (f.error IS NOT NULL OR f.name IS NULL AND s.source = 'configuration file')
             OR $1 AND s.name IN (${pendingOptionsSql})) IS TRUE AS is_pending,
@@ -42,8 +48,8 @@ const statement = `
       FROM pg_settings s FULL JOIN files f ON f.name = lower(s.name),
            LATERAL (SELECT s.name IS NULL OR s.source IN ('global', 'database', 'user', 'database user', 'client', 'session')) h(hidden))
   SELECT json_object_agg(name, json_build_object('value', value, 'isDefault', is_default,
-           'configured', configured, 'isPending', is_pending,
-           'isPublic', is_public IS TRUE)) AS settings
+           'configured', configured, 'isPending', is_pending, 'isHidden', hidden, 'isFileNewer', is_file_newer,
+           'type', vartype, 'unit', unit, 'isPublic', is_public IS TRUE)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
 /** @param isManaged Whether Patroni starts the server, in which case a restart can also change command-line options. */

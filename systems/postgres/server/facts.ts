@@ -4,6 +4,7 @@ import { readSettings, type Setting } from './effective-settings.js';
 import { queryValues } from './query.js';
 import { isHarmlessText, treatmentOf } from './reviewed-settings.js';
 import { readUnloadedEdits } from './unloaded-edits.js';
+import { displayValue } from './setting-values.js';
 
 export async function readFacts(client: ClientBase, isSupervised = false): Promise<NodeFacts> {
   const settings = await readSettings(client, isSupervised);
@@ -21,7 +22,8 @@ export async function readFacts(client: ClientBase, isSupervised = false): Promi
 }
 
 function asFact(name: string, setting: Setting, isEdited: (name: string) => boolean): Fact {
-  const { value, isPublic, isDefault } = setting;
+  const { isPublic, isDefault, isHidden } = setting;
+  const value = isHidden ? displayValue(name, setting, setting.value) : setting.value;
   const configured = setting.configured ?? undefined;
   // A restart can also change a value by enabling archiving or loading a library.
   const isAffected =
@@ -35,6 +37,8 @@ function asFact(name: string, setting: Setting, isEdited: (name: string) => bool
     // Two nodes without an entry are configured alike.
     configured: JSON.stringify(setting.configured),
     treatment: treatmentOf(name),
+    // The server may still use an earlier value.
+    ...(isHidden && setting.isFileNewer && { next: { value, cause: 'side-effect', isReloadable: true } }),
     ...(cause && {
       next: { value: configured, cause, isReloadable: cause === 'edit' && !setting.isPending },
     }),

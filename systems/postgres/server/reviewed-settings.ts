@@ -44,8 +44,12 @@ export const treatmentOf = reviewedNames({ ignore: perNode + checkedElsewhere, n
 
 const isPerCluster = nameMatcher(perCluster);
 
-export const mayDifferBetweenClusters = (name: string): boolean =>
-  isPerCluster.test(name) || treatmentOf(name) !== 'block';
+/** The limits that may be higher on the target of a major upgrade, but not lower. */
+export const clientLimits = ['max_connections', 'max_prepared_transactions'];
+
+export const isComparedBetweenClusters = (name: string): boolean =>
+  [...clientLimits, 'default_transaction_read_only'].includes(name) ||
+  (treatmentOf(name) === 'block' && !isPerCluster.test(name));
 
 /** Matches the text settings that cannot contain credentials, and that can therefore be displayed and stored. */
 export const isHarmlessText = nameMatcher('timezone* datestyle lc_* search_path default_t* temp_tablespaces');

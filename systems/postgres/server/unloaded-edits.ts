@@ -1,5 +1,6 @@
 import type { ClientBase } from 'pg';
 import { posix } from 'node:path';
+import { canonicalWord, displayValue } from './setting-values.js';
 
 interface Entry {
   readonly name: string;
@@ -25,22 +26,6 @@ export async function readUnloadedEdits(client: ClientBase): Promise<string[]> {
   return rows.filter((entry) => !isApplied(entry)).map(({ name }) => name);
 }
 
-/** https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
-const units: Readonly<Record<string, number>> = {
-  B: 1,
-  kB: 2 ** 10,
-  '8kB': 2 ** 13,
-  MB: 2 ** 20,
-  GB: 2 ** 30,
-  TB: 2 ** 40,
-  us: 0.001,
-  ms: 1,
-  s: 1000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
 /** Enum values that the server accepts, but displays under another name. */
 const aliases = ['on=pglz', 'on=md5', 'debug=debug2'];
 
@@ -54,14 +39,7 @@ function isApplied({ name, current, configured, type, unit }: Entry): boolean {
       .split(',')
       .every((part) => canonical(current).split(',').includes(part));
   if (type !== 'integer' && type !== 'real') return canonical(configured) === canonical(current);
-  const given = units[/[a-z]+$/i.exec(configured)?.[0] ?? ''];
-  const amount = parseFloat(configured) * (given === undefined ? 1 : given / (units[unit ?? ''] ?? 1));
-  return (type === 'integer' ? Math.round(amount) : amount) === Number(current);
+  return displayValue(name, { type, unit }, configured) === displayValue(name, { type, unit }, current);
 }
 
-const canonical = (text: string): string =>
-  text
-    .toLowerCase()
-    .replaceAll(' ', '')
-    .replace(/^(t|true|y|yes|1)$/, 'on')
-    .replace(/^(f|false|n|no|0)$/, 'off');
+const canonical = (text: string): string => canonicalWord(text.replaceAll(' ', ''));

@@ -1,4 +1,4 @@
-import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
+import { type ClusterSpec, type NodeSpec, type Obstacle } from '../../../core/index.js';
 import { readOfflineSettings } from '../growth/configuration.js';
 import {
   type HostRules,
@@ -8,11 +8,14 @@ import {
   workerConnectionTo,
 } from '../growth/host-rules.js';
 import type { Member } from '../clone/members.js';
-import { differingRules, differingSettings, readClientSettings } from '../major/obstacles/configuration.js';
+import { differingRules, differingSettings } from '../major/obstacles/configuration.js';
 import { probeLoginObstacle } from '../major/obstacles/probe.js';
 import { probeRole } from '../server/objects.js';
-import { queryRows } from '../server/query.js';
 import type { TargetNode } from './target-node.js';
+import { readFacts } from '../server/facts.js';
+import { readSettings } from '../server/effective-settings.js';
+import { displayValue } from '../server/setting-values.js';
+import { isComparedBetweenClusters } from '../server/reviewed-settings.js';
 
 // Preflight checks that clients can use a major upgrade's target as they use the source. The target has no
 // server yet, so these checks read its configuration files. Both running servers are compared again before
@@ -66,35 +69,46 @@ export function offlineHbaObstacles(
   ];
 }
 
-/**
- * `postgres -C` prints values without units. This query has the source format them, by setting each for one
- * statement.
- */
-const withUnits = `
-  SELECT v.name, CASE WHEN s.unit IS NULL THEN v.value ELSE set_config(s.name, v.value, true) END AS value
-    FROM json_each_text($1) v (name, value) JOIN pg_settings s ON lower(s.name) = v.name`;
-
 export async function offlineSettingObstacles(
   primary: Member,
   { hostCtx, newBin }: TargetNode,
   file: string,
   autoConf: string,
 ): Promise<Obstacle[]> {
-  const source = await primary.withClient((client) => readClientSettings({ client }));
-  const names = source.map((s) => s.name);
-  const offline = JSON.stringify(await readOfflineSettings(hostCtx, newBin, file, autoConf, names));
-  const target = await primary.withClient((client) =>
-    queryRows<(typeof source)[number]>(client, withUnits, [offline]),
-  );
-  const differences = differingSettings(source, target);
+  const [source, types] = [await primary.withClient(readFacts), await primary.withClient(readSettings)];
+  const read = async (names: readonly string[], path: string, input: string) => {
+    const values = await readOfflineSettings(
+      hostCtx,
+      newBin,
+      path,
+      input,
+      names.map((name) => `${name}?`),
+    );
+    return (name: string): string | undefined => {
+      const [text = '?', type] = [values[`${name}?`], types[name]];
+      return text === '?' || !type ? undefined : displayValue(name, type, text);
+    };
+  };
+  const names = Object.keys(types).filter(isComparedBetweenClusters);
+  const valueOf = await read(names, file, autoConf);
+  const changed = names.filter((name) => valueOf(name) !== source.facts[`setting/${name}`]?.value);
+  const defaultOf = await read(changed, '/dev/null', '');
+  const facts = { ...source.facts };
+  for (const name of changed) {
+    const [fact, value] = [facts[`setting/${name}`], valueOf(name)];
+    // A missing built-in setting was removed in the new version.
+    if (fact && (value !== undefined || name.includes('.')))
+      facts[`setting/${name}`] = { ...fact, value, isDefault: value === defaultOf(name) };
+  }
+  const differences = differingSettings(source, { facts });
   if (differences.length === 0) return [];
   return [
     {
       code: 'PG_SETTINGS_DIFFER',
       node: hostCtx.id,
       acceptAs: 'server-settings',
-      message: `client-visible settings on ${hostCtx.id} differ from those on ${primary.node}: ${listed(differences.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
-      remedy: `In ${file} on ${hostCtx.id}, set ${differences.map((s) => `${s.name} = '${s.value}'`).join(', ')}. If the differences are intended, acknowledge them with --accept server-settings.`,
+      message: `settings on ${hostCtx.id} differ from those on ${primary.node}: ${differences.join(', ')}`,
+      remedy: `In ${file} on ${hostCtx.id}, set the values of ${primary.node}. If the differences are intended, acknowledge them with --accept server-settings.`,
     },
   ];
 }

@@ -1,10 +1,13 @@
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import { readHealth } from '../../../systems/postgres/health.js';
+import { readHealth } from '../../../systems/postgres/server/health.js';
 import { appendFile, utimes } from 'node:fs/promises';
 import { scalar } from '../../../systems/postgres/server/query.js';
 import { readUnloadedEdits } from '../../../systems/postgres/server/unloaded-edits.js';
+import { displayValue } from '../../../systems/postgres/server/setting-values.js';
+import { readFacts } from '../../../systems/postgres/server/facts.js';
+import { reloadObstacles } from '../../../core/safety/candidate.js';
 
 async function startServer() {
   const sample = await createSampleCluster({
@@ -33,6 +36,38 @@ it('does not mistake another spelling of a value for a pending edit', async () =
   await expect.poll(() => scalar(client, 'SHOW wal_compression'), { timeout: 60_000 }).toBe('pglz');
   await utimes(file, new Date(), new Date(Date.now() + 60_000));
   expect(await readUnloadedEdits(client)).toEqual([]);
+});
+
+it('formats every setting as the server does', async () => {
+  const client = await startServer();
+  const { rows } = await client.query<{
+    name: string;
+    type: string;
+    unit: string | null;
+    setting: string;
+    shown: string;
+  }>(
+    `SELECT lower(name) AS name, vartype AS type, unit, setting, current_setting(name) AS shown
+       FROM pg_settings WHERE name !~ '_(permissions|file_mode|directory_mode)$|^tcp_'`,
+  );
+  for (const row of rows)
+    for (const text of [row.setting, row.shown])
+      expect.soft(displayValue(row.name, row, text), row.name).toBe(row.shown);
+});
+
+it('expects a reload to apply an edit that the session cannot see', async () => {
+  const client = await startServer();
+  await client.query('SET statement_timeout = 0');
+  const other = { id: 'pg-2', ...(await readFacts(client)) };
+  const file = (await scalar<string>(client, 'SHOW config_file')) ?? '';
+  await appendFile(file, '\nstatement_timeout = 90000\napp.tenant = north\n');
+  await utimes(file, new Date(), new Date(Date.now() + 60_000));
+  const edited = { id: 'pg-1', ...(await readFacts(client)) };
+  expect(edited.facts['setting/statement_timeout']?.value).toBe('90s');
+  expect(reloadObstacles(edited, [other], { howToChange: {} })).toMatchObject([
+    { acceptAs: 'setting/app.tenant' },
+    { acceptAs: 'setting/statement_timeout' },
+  ]);
 });
 
 it('reports a subscriber and an archiver that stop working', async () => {

@@ -23,18 +23,23 @@ it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, i
         await runSql(1, 'app', "ALTER SYSTEM SET lock_timeout = '1min'");
         await onMachine(
           1,
-          `echo "statement_timeout = 90s" >${ownFile(14)}; systemctl reload postgresql@14-main`,
+          `printf '%s\\n' statement_timeout=90s deadlock_timeout=3s app.tenant=north >${ownFile(14)}; systemctl reload postgresql@14-main`,
         );
         await onMachine(6, `echo 'host app shop all trust' >>${etc(18)}/pg_hba.conf`);
         const { refusals } = await retryUntilWorkerReady(() => client.planMigration(migrationInput(sample)));
         expect(refusals.map(({ code, message }) => `${code} ${message}`)).toEqual([
-          expect.stringMatching(/^PG_SETTINGS_DIFFER .* n5 .*n1: statement_timeout '0' instead of '90s'$/),
+          expect.stringMatching(
+            /^PG_SETTINGS_DIFFER .* n5 .*n1: app.tenant \(.*\), deadlock_timeout '1s' instead of '3s', statement_timeout '0' instead of '90s'$/,
+          ),
           expect.stringMatching(/^PG_HOST_RULES .* n6 .* only the target has "host app shop all trust"$/),
           expect.stringMatching(/^PG_SETTINGS_DIFFER .* n6 /),
         ]);
         await onMachine(6, `sed -i '$d' ${etc(18)}/pg_hba.conf`);
         for (const machine of [5, 6])
-          await onMachine(machine, `echo 'statement_timeout = 90000' >${ownFile(18)}`);
+          await onMachine(
+            machine,
+            `printf '%s\\n' statement_timeout=90000 deadlock_timeout=3000 app.tenant=north >${ownFile(18)}`,
+          );
       },
       during: async (context) => {
         customers = startShoppers(nodes, { count: 4, pauseMs: 100 });
