@@ -14,7 +14,7 @@ import { awaitWindow, isProceeding } from './windows.js';
 import { unblockWrites } from './writers.js';
 import { skipFailedCheck } from '../../core/hooks/check-steps.js';
 import { affectsClients, type StepType } from '../../core/plan/step-types.js';
-import { isAtPointOfNoReturn, requireNoDamage, requireProof, verifyWritesBeforeDeleting } from './proof.js';
+import { expireSkips, requireNoDamage, requireProof, verifyWritesBeforeDeleting } from './proof.js';
 import { skipNodeCheck } from './node-facts.js';
 
 /*
@@ -145,8 +145,7 @@ async function execute(
     // `proceeding` is an operator's override of the maintenance window. It lasts for one step, but survives
     // if that step is only selected again.
     if (isProceeding(state, id)) state.proceeding = undefined;
-    // A check that was skipped at the point of no return applies again before old data is deleted.
-    if (isStep && isAtPointOfNoReturn(run)) state.skippedDeletionChecks = undefined;
+    if (isStep) expireSkips(run);
     progress.endedAt = now();
     progress.result = 'done';
     state.step = undefined;

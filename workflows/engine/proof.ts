@@ -81,7 +81,7 @@ export async function verifyWritesInRollback(run: Run, data: string): Promise<vo
  * Whether the current step is the first irreversible one of its replication group. Nodes can be changed in a different
  * order than planned.
  */
-export function isAtPointOfNoReturn({ state: { direction, plan, step, steps, nodes } }: Run): boolean {
+function isAtPointOfNoReturn({ state: { direction, plan, step, steps, nodes } }: Run): boolean {
   if (direction === 'back' || step === undefined || !plan?.safety) return false;
   const isIrreversible = (id: string): boolean =>
     id === plan.pointOfNoReturn || plan.steps.some((s) => s.id === id && s.reversibility === 'none');
@@ -98,11 +98,25 @@ function deletesData({ state: { direction, plan, steps } }: Run): boolean {
   return direction === 'forward' && !!plan?.safety && !!step && hasEffect(step, 'deletes-data');
 }
 
+/** A skip at the point of no return does not cover a deletion, and each deletion may remove the last copy of a write. */
+export function expireSkips(run: Run): void {
+  const { state } = run;
+  if (isAtPointOfNoReturn(run)) state.skippedDeletionChecks = undefined;
+  else if (deletesData(run))
+    state.skippedDeletionChecks &&= state.skippedDeletionChecks.filter(
+      (code) => !['WRITES_LOST', 'WRITES_UNVERIFIED'].includes(code),
+    );
+}
+
 /** Verifies what is observable before the point of no return or a deletion. A probe that has not started has no writes. */
 export async function requireProof(run: Run): Promise<void> {
   const isFirst = isAtPointOfNoReturn(run);
   // A partial change can leave the cluster unable to respond. A probe's writes always need proof at the point of no return.
   const isExempt = run.procedure.isHalfDone?.(run) === true && !(isFirst && isInLedger(run, 'probe'));
+  if (isExempt && deletesData(run))
+    addUnverified(run, [
+      `lost writes and damage before step ${run.state.step ?? ''}: it completes a partial change`,
+    ]);
   if (!(isFirst || deletesData(run)) || isExempt) return;
   if (!patched('point-of-no-return-needs-proof')) return;
   await requireNoDamage(run);
@@ -131,7 +145,11 @@ async function verifyWrites(run: Run, before: string, data: string, action?: str
     );
     return;
   }
-  const { acknowledged, lost } = ledger;
+  const { acknowledged, lost, lostKeys } = ledger;
+  const search =
+    run.procedure.whyRejected?.(run, 'abort') === undefined
+      ? `Run \`rollgate abort ${clusterOfRun(run.state)}\`, which keeps ${data}, and search there for the keys listed under \`lostKeys\` in summary.json.`
+      : `While the run is blocked, search ${data} for the probe's keys ${listed(lostKeys)}, and save any missing application data.`;
   if (lost === 0)
     addEvent(run, 'probe', `Found all ${acknowledged} acknowledged probe writes before ${before}`);
   else
@@ -139,7 +157,7 @@ async function verifyWrites(run: Run, before: string, data: string, action?: str
       run,
       'WRITES_LOST',
       `the cluster lost ${lost} of ${acknowledged} acknowledged probe writes before ${before}`,
-      `Application writes may also have been lost. Run \`rollgate abort ${clusterOfRun(run.state)}\`, which keeps ${data}, and search there for the keys listed under \`lostKeys\` in summary.json.`,
+      `Application writes may also have been lost. ${search}`,
       action,
     );
 }

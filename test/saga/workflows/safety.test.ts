@@ -137,6 +137,17 @@ describe.concurrent('the safety rules', () => {
     await run.update('abort');
   });
 
+  it('need a skip of lost writes for each rebuild', async () => {
+    const model = new Model('1.0', ['a', 'b', 'c', 'd', 'e']);
+    model.lost = 1;
+    const run = await harness.grow(model, { rebuild: ['c', 'd', 'e'] });
+    for (const node of ['c', 'd', 'e']) {
+      await run.until(`blocked at ${node}`, (s) => blockedBy(s)?.step === `rebuild/${node}`);
+      expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST' });
+      await run.update(node === 'e' ? 'abort' : 'skip');
+    }
+  });
+
   it('keep a new node that has been the primary in a rollback after a lost write', async () => {
     const model = withoutData(new Model(), ['b', 'c']);
     const run = await harness.grow(model, {
