@@ -55,6 +55,8 @@ export interface Fact {
   readonly configured?: string | undefined;
   /** The part of `value` that does not depend on the notation. */
   readonly portable?: string | undefined;
+  /** The named parts of a value that is not public. Messages name the parts that differ. */
+  readonly parts?: Readonly<Record<string, string>>;
   /** Set if a restart can change the value. */
   readonly next?: PendingValue | undefined;
 }
@@ -73,7 +75,7 @@ interface PendingValue {
   /**
    * - `edit`: the files were changed.
    * - `runtime`: the value in use may have been set at runtime, and never saved.
-   * - `side-effect`: another pending change may affect the value.
+   * - `side-effect`: the value may change, for example because of another pending change.
    */
   readonly cause: 'edit' | 'runtime' | 'side-effect';
   /** Whether a reload also applies the value. Any run can reload any node. */

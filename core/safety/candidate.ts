@@ -37,6 +37,21 @@ const divergesAtRestart: Comparison = (name, ...nodes) =>
   !converges(name, ...nodes) &&
   !differs(name, ...nodes);
 
+function differingParts(
+  name: FactName,
+  primary: Reported,
+  candidates: readonly Reported[],
+): string | undefined {
+  const own = primary.facts[name]?.parts;
+  if (!own) return undefined;
+  const entries = candidates.map(({ id, facts }) => {
+    const other = facts[name]?.parts;
+    const parts = Object.keys(own).filter((part) => own[part] !== other?.[part]);
+    return [id, other ? `other ${listed(parts)} than on ${primary.id}` : 'not defined'] as const;
+  });
+  return byNodes(entries).join('; ');
+}
+
 /** Reports the facts that would change for clients if one of the candidates were promoted now. */
 export const candidateObstacles = (
   primary: Reported,
@@ -50,7 +65,7 @@ export const candidateObstacles = (
     const resolvedByRestart = differing.every((node) => converges(name, primary, node));
     return {
       code: advice.differenceCode ?? 'CANDIDATE_DIFFERS',
-      message: `${labelOf(name)} differs between the primary and a promotion candidate, and would change at the switchover (${values.join('; ')})`,
+      message: `${labelOf(name)} differs between the primary and a promotion candidate, and would change at the switchover (${differingParts(name, primary, differing) ?? values.join('; ')})`,
       remedy: resolvedByRestart
         ? 'Apply the pending value with `rollgate restart FILE`.'
         : withAdvice(`Make ${labelOf(name)} the same on all nodes.`, name, advice),

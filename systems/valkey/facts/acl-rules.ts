@@ -21,3 +21,21 @@ function sortCommands(rules: readonly string[]): string[] {
   });
   return keyed.sort((a, b) => a.key.localeCompare(b.key, 'en')).map(({ rule }) => rule);
 }
+
+/** Splits the result of {@link canonicalRules} by the kind of rule. */
+export function ruleParts(rules: string): Record<string, string> {
+  const [root = '', ...selectors] = rules.split(' (');
+  const matching = (pattern: RegExp): string =>
+    root
+      .split(' ')
+      .filter((rule) => pattern.test(rule))
+      .join(' ');
+  return {
+    flags: matching(/^[^#~%&+-]/),
+    passwords: matching(/^#/),
+    'key patterns': matching(/^[~%]/),
+    channels: matching(/^&/),
+    commands: matching(/^[+-]/),
+    selectors: selectors.join(' '),
+  };
+}

@@ -11,7 +11,7 @@ import { commandLineDirectives, type Directive, readDirectives } from './directi
 import { canonicalName, isImmutable, isSecret, treatmentOf } from './reviewed-settings.js';
 import { type Replies, tryStart } from './trial.js';
 import { fileOfNextStart } from '../config-file.js';
-import { canonicalRules } from './acl-rules.js';
+import { canonicalRules, ruleParts } from './acl-rules.js';
 
 type Values = Map<FactName, string | undefined>;
 
@@ -150,7 +150,12 @@ const builtInModules: readonly FactName[] = ['module/lua', 'module/vectorset'];
 
 function describeFact(fact: FactName, value: string | undefined, directives: readonly Directive[]): Fact {
   if (fact.startsWith('user/'))
-    return { value, treatment: 'block', portable: value?.replace(/(^| )[+&-]\S*/g, '').trim() };
+    return {
+      value,
+      treatment: 'block',
+      portable: value?.replace(/(^| )[+&-]\S*/g, '').trim(),
+      ...(value && { parts: ruleParts(value) }),
+    };
   if (fact.startsWith('module/'))
     return { value, treatment: 'block', isPublic: true, isDefault: builtInModules.includes(fact) };
   const name = fact.slice('setting/'.length);

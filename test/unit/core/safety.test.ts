@@ -9,6 +9,7 @@ import {
   userEditObstacles,
 } from '../../../core/safety/restart.js';
 import type { Reported } from '../../../core/safety/facts.js';
+import { ruleParts } from '../../../systems/valkey/facts/acl-rules.js';
 
 const advice = { howToChange: {} };
 const node = (id: string, version: string, fact: Omit<Fact, 'treatment'>) => ({
@@ -64,4 +65,14 @@ it('rejects a reloadable edit unless all nodes end up with its value', () => {
   const edited = node('a', '1', { value: '1', next: { value: '2', cause: 'edit', isReloadable: true } });
   const others = [node('b', '1', { value: '1' }), node('b', '1', { value: '2' }), { ...edited, id: 'b' }];
   expect(others.map((other) => reloadObstacles(edited, [other], advice).length)).toEqual([1, 0, 0]);
+});
+
+it('names the parts in which a user differs, but not their values', () => {
+  const withUser = (id: string, value: string) => ({
+    id,
+    facts: { 'user/app': { value, treatment: 'block', parts: ruleParts(value) } as const },
+  });
+  const candidates = [withUser('b', '#beef on ~* +get'), withUser('c', '#cafe on ~* +set')];
+  const [obstacle] = candidateObstacles(withUser('a', '#cafe on ~* +get'), candidates, { howToChange: {} });
+  expect(obstacle?.message).toContain('(b: other passwords than on a; c: other commands than on a)');
 });
