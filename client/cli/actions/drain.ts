@@ -2,6 +2,8 @@ import { checkCluster, loadSpecs } from '../../../spec/index.js';
 import type { Invocation } from '../cli.js';
 import type { AuditOptions } from '../options.js';
 import { exitCodeOf, exitCodes } from '../print-error.js';
+import { unverifiedIn } from '../../../core/safety/unverified.js';
+import type { RunState } from '../../../core/run/state.js';
 
 /*
  * Implements `rollgate drain` and `rollgate rejoin`, which scripts call before and after they maintain a
@@ -34,6 +36,7 @@ export async function drain(invocation: Invocation, node: string, options: Drain
       `The cluster's policy may require an approval. Check with: rollgate status ${cluster.name}`,
     );
   const handle = await invocation.client.drain({ cluster, node, withinMs, pollMs, accept }, { timeoutMs });
+  logCaveats(invocation, await handle.status());
   const { workflowId, runId } = handle;
   const rejoin = `rollgate rejoin ${cluster.name} ${node}`;
   invocation.data(
@@ -41,6 +44,13 @@ export async function drain(invocation: Invocation, node: string, options: Drain
     `${node} is drained and can be stopped.\nWhen the node is running again, return it to service with: ${rejoin}`,
   );
   return exitCodes.done;
+}
+
+/** A drain prints no plan, but the operator is about to restart the node. */
+function logCaveats(invocation: Invocation, state: RunState): void {
+  const { notes = [], routineNotes = [] } = state.plan ?? {};
+  for (const note of notes) if (!routineNotes.includes(note)) invocation.log(`Note: ${note}`);
+  for (const entry of unverifiedIn(state)) invocation.log(`Not verified: ${entry}`);
 }
 
 /**
@@ -58,6 +68,7 @@ export async function rejoin(
   const { within: withinMs, by, reason } = options;
   const timeoutMs = commandTimeoutMs(options);
   const state = await invocation.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });
+  for (const { what, command } of state.followUps ?? []) invocation.log(`${what}: ${command}`);
   invocation.data(
     { cluster: state.run.cluster, node, serves: true, runId: state.run.id },
     `${node} is back in service`,

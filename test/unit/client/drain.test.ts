@@ -113,11 +113,11 @@ describe('R-ROLL-4: drain', () => {
     const client = {
       drain: (input: StartDrainInput) => {
         asked.push(input);
-        return Promise.resolve(fakeRun([out]));
+        return Promise.resolve(fakeRun([{ ...out, unverified: ['users: denied'] }]));
       },
     };
     const text = await rollgate(['drain', '-f', file, node, '--within', '1m'], { client });
-    expect(text).toMatchObject({ code: 0, stderr: '' });
+    expect(text).toMatchObject({ code: 0, stderr: 'Not verified: users: denied\n' });
     expect(text.stdout).toContain('rollgate rejoin orders pg-2');
     expect(asked).toMatchObject([{ cluster: { name: 'orders' }, node, withinMs: 60_000 }]);
     const json = await rollgate(['drain', '-f', file, node, '-o', 'json'], { client });

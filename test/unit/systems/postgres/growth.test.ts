@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { predictConfiguration } from '../../../../systems/postgres/growth/configuration.js';
+import {
+  predictConfiguration,
+  readOfflineSettings,
+} from '../../../../systems/postgres/growth/configuration.js';
 import {
   discardCopy,
   killBaseBackups,
@@ -150,6 +153,13 @@ it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql
     port: '1',
     data_directory: '--config_file=/etc/postgresql/17/my-db/postgresql.conf',
   });
+});
+
+it('tolerates an unrecognized setting only if it is optional', async () => {
+  stub.stand('postgres', '[ "$2" = port ] && echo 1');
+  const read = (...names: string[]) => readOfflineSettings(machine, at('bin'), '/dev/null', '', names);
+  expect(await read('gone?', 'port?')).toEqual({ 'gone?': '?', 'port?': '1' });
+  await expect(read('gone', 'port')).rejects.toThrow();
 });
 
 it('R-FORM-5: kills only the pg_basebackup that writes to the data directory', async () => {
