@@ -19,7 +19,7 @@ import { observed } from './observed.js';
 import { checkEmpty, observeMembers, sha256 } from './plan-facts.js';
 import { checkHost } from './preflight.js';
 import { systemForPlan } from './required-ports.js';
-import { inspectHealth } from './safety/health.js';
+import { inspectWithoutPrimary } from './safety/inspect.js';
 
 /*
  * Cluster formation converts a standalone node, the seed, into the first member of a cluster and then adds
@@ -64,7 +64,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         view: await inspect(deps, input, ctx),
         artifacts: pinned.reports,
         rehearsed: hostObstacles.flat(),
-        safety: await inspectHealth(deps, cluster, ctx),
+        ...(await inspectWithoutPrimary(deps, cluster, ctx)),
         serviceManagedNode: serviceNode?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,

@@ -5,8 +5,6 @@ import { pollInActivity } from '../effect.js';
 import { observed } from '../observed.js';
 import { describeUnread, type SafetyDependencies } from './read-facts.js';
 import { isAcknowledged } from '../../core/risks.js';
-import { nothingObserved } from '../../core/safety/kinds.js';
-import type { PlannedSafety } from '../../core/safety/state.js';
 
 export async function readHealth(
   deps: SafetyDependencies,
@@ -24,16 +22,6 @@ export async function readHealth(
 
 export const workingIn = ({ checks }: Health): string[] =>
   checks.flatMap(({ name, problem }) => (problem ? [] : name));
-
-/** Observes only the health, for a kind of run that compares no nodes. */
-export async function inspectHealth(
-  deps: SafetyDependencies,
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-): Promise<PlannedSafety> {
-  const health = await readHealth(deps, cluster, ctx);
-  return { ...nothingObserved, working: workingIn(health), unverified: describeUnread(deps, [health]) };
-}
 
 /** A check that passed in the plan and is no longer reported does not pass. */
 export async function findDamage(

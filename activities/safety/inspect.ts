@@ -27,6 +27,8 @@ import { observed } from '../observed.js';
 import { readHealth, workingIn } from './health.js';
 import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
 import { nothingObserved } from '../../core/safety/kinds.js';
+import type { Health, SafetyFacet } from '../../core/ports/safety.js';
+import type { Reported } from '../../core/safety/facts.js';
 
 interface SafetyInspection {
   readonly safety: PlannedSafety;
@@ -47,6 +49,20 @@ const undeclared: SafetyInspection = {
   switchoverBlockers: [],
   notes: [],
 };
+
+const summarize = (
+  deps: SafetyDependencies,
+  facet: SafetyFacet,
+  nodes: readonly Reported[],
+  health: Health,
+): PlannedSafety => ({
+  comparesNodes: nodes.some(
+    ({ facts, unread = [] }) => Object.keys(facts).length > 0 || unread.some(({ kinds }) => kinds),
+  ),
+  changes: plannedChanges(nodes),
+  working: workingIn(health),
+  unverified: [...describeDeclined(facet.rules), ...describeUnread(deps, [...nodes, health])],
+});
 
 /** Applies the safety rules to a whole cluster for a plan. Other checks reject unreachable nodes and missing primaries. */
 export async function inspectSafety(
@@ -82,14 +98,7 @@ export async function inspectSafety(
   ];
   const isNew = ({ acceptAs }: Obstacle): boolean => !unintended.some((other) => other.acceptAs === acceptAs);
   return {
-    safety: {
-      comparesNodes: nodes.some(
-        ({ facts, unread = [] }) => Object.keys(facts).length > 0 || unread.some(({ kinds }) => kinds),
-      ),
-      changes: plannedChanges(nodes),
-      working: workingIn(health),
-      unverified: [...describeDeclined(facet.rules), ...describeUnread(deps, [...nodes, health])],
-    },
+    safety: summarize(deps, facet, nodes, health),
     blockers: [
       ...results.flatMap((r) => (r.kind === 'unknown' ? notTried(r.id, deps.secrets.redact(r.reason)) : [])),
       ...startObstacles(nodes),
@@ -100,5 +109,23 @@ export async function inspectSafety(
       .flatMap((group) => [...candidateObstacles(...group, facet), ...divergenceObstacles(...group, facet)])
       .filter(isNew),
     notes: [...changeNotes(nodes), ...new Set(groups.flatMap((group) => tuningNotes(...group)))],
+  };
+}
+
+/** Applies the restart and health rules to nodes that have no primary to be compared with. */
+export async function inspectWithoutPrimary(
+  deps: SafetyDependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<Pick<SafetyInspection, 'safety' | 'notes'>> {
+  const facet = deps.system(cluster).safety;
+  if (!facet) return undeclared;
+  const results = await Promise.all(
+    cluster.nodes.map(({ id }) => observed(() => readFacts(deps, cluster, id, ctx), ctx)),
+  );
+  const nodes = results.flatMap((result) => valueOf(result) ?? []);
+  return {
+    safety: summarize(deps, facet, nodes, await readHealth(deps, cluster, ctx)),
+    notes: changeNotes(nodes),
   };
 }

@@ -32,10 +32,8 @@ export const rulesByKind: Readonly<Record<RunState['kind'], SafetyDeclaration>> 
     proof: reversible,
   },
   ClusterFormation: {
-    restart: { declined: 'the standalone server restarts with the settings in the cluster file' },
-    candidate: noSwitchover,
-    attempt: noSwitchover,
-    health: sharedSteps.health,
+    ...sharedSteps,
+    restart: { covers: 'the restart of the standalone node' },
     proof: { covers: 'the hash of the restored data' },
   },
   InPlaceUpgrade: {

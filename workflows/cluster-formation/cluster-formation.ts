@@ -29,6 +29,7 @@ import {
   verifyMembers,
 } from './steps.js';
 import { stageTypes } from '../../core/kinds/cluster-formation/plan.js';
+import { verifyJointRestart } from '../engine/node-facts.js';
 
 /*
  * The workflow of `rollgate form`. The seed's mode determines the next stage:
@@ -133,6 +134,7 @@ function runStage(
   const id = `${next.stage}/${next.node}`;
   const title = titles[next.stage](next.node);
   return attempt(run, { id, type: stageTypes[next.stage], title, node: next.node }, async () => {
+    if (run.state.formation.mode === 'cluster' && next.stage !== 'serve') await verifyJointRestart(run);
     switch (next.stage) {
       case 'init':
         return initSeed(run);

@@ -14,6 +14,7 @@ import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { startChange } from '../engine/windows.js';
 import { addMember, moveLeader, removeMember } from '../nodes/membership.js';
+import { checkJointRestart, verifyJointRestart } from '../engine/node-facts.js';
 
 /*
  * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
@@ -81,6 +82,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
   const { seed, version } = run.state.spec.formation;
   const { timeouts, poll } = run.settings;
   targetNodes(run, [seed]);
+  if (state.mode === 'standalone') await checkJointRestart(run, [seed]);
   await startChange(run, seed, (limit) => {
     setNodeStatus(run, seed, 'draining');
     return saveCheckpoint(run, { ...preparing, name: 'mode-preparing-written' }, limit);
@@ -196,6 +198,7 @@ export async function verifyMembers(run: FormationRun, view: FormationView): Pro
   const { formation: spec } = run.state.spec;
   const members = membersOf(view);
   targetNodes(run, members);
+  await verifyJointRestart(run);
   const group = progressOf(run, spec.seed).group;
   const versions = Object.fromEntries(members.map((id) => [id, spec.version]));
   await passGates(run, {

@@ -18,7 +18,8 @@ import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, formationRefusals } from './refusals.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
 import type { StepType } from '../../plan/step-types.js';
-import { planSafety } from '../../safety/kinds.js';
+import { planSafety, nothingObserved } from '../../safety/kinds.js';
+import type { PlannedSafety } from '../../safety/state.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -51,8 +52,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),
-    // A run that only converts the seed leaves it stopped.
-    safety: planSafety('ClusterFormation', formation, stages.join() === 'init' ? undefined : input.safety),
+    safety: planSafety('ClusterFormation', formation, safetyOf(input)),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,
   };
@@ -94,9 +94,22 @@ function clientImpactOf({ formation }: FormationPlanInput, steps: readonly PlanS
     : ['Writes pause briefly if leadership is transferred. A removed member closes its connections.'];
 }
 
-function notesOf({ formation, view }: FormationPlanInput): string[] {
+function safetyOf({ safety = nothingObserved, stages, view }: FormationPlanInput): PlannedSafety {
+  // A run that only converts the seed leaves it stopped.
+  const leavesStopped = stages.join() === 'init';
+  const isStopped = view.standalone !== undefined && valueOf(view.standalone.running) !== true;
+  const gap = 'that the standalone node keeps its settings: it does not run both before and after this run';
+  return {
+    ...safety,
+    working: leavesStopped ? [] : safety.working,
+    unverified: [...safety.unverified, ...(leavesStopped || isStopped ? [gap] : [])],
+  };
+}
+
+function notesOf({ formation, view, notes = [] }: FormationPlanInput): string[] {
   const record = valueOf(view.mode);
   return [
+    ...notes,
     ...(record
       ? [
           `a previous run left ${formation.seed} in formation mode "${record.mode}", at checkpoint ${record.checkpoint}`,

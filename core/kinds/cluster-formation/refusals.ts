@@ -44,6 +44,7 @@ export interface FormationPlanInput {
   readonly capabilities: Capabilities & { readonly formation: boolean };
   readonly rules: VersionRules;
   readonly safety?: PlannedSafety;
+  readonly notes?: readonly string[];
   /** The time of the observation, in ISO 8601 format. */
   readonly observedAt: string;
   /** Returns a cryptographic hash in hexadecimal. The caller supplies it so that planning stays pure. */

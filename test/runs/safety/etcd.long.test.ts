@@ -4,8 +4,9 @@ import {
   detectsDrift,
   detectsDamageAfterDrain,
   requiresProof,
+  guardsFormation,
 } from '../../support/safety/conformance.js';
-import { etcd, rebuildableEtcd } from '../../support/safety/etcd.js';
+import { etcd, rebuildableEtcd, standaloneEtcd } from '../../support/safety/etcd.js';
 
 detectsDrift(etcd, 'upgrade');
 detectsDrift(etcd, 'restart');
@@ -13,3 +14,4 @@ detectsDamage(etcd);
 attemptsOnce(etcd);
 detectsDamageAfterDrain(etcd);
 requiresProof(rebuildableEtcd, 'rebuild');
+guardsFormation(standaloneEtcd);

@@ -5,8 +5,9 @@ import {
   detectsChangedRestart,
   detectsDamageAfterDrain,
   requiresProof,
+  guardsBlueGreen,
 } from '../../support/safety/conformance.js';
-import { postgres } from '../../support/safety/postgres.js';
+import { postgres, postgresPair } from '../../support/safety/postgres.js';
 
 detectsDrift(postgres, 'upgrade');
 detectsDrift(postgres, 'restart');
@@ -17,3 +18,4 @@ detectsChangedRestart(postgres, 'storage');
 detectsChangedRestart(postgres, 'in-place');
 requiresProof(postgres, 'rebuild');
 requiresProof(postgres, 'storage');
+guardsBlueGreen(postgresPair);

@@ -5,7 +5,7 @@ import { awaitedApproval } from '../../../core/run/status.js';
 import type { PlannedFault } from '../../../lab/faults.js';
 import { runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
 import { runLog } from '../../machines/upgrade.js';
-import { addLine, type CreateSubject, idsOf, type Application } from './subject.js';
+import { addLine, type CreateSubject, idsOf, type Application, type Subject, type Undo } from './subject.js';
 import { type Kind, kinds, replicaOf } from './kinds.js';
 
 /*
@@ -54,8 +54,8 @@ async function play<S extends Application>(
       start: (client) => kinds[kind](client, { ...subject, cluster }, approvals),
     },
     {
-      // The inventory does not list the new storage.
-      ...(kind !== 'storage' && { inventory: true }),
+      // The inventory lists neither new storage nor a target cluster.
+      ...(!['storage', 'blue-green'].includes(kind) && { inventory: true }),
       faults: stopsBefore?.(subject) ?? [],
       restartAfterMs: 2000,
       during,
@@ -228,6 +228,54 @@ export function detectsChangedRestart(create: CreateSubject, kind: 'storage' | '
         await sample.applyFile(node);
         await handle.retry();
         await approve(context);
+      },
+    }));
+}
+
+export function guardsBlueGreen(create: CreateSubject): void {
+  it('blue-green: blocks a target that differs, and a finalization without archiving or with a lost write', () =>
+    play(create, {
+      kind: 'blue-green',
+      async during(context) {
+        const { sample, handle } = context;
+        const apply = () => sample.applyFile(sample.primary);
+        const revert = await approve(context, async () => {
+          const undo = await addLine(sample.configFile(sample.primary), sample.drift.line);
+          await apply();
+          return undo;
+        });
+        await expectBlocked(context, { message: expect.stringContaining('lock_timeout') as string });
+        await revert?.().then(apply);
+        await handle.retry();
+
+        const repair = await approve(context, () => sample.damage.cause());
+        await expectBlocked(context, { code: 'ARCHIVING_FAILED', step: 'accept' });
+        await repair?.();
+        const restore = (await sample.loseProbeWrites()) as Undo;
+        await handle.retry();
+        await expectBlocked(context, {
+          code: 'WRITES_LOST',
+          remedy: expect.not.stringContaining('abort') as string,
+        });
+        await restore();
+        await handle.retry();
+      },
+    }));
+}
+
+export function guardsFormation(create: () => Promise<Application & Pick<Subject, 'damage'>>): void {
+  it('formation: lists a setting that the conversion changes, and does not complete after damage', () =>
+    play(create, {
+      kind: 'formation',
+      approvals: ['finish'],
+      async during(context) {
+        const { plan } = await untilWaiting(context);
+        expect(plan?.notes.join()).toContain('a restart changes max-txn-ops');
+        expect(context.calls().map(({ activity }) => activity)).toContain('verifyNodeFacts');
+        const repair = await approve(context, () => context.sample.damage.cause());
+        await expectBlocked(context, { code: 'DAMAGE_DETECTED' });
+        await repair?.();
+        await context.handle.retry();
       },
     }));
 }

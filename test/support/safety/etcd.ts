@@ -12,9 +12,10 @@ import { prepareEtcd } from '../../../lab/etcd/binaries.js';
 import { isHealthy, statusOf, post as postTo, putAt } from '../../../lab/etcd/inspect.js';
 import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import type { Application, CreateSubject } from './subject.js';
+import type { Application, CreateSubject, Subject } from './subject.js';
 import { z } from 'zod';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
+import { settingsOf } from '../../../systems/etcd/client.js';
 
 const run = promisify(execFile);
 const serviceScript = `#!/bin/sh
@@ -31,11 +32,11 @@ const appKeys = { key: btoa('app/'), range_end: btoa('app0') };
 const probeKeys = { key: btoa('rollgate/ledger/'), range_end: btoa('rollgate/ledger0') };
 
 /** An etcd upgrade has no point of no return. A rebuild has one, but needs systemd or members that rollgate starts. */
-export async function rebuildableEtcd(): Promise<Application> {
-  const sample = await createEtcdSampleCluster();
+export async function rebuildableEtcd(standalone = false): Promise<Application> {
+  const sample = await createEtcdSampleCluster({ standalone });
   const address = (node: string) => nodeSpec(sample.cluster, node).address;
   const Keys = z.object({ kvs: z.array(z.object({ key: z.string() })) });
-  const primary = await sample.leader();
+  const primary = standalone ? 'etcd-1' : await sample.leader();
   return {
     ...sample,
     primary,
@@ -43,6 +44,38 @@ export async function rebuildableEtcd(): Promise<Application> {
     readKeys: async (node) =>
       (await postTo(address(node), '/v3/kv/range', appKeys, Keys)).kvs.map(({ key }) => atob(key).slice(4)),
     loseProbeWrites: () => postTo(address(primary), '/v3/kv/deleterange', probeKeys, z.unknown()),
+  };
+}
+
+/** The cluster file has a flag that the running node lacks. */
+export async function standaloneEtcd() {
+  const subject = await rebuildableEtcd(true);
+  const { cluster } = subject;
+  const { address } = nodeSpec(cluster, subject.primary);
+  return {
+    ...subject,
+    cluster: {
+      ...cluster,
+      settings: { ...cluster.settings, args: [...settingsOf(cluster).args, '--max-txn-ops=200'] },
+    },
+    damage: await addPatroniKeys((path, body) => postTo(address, `/v3/${path}`, body, z.unknown())),
+  };
+}
+
+async function addPatroniKeys(
+  post: (path: string, body: object) => Promise<unknown>,
+): Promise<Subject['damage']> {
+  const { ID } = (await post('lease/grant', { TTL: 3000 })) as { ID: string };
+  const member = JSON.stringify({ version: '9.0.0', conn_url: 'postgres://db-1' });
+  const leader = { key: btoa('/service/orders/leader'), value: btoa('db-1') };
+  await post('kv/put', { key: btoa('/service/orders/members/db-1'), value: btoa(member), lease: ID });
+  await post('kv/put', leader);
+  return {
+    code: 'DAMAGE_DETECTED',
+    async cause() {
+      await post('kv/deleterange', { key: leader.key });
+      return () => post('kv/put', leader);
+    },
   };
 }
 
@@ -150,16 +183,6 @@ export const etcd: CreateSubject = async () => {
     await post(primary, 'auth/user/grant', { user: name, role: name });
   }
   await post(primary, 'auth/role/grant', { name: 'app', perm: { permType: 'READWRITE', ...appKeys } });
-  // These are the keys of a Patroni cluster.
-  const { ID } = await post<{ ID: string }>(primary, 'lease/grant', { TTL: 3000 });
-  const member = JSON.stringify({ version: '9.0.0', conn_url: 'postgres://db-1' });
-  const leader = { key: btoa('/service/orders/leader'), value: btoa('db-1') };
-  await post(primary, 'kv/put', {
-    key: btoa('/service/orders/members/db-1'),
-    value: btoa(member),
-    lease: ID,
-  });
-  await post(primary, 'kv/put', leader);
   await post(primary, 'auth/enable', {});
   return {
     directory,
@@ -183,13 +206,7 @@ export const etcd: CreateSubject = async () => {
         atob(key).slice(4),
       ),
     loseProbeWrites: () => post(primary, 'kv/deleterange', probeKeys, 'root'),
-    damage: {
-      code: 'DAMAGE_DETECTED',
-      async cause() {
-        await post(primary, 'kv/deleterange', { key: leader.key }, 'root');
-        return () => post(primary, 'kv/put', leader, 'root');
-      },
-    },
+    damage: await addPatroniKeys((path, body) => post(primary, path, body, 'root')),
     failure: {
       cause() {
         transfers.fail = true;

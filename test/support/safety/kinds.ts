@@ -1,7 +1,12 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { RollgateClient, RunHandle } from '../../../client/index.js';
-import { MaintenanceSpec, StorageChangeSpec } from '../../../core/spec.js';
+import { formationStages, type RollgateClient, type RunHandle } from '../../../client/index.js';
+import {
+  MaintenanceSpec,
+  StorageChangeSpec,
+  ClusterFormationSpec,
+  StorageMigrationSpec,
+} from '../../../core/spec.js';
 import { startInPlace } from '../../../lab/scenario/crash/postgres-in-place.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';
@@ -69,6 +74,31 @@ export const kinds = {
       }),
     }),
   'in-place': (client, { cluster }) => startInPlace(client, cluster, { accept: ['same-archive'] }),
+  'blue-green': (client, { cluster, destination = expect.unreachable() }) =>
+    client.startMigration({
+      cluster,
+      destination,
+      migration: StorageMigrationSpec.parse({
+        name: 'run',
+        source: cluster.name,
+        destination: destination.name,
+        onFailure: 'wait',
+        cutover: { maxWritePause: '10s' },
+        observe: { for: '1s' },
+      }),
+    }),
+  formation: (client, subject, approvals) =>
+    client.startFormation({
+      cluster: subject.cluster,
+      stages: formationStages,
+      formation: ClusterFormationSpec.parse({
+        ...fields(subject, approvals),
+        seed: 'etcd-1',
+        version: '3.5.35',
+        expand: ['etcd-2'],
+        leader: 'etcd-2',
+      }),
+    }),
 } satisfies Record<string, Start>;
 
 export type Kind = keyof typeof kinds;

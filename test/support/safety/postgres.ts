@@ -5,16 +5,71 @@ import { expect } from 'vitest';
 import { nodeSpec } from '../../../core/index.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import { type CreateSubject, idsOf } from './subject.js';
+import { type CreateSubject, idsOf, type Subject } from './subject.js';
 import { newDisk } from '../../../lab/postgres/storage.js';
 import { loseProbeWrite } from '../postgres/kept-data.js';
+import { samplePgDump } from '../../../lab/postgres/binaries.js';
+import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
+
+const specialValues = {
+  statement_timeout: '9min',
+  idle_in_transaction_session_timeout: '9min',
+  search_path: 'app, public',
+  datestyle: 'SQL, DMY',
+  timezone: 'Asia/Tokyo',
+  default_transaction_isolation: 'repeatable read',
+  default_text_search_config: 'pg_catalog.german',
+  temp_file_limit: '9GB',
+  'app.tenant': 'north',
+};
+
+const archiveTo = (name: string) => ({
+  archive_mode: 'on',
+  archive_command: `test ! -e ../broken # ${name}`,
+});
 
 export const postgres: CreateSubject = async () => {
-  const sample = await createSampleCluster({
-    artifacts: ['17.10', '18.4'],
-    settings: { archive_mode: 'on', archive_command: 'test ! -e ../broken' },
-  });
+  const sample = await createSampleCluster({ artifacts: ['17.10', '18.4'], settings: archiveTo('source') });
   await newDisk(sample);
+  return subjectOf(sample);
+};
+
+/** The source and target of a blue/green upgrade. `primary` is that of the target. */
+export const postgresPair: CreateSubject = async () => {
+  const pgDump = await samplePgDump();
+  const create = async (name: string, prefix: string, version: '17.10' | '18.4') => {
+    const sample = await createSampleCluster({
+      name,
+      prefix,
+      version,
+      artifacts: [version],
+      nodes: 1,
+      logical: true,
+      synchronous: null,
+      settings: archiveTo(name),
+    });
+    return { ...sample, cluster: { ...sample.cluster, settings: { ...sample.cluster.settings, pgDump } } };
+  };
+  const [source, target] = await Promise.all([
+    create('source', 'pg', '17.10'),
+    create('target', 'new', '18.4'),
+  ]);
+  const both = await subjectOf({
+    ...source,
+    cluster: { ...source.cluster, nodes: [...source.cluster.nodes, ...target.cluster.nodes] },
+    connection: (node) => (node === 'new-1' ? target : source).connection(node),
+  });
+  return {
+    ...both,
+    cluster: source.cluster,
+    destination: target.cluster,
+    primary: 'new-1',
+    loseProbeWrites: () => loseProbeWrite(target, 'new-1'),
+    destroy: () => target.destroy().then(() => source.destroy()),
+  };
+};
+
+async function subjectOf(sample: SampleCluster): Promise<Subject> {
   const layout = (node: string) => layoutOf(nodeSpec(sample.cluster, node));
   async function sql<T extends object>(node: string, statement: string, login = {}): Promise<T[]> {
     // A failed connection also fails the query.
@@ -32,7 +87,7 @@ export const postgres: CreateSubject = async () => {
   }
   await sql(
     'pg-1',
-    "CREATE USER app PASSWORD 'app-secret'; CREATE TABLE public.app (key text); GRANT INSERT ON public.app TO app",
+    "CREATE USER app PASSWORD 'app-secret'; CREATE TABLE public.app (key text PRIMARY KEY); GRANT INSERT ON public.app TO app",
   );
   return {
     ...sample,
@@ -86,7 +141,8 @@ export const postgres: CreateSubject = async () => {
             AND CASE vartype WHEN 'string' THEN name ~ '_command$|^syslog' WHEN 'enum' THEN cardinality(enumvals) > 1
                              WHEN 'bool' THEN true ELSE max_val::numeric - min_val::numeric >= 2 END`,
       );
-      return rows.map(({ name, value }) => ({
+      const others = Object.entries(specialValues).map(([name, value]) => ({ name, value }));
+      return [...rows, ...others].map(({ name, value }) => ({
         risk: `setting/${name}`,
         line: `${name} = '${value}'`,
         // ALTER SYSTEM rejects a size of these buffers that is not a multiple of 16.
@@ -99,4 +155,4 @@ export const postgres: CreateSubject = async () => {
       }));
     },
   };
-};
+}

@@ -1,11 +1,14 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Sample } from '../../../lab/scenario/run.js';
+import type { ClusterSpec } from '../../../core/index.js';
 
 export type Undo = () => Promise<unknown>;
 
 /** A real cluster with an application's client. */
 export interface Application extends Sample {
   readonly primary: string;
+  /** The target of a blue/green upgrade. */
+  readonly destination?: ClusterSpec;
   /** Writes a key through a node, logged in as an application. */
   write(node: string, key: string): Promise<unknown>;
   readKeys(node: string): Promise<string[]>;
@@ -42,4 +45,5 @@ export async function addLine(file: string, line: string): Promise<Undo> {
   return async () => writeFile(file, (await readFile(file, 'utf8')).replace(`\n${line}\n`, ''));
 }
 
-export const idsOf = ({ cluster }: Sample): string[] => cluster.nodes.map(({ id }) => id);
+export const idsOf = ({ cluster, destination }: Sample & Pick<Application, 'destination'>): string[] =>
+  [...cluster.nodes, ...(destination?.nodes ?? [])].map(({ id }) => id);
