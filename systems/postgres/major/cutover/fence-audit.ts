@@ -116,6 +116,23 @@ const howToConnect = ({ cluster, node }: Server): string =>
 const repairSteps = ({ source }: Pair, side: Side): string =>
   `Point every client at the ${sideName(otherSide(side))}. List the mismatched rows with "rollgate major validate ${source.name}" and save them. Undo the writes that bypassed the fence on the ${sideName(side)} and reapply them on the ${sideName(otherSide(side))} until the clusters match. If validation times out, check the ${sideName(side)}'s server log for a key conflict. After your last change, confirm the repair by running UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; on the ${sideName(side)}.`;
 
+/** Reports the findings of the checks that read the data, which are too slow for the periodic audit. */
+function requireNoWrites(
+  writes: readonly { name: string; step: string }[],
+  server: Server,
+  pair: Pair,
+  side: Side,
+): void {
+  if (writes.length === 0) return;
+  const active = sideName(otherSide(side));
+  const steps = [...new Set(writes.map(({ step }) => step))].join(', and ');
+  throw new RollgateError(
+    'FENCE_BYPASSED',
+    `the fenced ${sideName(side)} (${server.node}) accepted writes that are missing on the ${active}: ${listed(writes.map(({ name }) => name))}`,
+    `Save the changes that you need, or apply them on the ${active}. On ${server.node}, ${steps}. Then run: rollgate retry ${pair.source.name}. ${howToConnect(server)}`,
+  );
+}
+
 /** Verifies that emptying the destination discards no write that only the destination has. @throws FENCE_BYPASSED */
 export async function requireDiscardable(
   sessions: Sessions,
@@ -170,15 +187,7 @@ export const requireNoFencedWrites = (
         `Terminate these sessions and point their clients at the target cluster. Then run: rollgate retry ${source.cluster.name}`,
       );
     }
-    // This check reads the data, which is too slow for the periodic audit.
-    const changed = await findUnreplicatedWrites(source, ctx);
-    if (changed.length > 0) {
-      throw new RollgateError(
-        'FENCE_BYPASSED',
-        `the fenced source (${source.node}) accepted writes that are missing on the target: ${listed(changed)}`,
-        `Apply the changes that you need on the target. On ${source.node}, empty the listed tables with TRUNCATE, and delete the listed large objects with lo_unlink(). Then run: rollgate retry ${source.cluster.name}. ${howToConnect(source)}`,
-      );
-    }
+    requireNoWrites(await findUnreplicatedWrites(source, ctx), source, pair, 'source');
     // This fact exists once any write was found. The audit above reported none, so an operator has marked
     // them all as repaired.
     const wasRepaired = (await readFact(client, resolvedFact)) !== undefined;

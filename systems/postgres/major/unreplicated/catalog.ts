@@ -12,6 +12,7 @@ export interface UnreplicatedRelation {
   /** The quoted column names in physical order, and those that are not generated. */
   readonly columns: readonly string[];
   readonly writableColumns: readonly string[];
+  readonly extension: string | null;
   readonly extensionVersion: string | null;
   /** An alias and WHERE clause with which the extension excludes the rows that it installs. */
   readonly userRows: string;
@@ -33,7 +34,7 @@ export const unreplicatedRelations = (client: ClientBase): Promise<UnreplicatedR
     `SELECT ${quotedName()} AS name, c.relowner::regrole::text AS owner,
             CASE WHEN c.relkind = 'm' THEN 'materialized view' WHEN e.oid IS NULL THEN 'unlogged table' ELSE 'extension table' END AS kind,
             ${columnNames('true')} AS columns, ${columnNames("a.attgenerated = ''")} AS "writableColumns",
-            e.extversion AS "extensionVersion",
+            e.extname AS extension, e.extversion AS "extensionVersion",
             format('%I %s', c.relname, e.extcondition[array_position(e.extconfig, c.oid)]) AS "userRows"
        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND ${isUserSchema('n.nspname')}
        LEFT JOIN pg_extension e ON c.oid = ANY (e.extconfig)

@@ -57,20 +57,23 @@ export async function synchronizeRelation(
 }
 
 /**
- * Whether an unlogged table has other rows than at its last synchronization. An empty table has nothing to lose, and
- * results from any crash. The caller must roll back its transaction, which would replace the saved checksum.
+ * Whether a table has other rows than at its last synchronization. An empty table has nothing to lose, and
+ * a crash empties unlogged tables. The caller must roll back its transaction, which would replace the saved checksum.
  */
 export async function hasChangedRows(client: ClientBase, table: UnreplicatedRelation): Promise<boolean> {
-  const copy: Copy = { ...table, client, rows: migratedRows(table, table) };
-  const saved = await scalar<string>(
-    client,
-    `SELECT value ->> 'checksum' FROM ${factTable} WHERE name = $1`,
-    [checksumFact(copy)],
-  );
-  return (
-    saved !== undefined && ![saved, empty].includes((await savedChecksum(copy)) ?? (await checksum(copy)))
-  );
+  const saved = await readFact<{ rows?: string; checksum?: string }>(client, checksumFact(table));
+  if (saved?.rows === undefined) return false;
+  // The rows that the checksum covers depend on the other cluster's version of the extension.
+  const copy: Copy = { ...table, client, rows: saved.rows };
+  return ![saved.checksum, empty].includes((await savedChecksum(copy)) ?? (await checksum(copy)));
 }
+
+/**
+ * Returns SQL that exempts a table from {@link hasChangedRows} until the next pass. Deleting the fact would also
+ * exclude the table from a failback (see {@link wasLeftOnSource}).
+ */
+export const forgetChecksumSql = (table: UnreplicatedRelation): string =>
+  `UPDATE ${factTable} SET value = '{}' WHERE name = ${escapeLiteral(checksumFact(table))};`;
 
 /** A cutover by an earlier release did not copy extension tables, so the source has the only copy of its rows. */
 const wasLeftOnSource = async ({ direction, receiver }: Transfer, copy: Copy): Promise<boolean> =>
@@ -107,7 +110,7 @@ const catalogRow = ({ name }: Copy): string => `pg_class t WHERE t.oid = ${escap
 const versionQuery = (copy: Copy): string =>
   `SELECT ${rowVersions} FROM ${copy.kind === 'materialized view' ? catalogRow(copy) : `ONLY ${copy.name} t`}`;
 
-const checksumFact = ({ name }: Copy): string => `checksum/${name}`;
+const checksumFact = ({ name }: UnreplicatedRelation): string => `checksum/${name}`;
 
 /** Returns `undefined` if the relation has changed since its checksum was saved. */
 const savedChecksum = (copy: Copy): Promise<string | undefined> =>

@@ -8,6 +8,7 @@ import {
 } from '../../../../core/index.js';
 import { guardBypassSetting } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
+import { currentSettings } from '../../server/query.js';
 import { nameWithToken, type Sessions } from '../../server/sessions.js';
 import { readSideState } from '../cutover/side-state.js';
 import { longSession } from '../long-session.js';
@@ -15,7 +16,7 @@ import { onBothSides, pairPrimaries } from '../servers.js';
 import { readSettings } from '../validation/row-hash.js';
 import { unreplicatedRelations } from './catalog.js';
 import { changedLargeObjects, hasLargeObjects, synchronizeLargeObjects } from './large-objects.js';
-import { hasChangedRows, synchronizeRelation } from './relations.js';
+import { forgetChecksumSql, hasChangedRows, synchronizeRelation } from './relations.js';
 
 /*
  * Migrates the data that logical replication does not deliver: materialized views, unlogged tables, extension
@@ -93,19 +94,35 @@ export const synchronize = (
   );
 
 /**
- * Lists the unlogged tables and large objects that were written on a fenced cluster after the last pass. Extension
- * tables are omitted, because background workers such as pg_cron keep their logs there.
+ * Lists the tables and large objects that were written on a fenced cluster after the last pass, each with the step
+ * that clears the finding. Preloaded extensions are omitted, because their background workers write on a fenced
+ * cluster too. A library can have a longer name than its extension, as `pg_partman_bgw` does.
  */
-export const findUnreplicatedWrites = (server: Server, ctx: EffectContext): Promise<string[]> =>
+export const findUnreplicatedWrites = (
+  server: Server,
+  ctx: EffectContext,
+): Promise<{ name: string; step: string }[]> =>
   withSession(server, ctx, async (client) => {
+    const [preloaded = ''] = await currentSettings(client, 'shared_preload_libraries');
     // After an error, the end of the session rolls back the transaction.
     await client.query('BEGIN');
-    const names = (await changedLargeObjects(client)).map((oid) => `large object ${oid}`);
-    for (const relation of await unreplicatedRelations(client))
-      if (relation.kind === 'unlogged table' && (await hasChangedRows(client, relation)))
-        names.push(`unlogged table ${relation.name}`);
+    const writes = (await changedLargeObjects(client)).map((oid) => ({
+      name: `large object ${oid}`,
+      step: 'delete the listed large objects with lo_unlink()',
+    }));
+    for (const relation of await unreplicatedRelations(client)) {
+      const { kind, name, extension } = relation;
+      if (kind === 'materialized view' || (extension !== null && preloaded.includes(extension))) continue;
+      if (!(await hasChangedRows(client, relation))) continue;
+      // An extension table must not be emptied, because replicated rows can depend on its entries.
+      const step =
+        kind === 'unlogged table'
+          ? 'empty the listed unlogged tables with TRUNCATE'
+          : `run ${forgetChecksumSql(relation)} to confirm`;
+      writes.push({ name: `${kind} ${name}`, step });
+    }
     await client.query('ROLLBACK');
-    return names;
+    return writes;
   });
 
 /** Whether a pass could have anything to copy or delete. */
