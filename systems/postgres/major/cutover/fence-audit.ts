@@ -2,9 +2,9 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
 import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
-import { fenceBypass, guardBypassSetting, auditSlot } from '../../server/objects.js';
+import { fenceBypass, guardBypassSetting, auditPublication, auditSlot } from '../../server/objects.js';
 import { ifReachable, locatePrimary, type Server } from '../../server/primary.js';
-import { pollUntilEmpty, transaction } from '../../server/query.js';
+import { pollUntilEmpty, transaction, yieldsRows } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
@@ -91,7 +91,7 @@ async function audit(
   if (tables.length > 0) {
     return bypassed(tables, describeWrites(tables), repairSteps(pair, side));
   }
-  const unpublished = side === 'source' ? await findUnpublishedData(client) : [];
+  const unpublished = side === 'source' ? await findUnpublishedData(client, side) : [];
   if (unpublished.length > 0) {
     const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}. Keep the large objects that are listed in ${largeObjectInventory}, which were migrated.`;
     return bypassed(unpublished, describeWrites(unpublished), steps);
@@ -155,6 +155,23 @@ const requireNoClientWrites = (destination: Server, pair: Pair, ctx: EffectConte
         result.message,
         `The data on the target was not deleted. ${result.remedy}`,
       );
+    // Until replication starts, copied data cannot be told from a client's. A target that an earlier release
+    // has loaded can lack both the audit publication and the inventory of large objects.
+    const isPublished = await yieldsRows(
+      client,
+      `SELECT FROM pg_publication WHERE pubname = '${auditPublication('back')}'`,
+    );
+    if (!isPublished || !(await isAudited(client, 'destination'))) return;
+    const created = (await findUnpublishedData(client, 'destination')).map((name) =>
+      name === 'pg_largeobject'
+        ? {
+            name: 'new large objects',
+            step: `delete the large objects that are not in the table ${largeObjectInventory} (all, if it does not exist) with lo_unlink()`,
+          }
+        : { name: `new table ${name}`, step: 'drop the listed new tables' },
+    );
+    const changed = await findUnreplicatedWrites(destination, ctx);
+    requireNoWrites([...created, ...changed], destination, pair, 'destination');
   });
 
 /**

@@ -82,18 +82,18 @@ export async function findForeignWrites(
 }
 
 /**
- * Lists the new large objects and unpublished tables on the source, which decoding does not show. A cutover
- * requires that there are none, so they bypassed the fence.
+ * Lists the new large objects and unpublished tables on a fenced cluster, which decoding does not show. There are
+ * none after a cutover or once replication has started, so they bypassed the fence.
  */
-export const findUnpublishedData = async (source: ClientBase): Promise<string[]> =>
+export const findUnpublishedData = async (client: ClientBase, side: Side): Promise<string[]> =>
   queryValues(
-    source,
+    client,
     `SELECT 'pg_largeobject' WHERE $2
      UNION ALL
      SELECT ${relationName} FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       WHERE c.oid NOT IN (SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $1)
         AND EXISTS (SELECT FROM pg_publication WHERE pubname = $1) AND pg_relation_size(c.oid) > 0`,
-    [auditPublication('forward'), (await countUnlistedLargeObjects(source)) > 0],
+    [auditPublication(opposite(incoming(side))), (await countUnlistedLargeObjects(client)) > 0],
   );
 
 const jsonToLsn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
