@@ -13,7 +13,7 @@ import { awaitOrchestrator, findDrift } from './templates.js';
 import { withProbeRetries } from './probe-host.js';
 import { inspectSafety } from './safety/inspect.js';
 import { findDamage } from './safety/health.js';
-import { checkNodeFacts, verifyNodeFacts } from './safety/nodes.js';
+import { checkNodeFacts, checkReload, verifyNodeFacts } from './safety/nodes.js';
 
 /**
  * The activities that upgrade or restart one node. Their preflight checks run together before the first of
@@ -75,6 +75,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     identifyNodes: (input, ctx) => identifyNodes(deps, input, ctx),
 
     checkNodeFacts: (input, ctx) => checkNodeFacts(deps, input, ctx),
+    checkReload: (input, ctx) => checkReload(deps, input, ctx),
     verifyNodeFacts: (input, ctx) => verifyNodeFacts(deps, input, ctx),
     findDamage: (input, ctx) => findDamage(deps, input, ctx),
 

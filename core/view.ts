@@ -207,7 +207,8 @@ export const notTried = (node: NodeId, reason: string): Obstacle => ({
   code: notTriedCode,
   node,
   message: `could not run the preflight checks on ${node}: ${reason}`,
-  remedy: 'Run the plan again. If the host is overloaded, wait until its load is lower.',
+  remedy:
+    'Fix any error that the message names, and run the plan again. If the host is overloaded, wait until its load is lower.',
 });
 
 /** The phrase with which a host reports that it could not run a script. */

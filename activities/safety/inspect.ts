@@ -94,7 +94,7 @@ export async function inspectSafety(
   });
   const unintended = [
     ...unsavedObstacles(nodes, facet),
-    ...groups.flatMap((group) => reloadObstacles(...group, facet)),
+    ...groups.flatMap((group) => reloadObstacles(group.flat(), facet)),
   ];
   const isNew = ({ acceptAs }: Obstacle): boolean => !unintended.some((other) => other.acceptAs === acceptAs);
   return {

@@ -10,7 +10,7 @@ import {
   isNotTried,
 } from '../../core/index.js';
 import { enforceRisks } from '../../core/plan/enforce-risks.js';
-import { candidateObstacles } from '../../core/safety/candidate.js';
+import { candidateObstacles, reloadObstacles } from '../../core/safety/candidate.js';
 import { differs, type Reported } from '../../core/safety/facts.js';
 import {
   baselineOf,
@@ -24,6 +24,7 @@ import { requireNoBlockers } from '../preflight.js';
 import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
 import type { Exemptions } from '../../core/safety/state.js';
 import type { FactName } from '../../core/ports/safety.js';
+import { isAcknowledged } from '../../core/risks.js';
 
 /* Applies the restart and candidate rules during a run. If the node or a candidate does not respond, the check fails. */
 
@@ -152,3 +153,21 @@ export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
   );
   return { unverified };
 };
+
+/** A node that does not respond cannot be reloaded either. */
+export const checkReload: Effect<'checkReload'> = (deps, { cluster, candidates, accept }, ctx) =>
+  requireNoBlockers(
+    async () => {
+      const results = await Promise.all(
+        candidates.map((id) => observed(() => readFacts(deps, cluster, id, ctx), ctx)),
+      );
+      const nodes = results.flatMap((result) => valueOf(result) ?? []);
+      // Unlike `enforceRisks`, do not suggest ending the run, which would leave the node drained.
+      return reloadObstacles(nodes, { howToChange: {} }).flatMap(({ acceptAs, ...blocker }) =>
+        acceptAs && isAcknowledged(acceptAs, accept) ? [] : blocker,
+      );
+    },
+    ctx,
+    accept,
+    'Then run `rollgate rejoin` again.',
+  );

@@ -67,8 +67,12 @@ export const candidateObstacles = (
       code: advice.differenceCode ?? 'CANDIDATE_DIFFERS',
       message: `${labelOf(name)} differs between the primary and a promotion candidate, and would change at the switchover (${differingParts(name, primary, differing) ?? values.join('; ')})`,
       remedy: resolvedByRestart
-        ? 'Apply the pending value with `rollgate restart FILE`.'
-        : withAdvice(`Make ${labelOf(name)} the same on all nodes.`, name, advice),
+        ? 'Apply the pending value with `rollgate restart FILE`. To restart only some nodes, add `--nodes`.'
+        : withAdvice(
+            `Make ${labelOf(name)} ${name.startsWith('path/') ? 'usable' : 'the same'} on all nodes.`,
+            name,
+            advice,
+          ),
       ...(resolvedByRestart && { resolvedByRestart }),
       acceptAs: name,
       blocksSwitchover: true,
@@ -101,13 +105,8 @@ export const divergenceObstacles = (
   });
 
 /** Reports edits that were made on only some nodes, and that a run applies even to nodes that it does not restart. */
-export const reloadObstacles = (
-  primary: Reported,
-  candidates: readonly Reported[],
-  advice: Advice,
-): Obstacle[] =>
-  namesOf([primary, ...candidates], 'block').flatMap((name) => {
-    const nodes = [primary, ...candidates];
+export const reloadObstacles = (nodes: readonly Reported[], advice: Advice): Obstacle[] =>
+  namesOf(nodes, 'block').flatMap((name) => {
     const edited = nodes.filter(
       (node) => node.facts[name]?.next?.isReloadable && nodes.some((other) => !converges(name, node, other)),
     );
@@ -115,8 +114,9 @@ export const reloadObstacles = (
     const values = nodes.map(({ id, facts }) => [id, showNext(facts[name])] as const);
     return {
       code: advice.differenceCode ?? 'CANDIDATE_DIFFERS',
-      message: `${labelOf(name)} was edited on ${listed(edited.map(({ id }) => id))}, and would differ between the nodes after the run reloads them (${byNodes(values).join('; ')})`,
-      remedy: 'Revert the edit, or make it on all nodes.',
+      message: `${labelOf(name)} would differ between the nodes after the run reloads the edited files of ${listed(edited.map(({ id }) => id))} (${byNodes(values).join('; ')})`,
+      remedy:
+        'Use the same value in the files of all nodes. If the difference is intended, reload the edited nodes yourself.',
       acceptAs: name,
     };
   });

@@ -69,6 +69,10 @@ export const planSafety = (
   unverified: [
     ...observed.unverified,
     ...describeDeclined(rulesByKind[kind]),
-    ...(probe.enabled ? [] : ['lost writes and downtime: the write probe is disabled']),
+    ...(probe.enabled
+      ? []
+      : [
+          `lost writes and downtime: ${kind === 'NodeDrain' ? 'a drain has no write probe' : 'the write probe is disabled'}`,
+        ]),
   ],
 });

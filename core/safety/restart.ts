@@ -42,7 +42,10 @@ export const plannedChanges = (nodes: readonly Reported[]): string[] => [
 export const changeNotes = (nodes: readonly Reported[]): string[] =>
   namesOf(nodes, 'block', 'per-node', 'note', 'ignore').flatMap((name) => {
     const changing = pendingOn(nodes, name);
-    return changing.length === 0 ? [] : `a restart changes ${describeChange(changing, name)}`;
+    const earlier = changing.some(({ facts }) => facts[name]?.next?.isReloadable)
+      ? '; a reload by this run also applies the edit, even on the primary'
+      : '';
+    return changing.length === 0 ? [] : `a restart changes ${describeChange(changing, name)}${earlier}`;
   });
 
 export const startObstacles = (nodes: readonly Reported[]): Obstacle[] =>

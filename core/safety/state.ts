@@ -68,6 +68,8 @@ export interface SafetyActivities<Target> {
   verifyNodeFacts(
     input: Target & Exemptions & { baseline: RestartBaseline },
   ): Promise<{ unverified: readonly string[] }>;
+  /** Throws if a reload would make the nodes differ. */
+  checkReload(input: Target & { accept: readonly string[]; candidates: readonly NodeId[] }): Promise<void>;
   /** Waits until the `working` checks pass, and returns those that do not. */
   findDamage(
     input: Target & { accept: readonly string[]; working: readonly string[]; timeoutMs: number },

@@ -47,6 +47,7 @@ const runActivities = [
   'awaitStall',
   'checkInPlace',
   'checkNodeFacts',
+  'checkReload',
   'verifyNodeFacts',
   'findDamage',
   'compareCopies',

@@ -91,6 +91,17 @@ export async function verifyJointRestart(run: Run): Promise<void> {
   for (; jointRestart[0]; jointRestart.shift()) await compareWith(run, jointRestart[0]);
 }
 
+/** Restoring an overridden setting reloads the nodes, whose files may have been edited during external maintenance. */
+export async function checkReload(run: Run, candidates: readonly NodeId[]): Promise<void> {
+  const reloads = run.state.borrowed.some(({ kind }) => kind === 'setting' || kind === 'retention');
+  if (!reloads || !comparesNodes(run) || !patched('reloads-are-checked')) return;
+  await act('checkReload', 'Check for configuration edits that a reload would apply', {
+    ...run.target,
+    candidates,
+    accept: run.settings.accept,
+  });
+}
+
 /** Lets the node continue as it is. The candidate rule still applies before it can be promoted. */
 export function skipNodeCheck(run: Run, code: SafetyCheck): void {
   const { state } = run;

@@ -12,9 +12,17 @@ import type { Run } from '../engine/run.js';
 import { awaitRejoinRequest } from '../engine/waits.js';
 import { trackChange, isInLedger, routingId, dropUndo } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } from './upgrade-node.js';
+import {
+  attachToPrimary,
+  nodeGates,
+  rejoin,
+  type NodeStep,
+  takeOutOfService,
+  plannedSpecialReplicas,
+} from './upgrade-node.js';
 import { drainTransfersLeadership } from './capabilities.js';
 import type { NodeProgress } from '../../core/run/state.js';
+import { checkReload } from '../engine/node-facts.js';
 
 /*
  * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
@@ -64,7 +72,10 @@ export async function rejoinAfterMaintenance(
   const changes = drainChanges(run, node);
   // A failed rejoin may have restored client traffic. Drain the node before the caller can stop it again.
   try {
-    if (currentFailure(run.state)) for (const change of changes) await reapplyChange(run, node, change);
+    const failure = currentFailure(run.state);
+    // `checkReload` precedes every change, and overriding a setting again would cause the reload that it rejected.
+    if (failure && failure.code !== 'CANDIDATE_DIFFERS')
+      for (const change of changes) await reapplyChange(run, node, change);
   } catch (error) {
     // Delay here, because the control loop retries immediately.
     await condition(() => run.interrupt !== undefined, retryMs);
@@ -77,6 +88,11 @@ export async function rejoinAfterMaintenance(
   try {
     await attachToPrimary(run, step, run.settings.timeouts.rejoin);
     await check();
+    const special = plannedSpecialReplicas(run);
+    await checkReload(
+      run,
+      run.state.nodes.flatMap(({ id, group }) => (group === step.group && !special[id] ? id : [])),
+    );
     await rejoin(run, step);
     await pinIdentities(run, returning);
   } catch (error) {

@@ -22,7 +22,7 @@ export async function checkArchiving(sessions: Sessions, cluster: ClusterSpec): 
   return {
     obstacles: unreachable,
     notes: [
-      `archive_command has never run on ${untested.join(' and ')}. After the switchover, check pg_stat_archiver on the new primary`,
+      `archive_command has never run on ${untested.join(' and ')}. After a switchover, check pg_stat_archiver on the new primary`,
     ],
   };
 }

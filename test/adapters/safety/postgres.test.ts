@@ -64,7 +64,7 @@ it('expects a reload to apply an edit that the session cannot see', async () => 
   await utimes(file, new Date(), new Date(Date.now() + 60_000));
   const edited = { id: 'pg-1', ...(await readFacts(client)) };
   expect(edited.facts['setting/statement_timeout']?.value).toBe('90s');
-  expect(reloadObstacles(edited, [other], { howToChange: {} })).toMatchObject([
+  expect(reloadObstacles([edited, other], { howToChange: {} })).toMatchObject([
     { acceptAs: 'setting/app.tenant' },
     { acceptAs: 'setting/statement_timeout' },
   ]);

@@ -6,8 +6,9 @@ import {
   detectsDamageAfterDrain,
   requiresProof,
   guardsBlueGreen,
+  guardsReloadAfterDrain,
 } from '../../support/safety/conformance.js';
-import { postgres, postgresPair } from '../../support/safety/postgres.js';
+import { postgres, postgresPair, twoPostgresNodes } from '../../support/safety/postgres.js';
 
 detectsDrift(postgres, 'upgrade');
 detectsDrift(postgres, 'restart');
@@ -19,3 +20,4 @@ detectsChangedRestart(postgres, 'in-place');
 requiresProof(postgres, 'rebuild');
 requiresProof(postgres, 'storage');
 guardsBlueGreen(postgresPair);
+guardsReloadAfterDrain(twoPostgresNodes);

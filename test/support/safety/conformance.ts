@@ -279,3 +279,19 @@ export function guardsFormation(create: () => Promise<Application & Pick<Subject
       },
     }));
 }
+
+export function guardsReloadAfterDrain(create: CreateSubject): void {
+  it('drain: does not apply an edit that was made on the primary in the meantime', () =>
+    play(create, {
+      kind: 'drain',
+      async during({ sample, client, cluster }) {
+        const rejoin = () => client.rejoin(cluster.name, replicaOf(sample));
+        const revert = await addLine(sample.configFile(sample.primary), sample.drift.line);
+        // The second attempt would pass if the first had reloaded the primary.
+        for (let i = 0; i < 2; i++)
+          await expect(rejoin()).rejects.toMatchObject({ code: 'CANDIDATE_DIFFERS' });
+        await revert();
+        await rejoin();
+      },
+    }));
+}

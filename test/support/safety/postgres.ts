@@ -34,6 +34,12 @@ export const postgres: CreateSubject = async () => {
   return subjectOf(sample);
 };
 
+/** Draining the only synchronous replica overrides a setting on the primary. */
+export const twoPostgresNodes: CreateSubject = async () => ({
+  ...(await subjectOf(await createSampleCluster({ nodes: 2 }))),
+  upgrade: { to: '17.10', accept: ['sole-synchronous-replica-down'] },
+});
+
 /** The source and target of a blue/green upgrade. `primary` is that of the target. */
 export const postgresPair: CreateSubject = async () => {
   const pgDump = await samplePgDump();

@@ -64,7 +64,7 @@ it('compares a node with its own earlier state if no other node keeps running', 
 it('rejects a reloadable edit unless all nodes end up with its value', () => {
   const edited = node('a', '1', { value: '1', next: { value: '2', cause: 'edit', isReloadable: true } });
   const others = [node('b', '1', { value: '1' }), node('b', '1', { value: '2' }), { ...edited, id: 'b' }];
-  expect(others.map((other) => reloadObstacles(edited, [other], advice).length)).toEqual([1, 0, 0]);
+  expect(others.map((other) => reloadObstacles([edited, other], advice).length)).toEqual([1, 0, 0]);
 });
 
 it('names the parts in which a user differs, but not their values', () => {
