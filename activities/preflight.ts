@@ -290,7 +290,7 @@ export async function requireNoBlockers(
   throw new RollgateError(
     isErrorCode(first.code) ? first.code : 'REHEARSAL_FAILED',
     blockers.map((o) => o.message).join('; '),
-    `${blockers.map((o) => o.remedy).join(' ')} ${closingRemark}`,
+    `${[...new Set(blockers.map((o) => o.remedy))].join(' ')} ${closingRemark}`,
   );
 }
 

@@ -120,10 +120,13 @@ export async function inspectWithoutPrimary(
 ): Promise<Pick<SafetyInspection, 'safety' | 'notes'>> {
   const facet = deps.system(cluster).safety;
   if (!facet) return undeclared;
-  const results = await Promise.all(
-    cluster.nodes.map(({ id }) => observed(() => readFacts(deps, cluster, id, ctx), ctx)),
+  const nodes = await Promise.all(
+    cluster.nodes.map(async ({ id }): Promise<Reported> => {
+      const result = await observed(() => readFacts(deps, cluster, id, ctx), ctx);
+      if (result.kind === 'known') return result.value;
+      return { id, facts: {}, unread: [{ what: `the settings of ${id}`, reason: result.reason }] };
+    }),
   );
-  const nodes = results.flatMap((result) => valueOf(result) ?? []);
   return {
     safety: summarize(deps, facet, nodes, await readHealth(deps, cluster, ctx)),
     notes: changeNotes(nodes),
