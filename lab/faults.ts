@@ -191,9 +191,8 @@ function append(file: string, value: unknown): void {
 
 function readLines(file: string): string[] {
   if (!existsSync(file)) return [];
-  return readFileSync(file, 'utf8')
-    .split('\n')
-    .filter((line) => line !== '');
+  // A worker may still be appending the text after the last newline.
+  return readFileSync(file, 'utf8').split('\n').slice(0, -1);
 }
 
 function groupOf(input: unknown, node: string | undefined): string | undefined {
