@@ -25,7 +25,7 @@ import { describeDeclined } from '../../core/safety/rules.js';
 import type { PlannedSafety } from '../../core/safety/state.js';
 import { observed } from '../observed.js';
 import { readHealth, workingIn } from './health.js';
-import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
+import { describeUnread, readFacts, type SafetyDependencies, tryReadFacts } from './read-facts.js';
 import { nothingObserved } from '../../core/safety/kinds.js';
 import type { Health, SafetyFacet } from '../../core/ports/safety.js';
 import type { Reported } from '../../core/safety/facts.js';
@@ -120,13 +120,7 @@ export async function inspectWithoutPrimary(
 ): Promise<Pick<SafetyInspection, 'safety' | 'notes'>> {
   const facet = deps.system(cluster).safety;
   if (!facet) return undeclared;
-  const nodes = await Promise.all(
-    cluster.nodes.map(async ({ id }): Promise<Reported> => {
-      const result = await observed(() => readFacts(deps, cluster, id, ctx), ctx);
-      if (result.kind === 'known') return result.value;
-      return { id, facts: {}, unread: [{ what: `the settings of ${id}`, reason: result.reason }] };
-    }),
-  );
+  const nodes = await Promise.all(cluster.nodes.map(({ id }) => tryReadFacts(deps, cluster, id, ctx)));
   return {
     safety: summarize(deps, facet, nodes, await readHealth(deps, cluster, ctx)),
     notes: changeNotes(nodes),

@@ -21,7 +21,7 @@ import {
 import { requireFacet } from '../effect.js';
 import { observed } from '../observed.js';
 import { requireNoBlockers } from '../preflight.js';
-import { describeUnread, readFacts, type SafetyDependencies } from './read-facts.js';
+import { describeUnread, readFacts, type SafetyDependencies, tryReadFacts } from './read-facts.js';
 import type { Exemptions } from '../../core/safety/state.js';
 import type { FactName } from '../../core/ports/safety.js';
 import { isAcknowledged } from '../../core/risks.js';
@@ -154,20 +154,18 @@ export const verifyNodeFacts: Effect<'verifyNodeFacts'> = async (
   return { unverified };
 };
 
-/** A node that does not respond cannot be reloaded either. */
-export const checkReload: Effect<'checkReload'> = (deps, { cluster, candidates, accept }, ctx) =>
-  requireNoBlockers(
-    async () => {
-      const results = await Promise.all(
-        candidates.map((id) => observed(() => readFacts(deps, cluster, id, ctx), ctx)),
-      );
-      const nodes = results.flatMap((result) => valueOf(result) ?? []);
-      // Unlike `enforceRisks`, do not suggest ending the run, which would leave the node drained.
-      return reloadObstacles(nodes, { howToChange: {} }).flatMap(({ acceptAs, ...blocker }) =>
-        acceptAs && isAcknowledged(acceptAs, accept) ? [] : blocker,
-      );
-    },
-    ctx,
-    accept,
-    'Then run `rollgate rejoin` again.',
-  );
+/** An unreadable peer is listed as unverified, because blocking would keep a second node out of service. */
+export const checkReload: Effect<'checkReload'> = async (deps, { cluster, candidates, accept }, ctx) => {
+  let unverified: string[] = [];
+  const check = async (): Promise<readonly Obstacle[]> => {
+    const nodes = await Promise.all(candidates.map((id) => tryReadFacts(deps, cluster, id, ctx)));
+    unverified = describeUnread(deps, nodes);
+    const readable = nodes.filter(({ facts }) => Object.keys(facts).length > 0);
+    // Unlike `enforceRisks`, do not suggest ending the run, which would leave the node drained.
+    return reloadObstacles(readable, { howToChange: {} }).flatMap(({ acceptAs, ...blocker }) =>
+      acceptAs && isAcknowledged(acceptAs, accept) ? [] : blocker,
+    );
+  };
+  await requireNoBlockers(check, ctx, accept, 'Then run `rollgate rejoin` again.');
+  return { unverified };
+};

@@ -69,7 +69,9 @@ export interface SafetyActivities<Target> {
     input: Target & Exemptions & { baseline: RestartBaseline },
   ): Promise<{ unverified: readonly string[] }>;
   /** Throws if a reload would make the nodes differ. */
-  checkReload(input: Target & { accept: readonly string[]; candidates: readonly NodeId[] }): Promise<void>;
+  checkReload(
+    input: Target & { accept: readonly string[]; candidates: readonly NodeId[] },
+  ): Promise<{ unverified: readonly string[] }>;
   /** Waits until the `working` checks pass, and returns those that do not. */
   findDamage(
     input: Target & { accept: readonly string[]; working: readonly string[]; timeoutMs: number },

@@ -95,11 +95,12 @@ export async function verifyJointRestart(run: Run): Promise<void> {
 export async function checkReload(run: Run, candidates: readonly NodeId[]): Promise<void> {
   const reloads = run.state.borrowed.some(({ kind }) => kind === 'setting' || kind === 'retention');
   if (!reloads || !comparesNodes(run) || !patched('reloads-are-checked')) return;
-  await act('checkReload', 'Check for configuration edits that a reload would apply', {
+  const { unverified } = await act('checkReload', 'Check for configuration edits that a reload would apply', {
     ...run.target,
     candidates,
     accept: run.settings.accept,
   });
+  addUnverified(run, unverified);
 }
 
 /** Lets the node continue as it is. The candidate rule still applies before it can be promoted. */

@@ -10,6 +10,7 @@ import {
 } from '../../../core/safety/restart.js';
 import type { Reported } from '../../../core/safety/facts.js';
 import { ruleParts } from '../../../systems/valkey/facts/acl-rules.js';
+import { checkReload } from '../../../activities/safety/nodes.js';
 
 const advice = { howToChange: {} };
 const node = (id: string, version: string, fact: Omit<Fact, 'treatment'>) => ({
@@ -75,4 +76,13 @@ it('names the parts in which a user differs, but not their values', () => {
   const candidates = [withUser('b', '#beef on ~* +get'), withUser('c', '#cafe on ~* +set')];
   const [obstacle] = candidateObstacles(withUser('a', '#cafe on ~* +get'), candidates, { howToChange: {} });
   expect(obstacle?.message).toContain('(b: other passwords than on a; c: other commands than on a)');
+});
+
+it('lists a node that cannot be read before a reload as unverified', async () => {
+  const safety = { readNode: () => Promise.reject(new Error('timed out')) };
+  const deps = { system: () => ({ safety }), secrets: { redact: (text: string) => text } };
+  const ctx = { signal: new AbortController().signal };
+  expect(await checkReload(deps as never, { candidates: ['a'], accept: [] } as never, ctx as never)).toEqual({
+    unverified: ['the settings of a: timed out'],
+  });
 });
