@@ -40,6 +40,8 @@ export type StepType =
   | 'add'
   | 'rebuild'
   | 'remove'
+  | 'undo-add'
+  | 'undo-storage'
   | 'compare'
   | 'switchover'
   | 'switch-back'
@@ -61,6 +63,8 @@ const effects: Readonly<Record<StepType, readonly StepEffect[]>> = {
   add: ['adds-member', 'completes-node'],
   rebuild: ['stops-node', 'deletes-data', 'adds-member', 'completes-node'],
   remove: ['stops-node', 'removes-member', 'completes-node'],
+  'undo-add': ['stops-node', 'removes-member', 'deletes-data', 'completes-node'],
+  'undo-storage': ['stops-node', 'deletes-data', 'completes-node'],
   compare: ['pauses-writes'],
   switchover: ['switches-over'],
   'switch-back': ['switches-back'],

@@ -248,7 +248,7 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | unde
     run,
     {
       id: `remove/${node}`,
-      type: 'remove',
+      type: 'undo-add',
       title: `Remove ${node} from the cluster`,
       node,
       start: 'immediately',

@@ -93,9 +93,9 @@ function isAtPointOfNoReturn({ state: { direction, plan, step, steps, nodes } }:
   return isIrreversible(step) && !earlier.some(({ id }) => isIrreversible(id));
 }
 
-function deletesData({ state: { direction, plan, steps } }: Run): boolean {
+function deletesData({ state: { plan, steps } }: Run): boolean {
   const step = steps.at(-1);
-  return direction === 'forward' && !!plan?.safety && !!step && hasEffect(step, 'deletes-data');
+  return !!plan?.safety && !!step && hasEffect(step, 'deletes-data');
 }
 
 /** A skip at the point of no return does not cover a deletion, and each deletion may remove the last copy of a write. */
@@ -110,6 +110,7 @@ export function expireSkips(run: Run): void {
 
 /** Verifies what is observable before the point of no return or a deletion. A probe that has not started has no writes. */
 export async function requireProof(run: Run): Promise<void> {
+  if (run.state.direction === 'back') return;
   const isFirst = isAtPointOfNoReturn(run);
   // A partial change can leave the cluster unable to respond. A probe's writes always need proof at the point of no return.
   const isExempt = run.procedure.isHalfDone?.(run) === true && !(isFirst && isInLedger(run, 'probe'));

@@ -211,7 +211,7 @@ function executeStep(run: StorageRun, next: PendingNode, view: ClusterView): Pro
       run,
       {
         id: step,
-        type: 'restart',
+        type: 'undo-storage',
         title: `Switch ${id} back to the old storage`,
         node: id,
         start: 'immediately',

@@ -13,5 +13,5 @@ for name; do
   # `data_directory` itself. `${override:+"$override"}` then expands to no argument.
   if [ "$name" = data_directory ]; then override=''; else override=--data_directory=$temp_dir; fi
   "$postgres" -C "${name%\?}" -D "${config_file%/*}" "--config_file=$config_file" ${override:+"$override"} ||
-    case $name in *\?) echo '?' ;; *) exit 1 ;; esac
+    case $?:$name in 1:*\?) echo '?' ;; *) exit 1 ;; esac
 done

@@ -85,15 +85,29 @@ it('reports a subscriber and an archiver that stop working', async () => {
     (await readHealth({ node: 'pg-1', withClient: (body) => body(client) }, ctx, expected)).checks;
   const { host, port, user = '', password = '', database = '' } = client;
   await sql(
-    'CREATE PUBLICATION p',
+    'CREATE TABLE public.t (v text)',
+    'CREATE PUBLICATION p FOR TABLE public.t',
     "SELECT pg_create_logical_replication_slot('s', 'pgoutput')",
-    `CREATE SUBSCRIPTION s CONNECTION 'host=${host} port=${port} user=${user} dbname=${database} password=${password}' PUBLICATION p WITH (create_slot = false)`,
+    `CREATE SUBSCRIPTION s CONNECTION 'host=${host} port=${port} user=${user} dbname=${database} password=${password}' PUBLICATION p WITH (create_slot = false, copy_data = false)`,
   );
   const working = ['a subscriber reads slot s', 'WAL is archived'];
   await expect.poll(() => checks(), { timeout: 60_000 }).toEqual(working.map((name) => ({ name })));
   expect(await checks(working)).toEqual(working.map((name) => ({ name })));
 
+  // The subscriber waits for a lock, while the rows fill its network buffers.
   await sql(
+    "CREATE FUNCTION public.hang() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock(1); RETURN NULL; END'",
+    'CREATE TRIGGER hang BEFORE INSERT ON public.t FOR EACH ROW EXECUTE FUNCTION public.hang()',
+    'ALTER TABLE public.t ENABLE REPLICA TRIGGER hang',
+    'SELECT pg_advisory_lock(1)',
+    "INSERT INTO public.t SELECT repeat('x', 1000000) FROM generate_series(1, 64)",
+  );
+  await expect
+    .poll(async () => (await checks(working.slice(0, 1)))[0]?.problem?.message, { timeout: 50_000 })
+    .toContain('is not making progress');
+
+  await sql(
+    'SELECT pg_advisory_unlock(1)',
     'ALTER SUBSCRIPTION s DISABLE',
     "ALTER SYSTEM SET archive_command = 'false'",
     'SELECT pg_reload_conf()',

@@ -93,6 +93,15 @@ describe.concurrent('the safety rules', () => {
     await skipAndComplete(await harness.start(model), 'CONSUMER_STALLED');
   });
 
+  it('add no member to a converted node that came back changed', async () => {
+    const model = new Model('3.6.0', ['a', 'b', 'c'], { standalone: true });
+    breakAt(model, 'stop a', 'a');
+    const run = await harness.form(model);
+    expect(await failure(run)).toMatchObject({ step: 'expand/b' });
+    expect(model.effects).not.toContain('learner b');
+    await skipAndComplete(run, 'RESTART_CHANGED');
+  });
+
   it('check the health after a drain', async () => {
     const model = new Model();
     breakAt(model, 'drain b', 'backups');
@@ -170,6 +179,10 @@ describe.concurrent('the safety rules', () => {
     await run.update('rollback');
     expect(await failure(run)).toMatchObject({ code: 'WRITES_LOST' });
     expect(model.effects.filter((e) => /^drop [abc]/.test(e))).toEqual([]);
+    const skipped = (await failure(run))?.step;
+    await run.update('skip');
+    await run.until('blocked at the next node', (s) => (blockedBy(s)?.step ?? skipped) !== skipped);
+    expect(model.effects.filter((e) => /^drop [abc]/.test(e))).toHaveLength(1);
     model.lost = 0;
     await run.update('retry');
     expect(outcomeOf(await run.result())).toBe('rolled-back');

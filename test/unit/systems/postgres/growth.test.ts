@@ -160,6 +160,8 @@ it('tolerates an unrecognized setting only if it is optional', async () => {
   const read = (...names: string[]) => readOfflineSettings(machine, at('bin'), '/dev/null', '', names);
   expect(await read('gone?', 'port?')).toEqual({ 'gone?': '?', 'port?': '1' });
   await expect(read('gone', 'port')).rejects.toThrow();
+  stub.stand('postgres', 'exit 137');
+  await expect(read('port?')).rejects.toThrow();
 });
 
 it('R-FORM-5: kills only the pg_basebackup that writes to the data directory', async () => {
