@@ -537,6 +537,8 @@ const pollTimeoutMs = 240_000;
 /** Policy reads the type of a planned step, and the engine that of the executed one. */
 function requirePlannedTypes({ plan, steps }: RunState): void {
   for (const { id, type } of steps) {
+    // This rollback step reuses the ID of the step that it undoes.
+    if (type === 'undo-storage') continue;
     const planned = plan?.steps.find((step) => step.id === id)?.type ?? type;
     if (planned !== type) throw new Error(`step ${id} was planned as ${planned}, but executed as ${type}`);
   }
