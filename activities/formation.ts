@@ -57,14 +57,17 @@ export function createFormationReading(deps: ActivityDependencies) {
       ]);
       // Record the digest of the software to install, and require it to be the same on all hosts.
       const pinned = pinArtifacts(cluster.artifacts, artifacts);
+      const view = await inspect(deps, input, ctx);
+      const { safety, blockers, notes } = await inspectWithoutPrimary(deps, cluster, ctx);
       const plan = planFormation({
         cluster: { ...cluster, artifacts: pinned.artifacts },
         formation,
         stages,
-        view: await inspect(deps, input, ctx),
+        view,
         artifacts: pinned.reports,
-        rehearsed: hostObstacles.flat(),
-        ...(await inspectWithoutPrimary(deps, cluster, ctx)),
+        rehearsed: [...hostObstacles.flat(), ...blockers],
+        safety,
+        notes: [...(await manualStopNotes(deps, input, view, ctx)), ...notes],
         serviceManagedNode: serviceNode?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
@@ -80,6 +83,23 @@ export function createFormationReading(deps: ActivityDependencies) {
       return withCalendars({ ...plan, artifacts: pinned.artifacts }, [formation, cluster], Date.now());
     },
   });
+}
+
+async function manualStopNotes(
+  deps: ActivityDependencies,
+  {
+    cluster,
+    formation: { seed },
+  }: { readonly cluster: ClusterSpec; readonly formation: ClusterFormationSpec },
+  { standalone }: FormationView,
+  ctx: EffectContext,
+): Promise<string[]> {
+  if (!standalone || valueOf(standalone.running) !== true) return [];
+  const { lifecycle } = deps.host(nodeSpec(cluster, seed));
+  if ((await lifecycle.status(deps.system(cluster).launch(cluster, seed), ctx)).kind === 'running') return [];
+  return [
+    `rollgate did not start ${seed} and cannot stop it; add init/${seed} to approvals.before, and stop the server before you approve that step`,
+  ];
 }
 
 /**

@@ -14,6 +14,7 @@ export function startupFacts(
   current: Settings,
   next: Settings,
   treatmentOf: (name: string) => Treatment,
+  isUnsaved?: (name: string) => boolean,
 ): Record<FactName, Fact> {
   const names = Object.keys({ ...current, ...next }).filter((name) => treatmentOf(name) !== 'ignore');
   const facts = names.map((name): [FactName, Fact] => [
@@ -22,7 +23,9 @@ export function startupFacts(
       value: current[name],
       treatment: treatmentOf(name),
       isPublic: isPublic(name, current[name]) && isPublic(name, next[name]),
-      ...(current[name] !== next[name] && { next: { value: next[name], cause: 'edit' } }),
+      ...(current[name] !== next[name] && {
+        next: { value: next[name], cause: isUnsaved?.(name) ? 'runtime' : 'edit' },
+      }),
     },
   ]);
   return Object.fromEntries(facts);

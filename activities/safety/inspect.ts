@@ -117,12 +117,16 @@ export async function inspectWithoutPrimary(
   deps: SafetyDependencies,
   cluster: ClusterSpec,
   ctx: EffectContext,
-): Promise<Pick<SafetyInspection, 'safety' | 'notes'>> {
+): Promise<Omit<SafetyInspection, 'switchoverBlockers'>> {
   const facet = deps.system(cluster).safety;
   if (!facet) return undeclared;
   const nodes = await Promise.all(cluster.nodes.map(({ id }) => tryReadFacts(deps, cluster, id, ctx)));
   return {
     safety: summarize(deps, facet, nodes, await readHealth(deps, cluster, ctx)),
+    blockers: unsavedObstacles(nodes, facet).map((blocker) => ({
+      ...blocker,
+      remedy: 'Add the setting to the cluster file. For etcd, add its flag to `settings.args`.',
+    })),
     notes: changeNotes(nodes),
   };
 }

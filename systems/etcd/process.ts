@@ -1,3 +1,4 @@
+import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -7,6 +8,7 @@ import {
   RollgateError,
 } from '../../core/index.js';
 import { launch } from './launch.js';
+import { DataDirectory } from '../data-directory.js';
 
 /* Inspects a member's etcd process on its host, for preflight checks and observations. */
 
@@ -24,6 +26,21 @@ export async function requireProcess(
   throw new Error(
     status.kind === 'unknown' ? status.reason : `no etcd process was found for ${host.node.id} on its host`,
   );
+}
+
+/** Finds an etcd process that rollgate did not start on the worker's host, by the files that it has open. Linux only. */
+export async function findUnmanagedProcess({ node }: NodeHost): Promise<number | undefined> {
+  const directory = node.host.kind === 'local' ? DataDirectory.parse(node.host) : undefined;
+  // A new member has no data. Any process can exit during the search, or belong to another user.
+  const missing = (): undefined => undefined;
+  const member = directory && (await realpath(`${directory}/member`).catch(missing));
+  if (!member) return undefined;
+  for (const pid of (await readdir('/proc')).map(Number).filter(Number.isInteger)) {
+    if (!(await readFile(`/proc/${pid}/comm`, 'utf8').catch(missing))?.startsWith('etcd')) continue;
+    for (const fd of (await readdir(`/proc/${pid}/fd`).catch(missing)) ?? [])
+      if ((await readlink(`/proc/${pid}/fd/${fd}`).catch(missing))?.startsWith(`${member}/`)) return pid;
+  }
+  return undefined;
 }
 
 /**

@@ -12,6 +12,7 @@ import {
 import type { EtcdDeps, EtcdOperation } from './context.js';
 import { type EtcdConfig, readStartupConfigs } from './next-version/startup-config.js';
 import { findPatroniClusters } from './patroni/dependents.js';
+import { isResponding } from './formation/snapshot.js';
 
 /** Users and roles are replicated, so the facts of an etcd member are its startup settings. */
 export const createSafety = (deps: EtcdDeps): SafetyFacet => ({
@@ -33,13 +34,20 @@ async function readNode({ cluster, ctx, ...deps }: EtcdOperation, node: NodeId):
   const configs = await orUnknown(readStartupConfigs(host, cluster, ctx), ctx);
   // A YAML error continues with an excerpt of the file.
   if (configs.kind === 'unknown') return unreadableConfig(configs.reason.replace(/\n.*/s, ''));
-  const { current, next, caveat, isScripted } = configs.value;
+  const { current, next, caveat, isScripted, process } = configs.value;
+  if (process === 'missing' && (await isResponding({ ...deps, cluster, ctx }, node)))
+    return unreadableConfig(`the worker cannot inspect the etcd process of ${node}`);
   const saved = settingsOf(next);
   const inUse = current
     ? settingsOf(current)
     : { ...saved, ...(await readQuota({ ...deps, cluster, ctx }, node)) };
   return {
-    facts: startupFacts(withQuota(inUse), withQuota(saved), treatmentOf),
+    facts: startupFacts(
+      withQuota(inUse),
+      withQuota(saved),
+      treatmentOf,
+      (name) => process === 'unmanaged' && !(name in saved),
+    ),
     hidesEdits: !next.file && (isScripted === true || caveat !== undefined),
     unread: [
       ...(current ? [] : [editedSinceStart]),

@@ -20,6 +20,7 @@ import { checkNotes } from '../../hooks/configured-checks.js';
 import type { StepType } from '../../plan/step-types.js';
 import { planSafety, nothingObserved } from '../../safety/kinds.js';
 import type { PlannedSafety } from '../../safety/state.js';
+import { acknowledgedRisks } from '../../plan/input.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -48,7 +49,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     steps: allSteps,
     refusals,
     // In a stored plan, `windows` lists the acknowledged risks and `means` the system's capabilities.
-    windows: [],
+    windows: acknowledgedRisks(input.rehearsed ?? [], formation.accept),
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),

@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, NodeHost, NextStart } from '../../../core/index.js';
 import { launch } from '../launch.js';
-import { requireProcess, runOnHost } from '../process.js';
+import { findUnmanagedProcess, requireProcess, runOnHost } from '../process.js';
 
 /*
  * Determines the flags, environment and configuration file with which a member will start next, so that
@@ -30,6 +30,8 @@ export interface StartupConfigs {
   readonly caveat?: string;
   /** Whether a script supplies flags or variables, which `next` then assumes to be unchanged. */
   readonly isScripted?: boolean;
+  /** `unmanaged`: rollgate did not start the process. `missing`: none was found, and `current` is the same as `next`. */
+  readonly process?: 'unmanaged' | 'missing';
 }
 
 /**
@@ -44,9 +46,13 @@ export async function readStartupConfigs(
 ): Promise<StartupConfigs> {
   // Without a service manager, rollgate starts etcd itself with the command line from `launch`.
   const own = host.lifecycle.usesServiceConfig ? undefined : launch(cluster, host.node.id);
-  if (own && (process.platform !== 'linux' || (await host.lifecycle.status(own, ctx)).kind !== 'running')) {
-    const config = await withConfigFile(host, own, ctx);
-    return { next: config, current: config };
+  const isLinux = process.platform === 'linux';
+  if (own && (!isLinux || (await host.lifecycle.status(own, ctx)).kind !== 'running')) {
+    const next = await withConfigFile(host, own, ctx);
+    const pid = isLinux ? await findUnmanagedProcess(host) : undefined;
+    if (pid === undefined) return { next, current: next, process: 'missing' };
+    const current = await withConfigFile(host, await readProcessConfig(host, pid, ctx), ctx);
+    return { next, current, process: 'unmanaged' };
   }
   const { pid, startedAt } = await requireProcess(host, cluster, ctx);
   const running = await readProcessConfig(host, pid, ctx);
