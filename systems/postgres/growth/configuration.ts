@@ -97,20 +97,20 @@ async function readHostBytes(hostCtx: HostContext, path: string): Promise<Buffer
  * `pg_ctlcluster VERSION NAME start`.
  * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html
  */
-function serviceConfigFile(next: NextStart | undefined): string | undefined {
-  const command = next?.command.join(' ') ?? '';
+function serviceConfigFile(words: readonly string[] = []): string | undefined {
+  const command = words.join(' ');
   const [, version, name = ''] = /pg_ctlcluster\b.*? (\d+)[-/ ](\S+) start/.exec(command) ?? [];
   return version === undefined
-    ? /config[-_]file=([^\s"']+)/.exec(command)?.[1]
+    ? /config[-_]file=(\/[^\s"'$]+)(?![^\s"'])/.exec(command)?.[1]
     : `/etc/postgresql/${version}/${name}/postgresql.conf`;
 }
 
 /** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
 export function externalConfigFile(
-  { dataDir }: HostContext,
+  { dataDir, host, ctx }: HostContext,
   next: NextStart | undefined,
 ): string | undefined {
-  const file = serviceConfigFile(next);
+  const file = serviceConfigFile(next?.command ?? host.lifecycle.startCommand?.(ctx));
   return file === undefined || isBelow(dataDir, file) ? undefined : file;
 }
 

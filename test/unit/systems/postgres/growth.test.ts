@@ -8,6 +8,7 @@ import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import {
   predictConfiguration,
   readOfflineSettings,
+  externalConfigFile,
 } from '../../../../systems/postgres/growth/configuration.js';
 import {
   discardCopy,
@@ -153,6 +154,17 @@ it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql
     port: '1',
     data_directory: '--config_file=/etc/postgresql/17/my-db/postgresql.conf',
   });
+});
+
+it.each([
+  [['pg_ctlcluster', '18', 'main', 'start'], '/etc/postgresql/18/main/postgresql.conf'],
+  [['pg_ctl', '-o', '-c config_file=/etc/db.conf', 'start'], '/etc/db.conf'],
+  [['sh', '-c', 'postgres --config-file=/etc/$NAME.conf'], undefined],
+])('finds the configuration file in the start command %j', (start, file) => {
+  const node = installedNode(stub, 'data', 'unit');
+  const service = { kind: 'command', start, stop: ['true'], status: ['true'] };
+  const host = createInstalledHost()({ ...node, host: { ...node.host, service } });
+  expect(externalConfigFile(createHostContext(host, ctx), undefined)).toBe(file);
 });
 
 it('tolerates an unrecognized setting only if it is optional', async () => {
