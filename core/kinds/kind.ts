@@ -36,6 +36,8 @@ export interface RunKind<S extends RunState> {
   isOutagePlanned?(state: S): boolean;
   /** Returns whether the status offers `skip` for the failed step. The default is true. */
   canSkip?(state: S): boolean;
+  /** Returns whether the status offers `abort`. The default is true. */
+  canAbort?(state: S): boolean;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
   /** Returns additional status lines. */

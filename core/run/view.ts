@@ -348,12 +348,14 @@ export function decisionText(state: RunState): string | undefined {
   // A run that is blocked without a failed step is waiting for a primary and retries automatically.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
   const canSkip = failedSafetyCheck(state) !== undefined || (kindOf(state).canSkip?.(state) ?? true);
-  const others = [...(canSkip ? ['skip'] : []), ...(canRollBack(state) ? ['rollback'] : []), 'abort'].join(
-    '|',
-  );
+  const others = [
+    ...(canSkip ? ['skip'] : []),
+    ...(canRollBack(state) ? ['rollback'] : []),
+    ...(kindOf(state).canAbort?.(state) === false ? [] : ['abort']),
+  ].join('|');
   const cluster = clusterOfRun(state);
   const signature = canSkip && requiresSignatures(state) ? ' (skip requires --signing-key)' : '';
-  return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}${signature}`;
+  return `Waiting for an operator. Run rollgate retry ${cluster}${others && ` or rollgate ${others} ${cluster}`}${signature}`;
 }
 
 function failureLines(state: RunState): ViewLine[] {

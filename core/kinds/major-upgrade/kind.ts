@@ -6,6 +6,7 @@ import { isRetiring, shouldDiscard } from './state.js';
 import { explainApproval, describeMigrationRollback } from './undo.js';
 import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
 import { sideName } from './labels.js';
+import { currentFailure } from '../../run/status.js';
 
 /**
  * Describes major upgrades for plans, status output and reports. In stored names, the upgrade is a
@@ -45,6 +46,9 @@ export const storageMigration: RunKind<MigrationRunState> = {
       : `rollback of the major upgrade to ${destination}`;
   },
   undo: ({ migration }) => describeMigrationRollback(migration),
+  isIrreversible: ({ migration }) => isRetiring(migration),
+  canSkip: (state) => currentFailure(state)?.code !== 'FENCE_BYPASSED',
+  canAbort: ({ migration }) => migration.authority === 'source',
   nodes: migrationNodeTable,
   details: migrationDetails,
   approval: explainApproval,

@@ -1,7 +1,7 @@
 import { isAcknowledged } from '../../risks.js';
 import { gateNames, driftGates, replicaGates, streamGates } from '../../gates/step-gates.js';
 import { sortedById, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
-import { acknowledgedRisks } from '../../plan/input.js';
+import { acknowledgedRisks, orAccept } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
 import { finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
@@ -139,7 +139,7 @@ function findRefusals({ pair, migration, view, obstacles }: MigrationPlanInput):
   const upgradeObstacles = (view?.obstacles ?? []).filter(
     (o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN',
   );
-  refusals.push(...withoutAccepted([...upgradeObstacles, ...obstacles], migration));
+  refusals.push(...withoutAccepted([...upgradeObstacles, ...obstacles], migration).map(withRiskName));
   const leftovers = [...(view?.residue.source ?? []), ...(view?.residue.destination ?? [])];
   if (leftovers.length > 0) {
     refusals.push({
@@ -321,6 +321,12 @@ const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInpu
     : 'Most DDL is blocked until finalization.',
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];
+
+/** Some remedies already explain how to acknowledge their risk. */
+const withRiskName = (blocker: Obstacle): Obstacle =>
+  blocker.acceptAs === undefined || blocker.remedy.includes(blocker.acceptAs)
+    ? blocker
+    : { ...blocker, remedy: orAccept(blocker.remedy, blocker.acceptAs) };
 
 /** Returns the acknowledged risks, which a plan stores as `windows`. */
 function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['windows'] {

@@ -108,7 +108,7 @@ export async function offlineSettingObstacles(
       node: hostCtx.id,
       acceptAs: 'server-settings',
       message: `settings on ${hostCtx.id} differ from those on ${primary.node}: ${differences.join(', ')}`,
-      remedy: `In ${file} on ${hostCtx.id}, set the values of ${primary.node}. If the differences are intended, acknowledge them with --accept server-settings.`,
+      remedy: `In ${file} on ${hostCtx.id}, set the values of ${primary.node}.`,
     },
   ];
 }

@@ -3,6 +3,7 @@ import { currentFailure, migrationIn, RollgateError, awaitedApproval } from '../
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';
 import { approve, blocked, expectAccepted } from './migration-run.js';
+import { decisionText } from '../../../core/run/view.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -39,6 +40,7 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
       if (approved) await run.handle.signal('approve', { step, planHash: plan?.hash });
       const state = await blocked(run);
       expect(currentFailure(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });
+      expect(decisionText(state)).toContain(`or rollgate rollback${side === 'source' ? '' : '|abort'} `);
       expect(state.gates.find((gate) => gate.name === 'fence-intact')?.verdict).toBe('hold');
       expect(migrationIn(state)).toMatchObject({
         phase: step === 'cutover' ? 'validating-cutover' : 'observing',

@@ -580,6 +580,7 @@ describe('R-PLAN: planning a major upgrade', () => {
     const obstacles = [{ ...obstacle, acceptAs: 'no-key' }];
     const plan = (accept: string[]) => planMigration(input({ obstacles, migration: spec({ accept }) }));
     expect(plan(['something-else']).kind).toBe('refused');
+    expect(plan([]).refusals[0]?.remedy).toContain('--accept no-key');
     expect(plan(['no-key']).kind).toBe('possible');
     expect(plan(['no-key']).windows).toEqual([{ name: 'no-key', risk: obstacle.message }]);
   });

@@ -70,6 +70,9 @@ export async function auditFence(
   });
 }
 
+const unaudited =
+  'Also save any changes to unlogged tables, extension tables and existing large objects: this check cannot list them, and a cutover or failback overwrites them.';
+
 async function audit(
   client: ClientBase,
   server: Server,
@@ -83,7 +86,7 @@ async function audit(
     kind: 'bypassed',
     tables: tables.slice(0, maxTables),
     message,
-    remedy: `${steps} Then run: rollgate retry ${pair.source.name}. ${howToConnect(server)}`,
+    remedy: `${steps} ${unaudited} Then run: rollgate retry ${pair.source.name}. ${howToConnect(server)}`,
   });
   const describeWrites = (tables: string[]): string =>
     `${label} accepted writes that are missing on the ${sideName(otherSide(side))} (changed tables: ${listed(tables)})`;

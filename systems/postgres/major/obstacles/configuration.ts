@@ -34,7 +34,7 @@ async function settingObstacles(source: Inspected, destination: Inspected): Prom
   return obstaclesFrom(destination, diffs, (first) => ({
     code: 'PG_SETTINGS_DIFFER',
     message: `settings on ${serverLabel(destination)} differ from those on ${serverLabel(source)}: ${diffs.join(', ')}`,
-    remedy: `On every target node, run ALTER SYSTEM SET ${first.replace(/ .*/s, '')} = …; and reload or restart the server. If the differences are intended, acknowledge them with --accept server-settings.`,
+    remedy: `On every target node, run ALTER SYSTEM SET ${first.replace(/ .*/s, '')} = …;${diffs.length > 1 ? ' and the same for the other settings,' : ''} and reload or restart the server.`,
     usesAlterSystem: true,
     acceptAs: 'server-settings',
   }));
