@@ -322,9 +322,11 @@ const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInpu
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];
 
-/** Some remedies already explain how to acknowledge their risk. */
+/** Some remedies already explain how to acknowledge their risk. `reverse-asynchronous` also needs a change of the spec. */
 const withRiskName = (blocker: Obstacle): Obstacle =>
-  blocker.acceptAs === undefined || blocker.remedy.includes(blocker.acceptAs)
+  blocker.acceptAs === undefined ||
+  blocker.acceptAs === reverseAsynchronous ||
+  blocker.remedy.includes(blocker.acceptAs)
     ? blocker
     : { ...blocker, remedy: orAccept(blocker.remedy, blocker.acceptAs) };
 
