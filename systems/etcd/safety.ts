@@ -34,8 +34,12 @@ async function readNode({ cluster, ctx, ...deps }: EtcdOperation, node: NodeId):
   const configs = await orUnknown(readStartupConfigs(host, cluster, ctx), ctx);
   // A YAML error continues with an excerpt of the file.
   if (configs.kind === 'unknown') return unreadableConfig(configs.reason.replace(/\n.*/s, ''));
-  const { current, next, caveat, isScripted, process } = configs.value;
-  if (process === 'missing' && (await isResponding({ ...deps, cluster, ctx }, node)))
+  const { current, next, caveat, isScripted, process: found } = configs.value;
+  // Without /proc, the plan must also list a stopped member, which would otherwise block the run once it starts.
+  if (
+    found === 'missing' &&
+    (process.platform !== 'linux' || (await isResponding({ ...deps, cluster, ctx }, node)))
+  )
     return unreadableConfig(`the worker cannot inspect the etcd process of ${node}`);
   const saved = settingsOf(next);
   const inUse = current
@@ -46,7 +50,7 @@ async function readNode({ cluster, ctx, ...deps }: EtcdOperation, node: NodeId):
       withQuota(inUse),
       withQuota(saved),
       treatmentOf,
-      (name) => process === 'unmanaged' && !(name in saved),
+      (name) => found === 'unmanaged' && !(name in saved),
     ),
     hidesEdits: !next.file && (isScripted === true || caveat !== undefined),
     unread: [
