@@ -332,6 +332,15 @@ export const releaseChanges: readonly ReleaseChange[] = [
     query: functionsMatching('\\mjson_array\\s*\\(\\s*(select|with)'),
     advice: 'Check how their callers handle an empty result.',
   },
+  {
+    id: 'md5-warnings',
+    since: ['19.0'],
+    scope: 'cluster',
+    kind: 'task',
+    effect: 'logs a warning, and sends it to the client, at each MD5 login of these roles',
+    query: "SELECT rolname, NULL FROM pg_authid WHERE rolcanlogin AND rolpassword ^@ 'md5'",
+    advice: 'Set their passwords again with SCRAM, or turn md5_password_warnings off.',
+  },
   removedNames(19, 'sync_error_count'),
 
   // Minor releases.

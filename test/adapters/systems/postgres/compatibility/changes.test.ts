@@ -82,6 +82,7 @@ const cases: Record<'13.23' | '17.10' | '18.4', Record<string, readonly [string,
       't.v',
     ],
     unicode: [indexed('text', '(lower(v)); CREATE INDEX ON t (length(v))'), 'x'],
+    'md5-warnings': [`CREATE ROLE r LOGIN PASSWORD 'md5${'0'.repeat(32)}'`, 'r'],
     'json-array': [mentions('BEGIN RETURN json_array(SELECT 1); END', 'json'), 'f()'],
     'names-removed-in-19': [
       mentions('BEGIN RETURN sync_error_count FROM pg_stat_subscription_stats; END'),
