@@ -38,8 +38,7 @@ export async function makePlan(
   const system = systemForPlan(deps, cluster, upgrade.strategy === 'by-membership' ? ['data'] : []);
   if (upgrade.strategy !== 'by-membership') {
     const view = await system.observe(cluster, ctx);
-    const targets = usesExternalUpdater(upgrade) ? undefined : [upgrade.to];
-    const facts = await gatherFacts(deps, cluster, view, targets, ctx);
+    const facts = await gatherFacts(deps, cluster, view, [upgrade.to], ctx, usesExternalUpdater(upgrade));
     const { repairsSince } = facts;
     return {
       ...planRollingUpgrade({ ...facts, upgrade }),
@@ -89,7 +88,7 @@ export async function makeDrainPlan(
   ctx: EffectContext,
 ): Promise<Plan> {
   const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx, false)), drain });
+  return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx)), drain });
 }
 
 /**

@@ -80,7 +80,7 @@ async function inspectStage(
   // The growth stage checks the proxies for the members and the joining nodes together.
   const inspected: ClusterSpec = joining.length > 0 ? { ...members, routing: [] } : cluster;
   const gather = async (versions?: readonly string[]): Promise<PlanFacts> => {
-    const facts = await gatherFacts(deps, inspected, view, versions, ctx, versions !== undefined);
+    const facts = await gatherFacts(deps, inspected, view, versions, ctx);
     const needed = versions && [...versions, versionOfPrimary(view)].filter((version) => version !== '');
     const hosts = await inspectHosts(deps, { ...cluster, nodes: joining }, needed, ctx);
     const { artifacts, reports } = pinArtifacts(facts.cluster.artifacts, hosts.artifacts);

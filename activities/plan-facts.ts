@@ -58,18 +58,20 @@ export async function gatherFacts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   observation: ClusterView,
-  /** The versions to install. `undefined` skips all artifact checks. */
+  /** The versions that the nodes will run. `undefined` if the run changes no version and saves no backup. */
   targets: readonly string[] | undefined,
   ctx: EffectContext,
-  savesBackup = true,
+  /** An external updater provides the targets, so only their compatibility can be checked. */
+  isInstalledByCaller = false,
 ): Promise<PlanFacts> {
   // Mark the replicas that the cluster file excludes from promotion.
   const view = markSpecialReplicas(observation, declaredSpecialReplicas(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
+  const toInstall = isInstalledByCaller ? undefined : targets;
   const [{ held: lockConflicts, installed, artifacts }, preflight, dependents] = await Promise.all([
-    inspectHosts(deps, cluster, targets && [...targets, ...running], ctx),
-    runPreflight(deps, cluster, view, targets ?? [], ctx, savesBackup),
+    inspectHosts(deps, cluster, toInstall && [...toInstall, ...running], ctx),
+    runPreflight(deps, cluster, view, targets ?? [], ctx, targets && (toInstall ?? [])),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
   const contract = await inspectSafety(deps, cluster, view, ctx);
@@ -97,13 +99,14 @@ export async function gatherFacts(
     ...(templateNodes.length > 0 && { templateNodes }),
   };
   const templates =
-    targets?.[0] === undefined ? undefined : await inspectTemplates(deps, cluster, targets[0], ctx);
+    toInstall?.[0] === undefined ? undefined : await inspectTemplates(deps, cluster, toInstall[0], ctx);
   return {
     cluster: { ...cluster, artifacts: pinned.artifacts },
     view: { ...view, obstacles: [...view.obstacles, ...obstacles, ...(templates?.obstacles ?? [])] },
     artifacts: pinned.reports,
     installed,
     notes: [...(templates?.notes ?? []), ...(dependents?.notes ?? []), ...contract.notes, ...backups.notes],
+    backupNotes: backups.notes,
     repairsSince: dependents?.repairsSince,
     rehearsed: [...preflight.switchoverBlockers, ...contract.switchoverBlockers],
     safety: contract.safety,

@@ -207,7 +207,8 @@ export async function runPreflight(
   view: ClusterView,
   versions: readonly string[],
   ctx: EffectContext,
-  savesBackup = true,
+  /** The further versions whose binaries must be able to restore a backup. `undefined` if none is saved. */
+  backupVersions: readonly string[] | undefined,
 ): Promise<{ readonly switchoverBlockers: readonly Obstacle[]; readonly blockers: readonly Obstacle[] }> {
   const nodes = cluster.nodes.map((n) => n.id);
   const specialReplicas = specialReplicasOf(nodesOf(view));
@@ -219,12 +220,16 @@ export async function runPreflight(
   };
   const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
   names.delete('switchover');
-  if (!savesBackup) names.delete('backup');
-  const [switchoverBlockers, blockers] = await Promise.all([
+  names.delete('backup');
+  const [switchoverBlockers, blockers, backup = []] = await Promise.all([
     runChecks(deps, cluster, candidates, new Set(['switchover']), ctx),
     runChecks(deps, cluster, { nodes, versions }, names, ctx),
+    backupVersions && checks.backup(deps, cluster, { nodes, versions: backupVersions }, ctx),
   ]);
-  return { switchoverBlockers: withoutRedundant(view, switchoverBlockers), blockers };
+  return {
+    switchoverBlockers: withoutRedundant(view, switchoverBlockers),
+    blockers: [...blockers, ...backup],
+  };
 }
 
 /**

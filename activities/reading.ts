@@ -37,7 +37,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       // version is to be installed.
       if (hosts !== true) return view;
       const [{ switchoverBlockers, blockers }, dependents] = await Promise.all([
-        runPreflight(deps, cluster, view, /* target versions */ [], ctx),
+        runPreflight(deps, cluster, view, /* target versions */ [], ctx, /* backup versions */ []),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
       const contract = await inspectSafety(deps, cluster, view, ctx);

@@ -47,7 +47,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
         const system = systemForPlan(deps, cluster);
         const [facts, storage] = await Promise.all([
           // `undefined` and `false` skip the checks for installing software and saving a backup.
-          gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
+          gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx),
           inspectStorageChange(deps, { cluster, storageChange }, ctx),
         ]);
         const plan = planStorageChange({ facts, storageChange, ...storage });

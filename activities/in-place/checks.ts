@@ -42,7 +42,7 @@ export async function makeInPlacePlan(
   // The observed blockers are those of a rolling upgrade. `inspect` reports the ones that also apply here.
   const view = { ...(await system.observe(cluster, ctx)), obstacles: [] };
   const [facts, inspection, obstacles] = await Promise.all([
-    gatherFacts(deps, cluster, view, /* versions to install */ undefined, ctx, /* savesBackup */ false),
+    gatherFacts(deps, cluster, view, /* versions to install */ undefined, ctx),
     system.inPlace && inspect(deps, input, ctx),
     checkPause(deps, input, ctx),
   ]);

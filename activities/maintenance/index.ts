@@ -22,7 +22,7 @@ export async function inspectMaintenance(
   const selected = cluster.nodes.map(({ id }) => id).filter((id) => maintenance.nodes?.includes(id) ?? true);
   const [facts, restarts, task] = await Promise.all([
     // The run installs no version and saves no backup.
-    gatherFacts(deps, cluster, view, undefined, ctx, false),
+    gatherFacts(deps, cluster, view, undefined, ctx),
     system.restarts?.inspect(cluster, ctx),
     Object.hasOwn(cluster.tasks ?? {}, name) ? inspectTask(deps, cluster, name, selected, ctx) : undefined,
   ]);

@@ -42,6 +42,8 @@ export interface PlanFacts {
   readonly installed: Readonly<Record<NodeId, Observed<string | undefined>>>;
   /** Notes about the services that depend on the cluster. */
   readonly notes?: readonly string[];
+  /** The subset of `notes` that concerns the backup tool. */
+  readonly backupNotes?: readonly string[];
   readonly repairsSince?: string | undefined;
   /** The blockers from the switchover preflight checks. They apply only if the plan includes a switchover. */
   readonly rehearsed?: readonly Obstacle[];

@@ -80,7 +80,7 @@ export function modelSystem(model: Model): DataSystem {
         });
       },
     },
-    rehearse: (_cluster, { nodes }) => Promise.resolve(model.nodeRehearsal(nodes)),
+    rehearse: (_cluster, { nodes, versions }) => Promise.resolve(model.nodeRehearsal(nodes, versions)),
     settings: {
       read: (_cluster, node, setting) => Promise.resolve(model.settings.get(`${node}/${setting}`)),
       write: (_cluster, node, setting, value) =>

@@ -112,7 +112,7 @@ export class Model {
   /** Returns the preflight blockers for a switchover to one of the candidates. */
   rehearsal: (candidates: readonly string[]) => PreflightObstacle[] = () => [];
   /** Returns the preflight blockers for taking the nodes out of service. */
-  nodeRehearsal: (nodes: readonly string[]) => Obstacle[] = () => [];
+  nodeRehearsal: (nodes: readonly string[], versions: readonly string[]) => Obstacle[] = () => [];
   stopSafety: Record<string, StopSafety> = {};
   /** The artifacts that have a wrong checksum, as `node/version`. */
   brokenArtifacts = new Set<string>();

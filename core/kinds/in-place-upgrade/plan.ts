@@ -50,7 +50,7 @@ export function planInPlaceUpgrade(observed: InPlacePlanInput): Plan {
       'InPlaceUpgrade',
       input,
       plan,
-      { target: inPlace.to, notes: isPossible ? notes : [] },
+      { target: inPlace.to, notes: isPossible ? [...notes, ...(input.backupNotes ?? [])] : [] },
       details,
     ),
     ...(hasBackupTool && { hasBackupTool }),

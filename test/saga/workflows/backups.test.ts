@@ -32,7 +32,7 @@ class ModelTool implements BackupToolFacet {
   obstacles: Obstacle[] = [];
   canLogIn: (ctx: EffectContext) => boolean | Promise<boolean> = () => true;
   isConfigured = () => true;
-  inspect = () => Promise.resolve({ obstacles: this.obstacles, notes: [] });
+  inspect = () => Promise.resolve({ obstacles: this.obstacles, notes: ['the last backup is recent'] });
   inspectHandover = () => Promise.resolve({ obstacles: [], notes: [] });
   handOver = () => this.call('hand over');
   verify = () => this.call('verify').then(() => []);
@@ -64,6 +64,7 @@ describe.concurrent('backups in an in-place upgrade', () => {
     const { model, tool } = withTool(new InPlaceModel());
     const run = await harness.upgradeInPlace(model, { approveFinalize: true });
     const waiting = await run.until('accept', (s) => awaitedApproval(s)?.step === 'accept');
+    expect(waiting.plan?.notes).toContain('the last backup is recent');
     expect(inPlaceUpgrade.approval?.(waiting as InPlaceRunState)).toContain(tool.stored?.finishedAt);
     Object.assign(tool, { stored: undefined, isBroken: true });
     await approve(run, 'accept');

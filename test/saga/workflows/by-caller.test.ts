@@ -49,6 +49,15 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [] });
   });
 
+  it('is refused if the cluster is incompatible with the target version', async () => {
+    const model = new Model();
+    model.nodeRehearsal = (_, versions) =>
+      versions.includes('1.1') ? [{ code: 'SETTINGS_REFUSED', message: 'removed', remedy: 'Unset it.' }] : [];
+    const state = await (await harness.start(model, byCaller)).result();
+    expect(state.plan?.refusals).toMatchObject([{ code: 'SETTINGS_REFUSED' }]);
+    expect(onNodes(model)).toEqual([]);
+  });
+
   it('R-SAFE-4: only the host that the caller has worked on gets a new identity', async () => {
     const model = new Model();
     for (const id of ['a', 'b', 'c']) model.hostIdentities.set(id, `old ${id}`);
