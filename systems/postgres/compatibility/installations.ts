@@ -42,8 +42,9 @@ export async function installationObstacles(
       }),
     );
   const files = [...new Set(needs.flatMap((need) => need.files))];
-  // A row copy removes the option from the dump.
-  const needsOption = upgrade.method !== 'rows' && needs.some((need) => need.hasColumnVersions);
+  // Every new column gets the option, including those of the run's own tables. A row copy removes it from the dump.
+  const hasOption = hasChange(upgrade.from, november2026) || needs.some((need) => need.hasColumnVersions);
+  const needsOption = hasOption && upgrade.method !== 'rows';
   return [
     ...(files.length > 0 ? await dictionaryObstacles(files, upgrade, installations) : []),
     ...(needsOption ? await columnVersionObstacles(upgrade, installations) : []),

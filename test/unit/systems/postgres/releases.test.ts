@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { versionPath } from '../../../../core/plan/version-path.js';
 import { changesBetween } from '../../../../systems/postgres/compatibility/detect.js';
+import { installationObstacles } from '../../../../systems/postgres/compatibility/installations.js';
 import { unreviewedNotes } from '../../../../systems/postgres/compatibility/releases.js';
 import { versionRules } from '../../../../systems/postgres/system.js';
 
@@ -26,3 +27,18 @@ it('notes only the versions that are newer than the tables', () => {
 it.each(['14.23', '15.18', '16.14'])('rejects a rolling upgrade to %s, whose standbys can deadlock', (to) => {
   expect(versionPath(`${parseInt(to)}.10`, to, versionRules)).toMatchObject({ code: 'VERSION_KNOWN_BAD' });
 });
+
+it.each([
+  ['in-place', '17.12', '18.6', ['PG_DESTINATION_OLDER']],
+  ['standby', '17.12', '18.6', ['PG_DESTINATION_OLDER']],
+  ['rows', '17.12', '18.6', []],
+  ['in-place', '17.12', '18.7', []],
+  ['in-place', '17.11', '18.6', []],
+] as const)(
+  'without any column that has pg_attver, %s from %s to %s reports %j',
+  async (method, from, to, codes) => {
+    const unused = {} as never;
+    const obstacles = await installationObstacles(unused, unused, { method, from, to, databases: [] }, []);
+    expect(obstacles.map(({ code }) => code)).toEqual(codes);
+  },
+);
