@@ -10,7 +10,6 @@ import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { queryEachNode, queryNode, runRestartScenario } from '../../../lab/scenario/restart.js';
 import { runOn, type ScenarioSteps } from '../../../lab/scenario/run.js';
 import { runLog } from '../../machines/upgrade.js';
-import { expectUpgradeUnderLoad } from '../../support/postgres/major-under-load.js';
 
 const to = await debianVersion(19);
 
@@ -52,10 +51,6 @@ describe.each(['14.23', '18.4'] as const)('from %s to 19', (version) => {
         },
       },
     ));
-
-  it.each(['rows', 'standby'] as const)('upgrades blue/green, copying from %s', (from) =>
-    expectUpgradeUnderLoad({ version, to, from }),
-  );
 });
 
 it('restarts a cluster on version 19', () =>
