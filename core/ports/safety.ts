@@ -35,6 +35,8 @@ export interface NodeFacts {
   readonly version?: string | undefined;
   /** Whether a fact is missing only because this version does not have it. */
   readonly isUnsupported?: (name: FactName) => boolean;
+  /** The facts that this version lacks, and that rollgate or the operator may have to set in an upgrade. */
+  readonly setInUpgrade?: readonly FactName[];
   /** Nodes with different notations print the same state differently, and are compared by `Fact.portable`. */
   readonly notation?: string;
   /** Whether the next start reads files that rollgate cannot find, so that `Fact.next` misses their edits. */

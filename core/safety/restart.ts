@@ -123,9 +123,11 @@ export function baselineOf(node: Reported, reference = defaults): RestartBaselin
     node: node.id,
     ...(reference !== defaults && { reference: reference.id }),
     differing: Object.fromEntries(differing.map((name) => [name, showOwn(node.facts[name])])),
-    pending: names.filter(
-      (name) => !isRead(name, node, reference) || [node, reference].some(({ facts }) => facts[name]?.next),
-    ),
+    pending: names
+      .filter(
+        (name) => !isRead(name, node, reference) || [node, reference].some(({ facts }) => facts[name]?.next),
+      )
+      .concat(node.setInUpgrade ?? []),
   };
 }
 

@@ -364,7 +364,7 @@ export const releaseChanges: readonly ReleaseChange[] = [
     id: 'output-plugins',
     since: august2026,
     methods: ['rolling'],
-    scope: 'cluster',
+    scope: 'node',
     kind: 'risk',
     effect:
       'decodes only with the plugins in output_plugin_libraries, so the consumers of these slots stop until you set it',

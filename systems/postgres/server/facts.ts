@@ -1,10 +1,13 @@
 import type { ClientBase } from 'pg';
-import type { Fact, NodeFacts } from '../../../core/ports/safety.js';
+import type { Fact, FactName, NodeFacts } from '../../../core/ports/safety.js';
 import { readSettings, type Setting } from './effective-settings.js';
 import { queryValues } from './query.js';
 import { isHarmlessText, treatmentOf } from './reviewed-settings.js';
 import { readUnloadedEdits } from './unloaded-edits.js';
 import { displayValue } from './setting-values.js';
+
+/** The default of a release that introduces this setting rejects the plugins of existing slots. */
+const setInUpgrade: readonly FactName[] = ['setting/output_plugin_libraries'];
 
 export async function readFacts(client: ClientBase, isSupervised = false): Promise<NodeFacts> {
   const settings = await readSettings(client, isSupervised);
@@ -18,7 +21,8 @@ export async function readFacts(client: ClientBase, isSupervised = false): Promi
       .map(([name, setting]) => [`setting/${name}`, asFact(name, setting, isEdited)] as const),
   );
   // Only the settings of extensions and applications have a dot in their name.
-  return { version, facts, isUnsupported: (name) => !name.includes('.') && !(name in facts) };
+  const isUnsupported = (name: FactName): boolean => !name.includes('.') && !(name in facts);
+  return { version, facts, isUnsupported, setInUpgrade: setInUpgrade.filter(isUnsupported) };
 }
 
 function asFact(name: string, setting: Setting, isEdited: (name: string) => boolean): Fact {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Fact } from '../../../core/ports/safety.js';
+import type { Fact, FactName } from '../../../core/ports/safety.js';
 import { candidateObstacles, reloadObstacles } from '../../../core/safety/candidate.js';
 import {
   baselineOf,
@@ -58,6 +58,8 @@ it('compares a node with its own earlier state if no other node keeps running', 
   expect([count(configured, byDefault), count(byDefault, configured)]).toEqual([1, 1]);
   expect(count(configured, { id: 'a', facts: {} })).toBe(1);
   expect(count(configured, { id: 'a', facts: {}, isUnsupported: () => true })).toBe(0);
+  const older: Reported = { id: 'a', facts: {}, setInUpgrade: Object.keys(configured.facts) as FactName[] };
+  expect([count({ id: 'a', facts: {} }, configured), count(older, configured)]).toEqual([1, 0]);
   expect(count(node('a', '1', { value: '9', isDefault: true }), byDefault)).toBe(0);
   expect(JSON.stringify(baselineOf(node('a', '1', { value: 'hunter2' })))).not.toContain('hunter');
 });

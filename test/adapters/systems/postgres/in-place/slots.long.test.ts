@@ -3,6 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { nodeSpec } from '../../../../../core/index.js';
+import { baselineOf, restartedObstacles } from '../../../../../core/safety/restart.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 import { pluginFileObstacles } from '../../../../../systems/postgres/standby/plugin-files.js';
 import { createHostContext } from '../../../../../systems/postgres/clone/host-context.js';
@@ -197,8 +198,18 @@ test.each(['16.14', '17.10'] as const)(
     );
     // The server compares plugin names literally, so the default setting excludes this one.
     await f.real.sql('pg-1', "SELECT pg_create_logical_replication_slot('feed', 'test_decoding.so')");
+    const { safety } = f.real.system;
+    const readFacts = async () => ({
+      id: 'pg-1',
+      facts: {},
+      ...(await safety?.readNode(f.real.cluster, 'pg-1', f.ctx)),
+    });
+    const baseline = baselineOf(await readFacts());
     await f.run('prepare', 'convert', 'open');
     await f.expectServing(18);
+    const upgraded = await readFacts();
+    expect(upgraded.facts).toHaveProperty(['setting/output_plugin_libraries', 'isDefault'], false);
+    expect(restartedObstacles(upgraded, undefined, baseline, { howToChange: {} })).toEqual([]);
     expect(
       await f.value(
         'pg-1',
