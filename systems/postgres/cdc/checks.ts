@@ -22,7 +22,7 @@ import {
   type UserSlot,
   usesPublications,
 } from './slots.js';
-import { parseListSetting } from '../clone/members.js';
+import { parseListSetting } from '../server/setting-values.js';
 import { debeziumNotes } from './debezium.js';
 
 /* The preflight checks of a blue/green upgrade that concern change data capture. */

@@ -113,10 +113,6 @@ export const queryPrimary = async (sessions: Sessions, cluster: ClusterSpec): Pr
 export const streamingFrom = ({ senders }: Member): string[] =>
   senders.filter((s) => s.streams).map((s) => s.name);
 
-/** Splits a comma-separated setting and removes the quotes. */
-export const parseListSetting = (value = ''): string[] =>
-  value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);
-
 /** Tests a connection. A starting server rejects it until it has replayed enough WAL to be consistent. */
 export const acceptsConnections = async (server: Server): Promise<boolean> =>
   (await ifReachable(server.withClient((client) => yieldsRows(client, 'SELECT')))) ?? false;

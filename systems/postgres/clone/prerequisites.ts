@@ -14,7 +14,8 @@ import {
   runForLines,
   runForValue,
 } from './host-context.js';
-import { parseListSetting, type Member } from './members.js';
+import type { Member } from './members.js';
+import { parseListSetting } from '../server/setting-values.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';
 

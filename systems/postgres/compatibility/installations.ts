@@ -1,6 +1,7 @@
 import { listed, type Obstacle } from '../../../core/index.js';
 import { filterFailing, type HostContext, runForLines } from '../clone/host-context.js';
-import { type Member, parseListSetting } from '../clone/members.js';
+import type { Member } from '../clone/members.js';
+import { parseListSetting } from '../server/setting-values.js';
 import type { Settings } from '../clone/settings.js';
 import { isUserObject } from '../major/definitions/definition.js';
 import { databaseOn } from '../scratch/schema-size.js';

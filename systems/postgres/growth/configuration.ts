@@ -10,7 +10,8 @@ import {
   realPath,
   readHostText,
 } from '../clone/host-context.js';
-import { parseListSetting, type Member } from '../clone/members.js';
+import type { Member } from '../clone/members.js';
+import { parseListSetting } from '../server/setting-values.js';
 import { hotStandbyLimits, type Settings, settingsText, waitsForStandbys } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
 import { scalar } from '../server/query.js';

@@ -1,6 +1,7 @@
 import { loadScript } from '../../../shell/load-script.js';
 import type { HostContext } from '../clone/host-context.js';
-import { type Member, parseListSetting } from '../clone/members.js';
+import type { Member } from '../clone/members.js';
+import { parseListSetting } from '../server/setting-values.js';
 import { settingsText } from '../clone/settings.js';
 import { subscriptionConninfo } from '../major/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';

@@ -2,6 +2,7 @@ import type { EffectContext } from '../../../core/index.js';
 import type { Health, HealthCheck, HealthProblem } from '../../../core/ports/safety.js';
 import { archivingCheck } from '../../../core/safety/rules.js';
 import { waitUntil } from '../../../util/poll.js';
+import { parseListSetting } from './setting-values.js';
 import type { Server } from './primary.js';
 import { queryRows, queryValues, scalar, yieldsRows } from './query.js';
 import { archiveWait, archivingWorks, startArchiveTest } from './test-archiving.js';
@@ -89,11 +90,15 @@ interface SlotProgress {
   readonly confirmed: string | null;
   readonly sent: string | null;
   readonly isCurrent: boolean | null;
+  readonly plugin: string;
+  /** NULL in releases that permit every plugin. */
+  readonly permitted: string | null;
 }
 
 /** A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for two seconds. */
 const slotProgress = `
-  SELECT s.active, s.confirmed_flush_lsn::text AS confirmed, r.sent_lsn::text AS sent, r.sent_lsn >= $2::pg_lsn AS "isCurrent"
+  SELECT s.active, s.confirmed_flush_lsn::text AS confirmed, r.sent_lsn::text AS sent, r.sent_lsn >= $2::pg_lsn AS "isCurrent",
+         s.plugin::text, current_setting('output_plugin_libraries', true) AS permitted
     FROM pg_replication_slots s
     LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid AND r.backend_start < now() - interval '2 seconds'
    WHERE s.slot_name = $1`;
@@ -111,6 +116,11 @@ export async function watchSubscriber({ node, withClient }: Primary, slot: strin
     sent = row.sent && (sent ?? row.sent);
     // Some subscribers confirm rarely, or not at all while their tables are idle, so receiving WAL counts too.
     if (row.isCurrent === true || row.confirmed !== confirmed || row.sent !== sent) return undefined;
+    if (!row.active && row.permitted !== null && !parseListSetting(row.permitted).includes(row.plugin))
+      return {
+        message: `the subscriber of slot ${slot} cannot connect until you add ${row.plugin} to output_plugin_libraries on ${node} and reload its configuration`,
+        remedy: `permit the output plugin ${row.plugin} on every node`,
+      };
     return {
       message: `the subscriber of slot ${slot} ${row.active ? 'is not making progress on' : 'is not connected to'} ${node}`,
       remedy: `check the subscriber's log, and point it at ${node}`,

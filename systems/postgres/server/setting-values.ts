@@ -1,4 +1,4 @@
-/* Converts configuration file entries. https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
+/* Converts the values of settings. https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
 
 export interface SettingType {
   /** `null` for a custom setting. */
@@ -39,3 +39,7 @@ function displayDateStyle(text: string): string {
   const order = /[DMY]{3}/.exec(text)?.[0] ?? (/\bEURO|GERMAN/.test(text) ? 'DMY' : 'MDY');
   return `${format}, ${order}`;
 }
+
+/** Splits a comma-separated setting and removes the quotes. */
+export const parseListSetting = (value = ''): string[] =>
+  value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);

@@ -53,10 +53,19 @@ it('lists output_plugin_libraries only until it permits the plugins of all slots
       .toEqual([{ output_plugin_libraries: plugins }]);
     return real.system.listRepairs?.(real.cluster, '17.10', real.ctx);
   };
+  const stalled = () =>
+    real.system.consumers?.findStalled(
+      real.cluster,
+      [{ kind: 'subscriber', slot: 'feed' }],
+      { timeoutMs: 0, accept: [] },
+      real.ctx,
+    );
   await permit('pgoutput, wal2json');
   await real.sql('pg-1', "SELECT pg_create_logical_replication_slot('feed', 'wal2json')");
   expect(await permit('pgoutput')).toMatchObject([{ code: 'PG_RELEASE_CHANGE' }]);
+  expect(await stalled()).toEqual([expect.stringContaining('output_plugin_libraries')]);
   expect(await permit('pgoutput, wal2json')).toEqual([]);
+  expect(await stalled()).toEqual([expect.not.stringContaining('output_plugin_libraries')]);
 });
 
 /** Debian's client package can be newer than its server package. */
