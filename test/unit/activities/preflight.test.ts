@@ -30,9 +30,9 @@ it('R-PLAN-4: runs the backup preflight check only if the run takes a backup', a
   const cluster = { nodes: [] } as unknown as ClusterSpec;
   const view = { groups: [] } as unknown as ClusterView;
   const ctx = { signal: new AbortController().signal } as EffectContext;
-  const found = (saves?: boolean) => runPreflight(deps, cluster, view, [], ctx, saves);
-  expect(await found()).toEqual({ switchoverBlockers: [], blockers: [missing] });
-  expect(await found(false)).toEqual({ switchoverBlockers: [], blockers: [] });
+  const found = (versions?: string[]) => runPreflight(deps, cluster, view, [], ctx, versions);
+  expect(await found([])).toEqual({ switchoverBlockers: [], blockers: [missing] });
+  expect(await found()).toEqual({ switchoverBlockers: [], blockers: [] });
 });
 
 it('R-ROLL-7: waits out package upgrades and restarts, but fails on any other blocker seen twice', async () => {
