@@ -117,7 +117,11 @@ function recordOpened(run: InPlaceRun): void {
   retarget(run);
   const pause = pausedMs === undefined ? '' : ` (paused for at most ${formatMs(pausedMs)})`;
   addEvent(run, 'migration', `Writes resumed on version ${state.spec.inPlace.to}${pause}`);
-  for (const node of state.nodes) node.startedAt = state.steps.at(-1)?.startedAt;
+  for (const node of state.nodes) {
+    node.startedAt = state.steps.at(-1)?.startedAt;
+    // The spare no longer replicates, and is not observed again before it is rebuilt.
+    node.lag = undefined;
+  }
   for (const node of [primary, ...replicas]) setNodeStatus(run, node, 'complete');
   if (changedCluster(state))
     state.followUps = [

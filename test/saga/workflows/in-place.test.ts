@@ -58,6 +58,7 @@ describe.concurrent('an in-place major upgrade', () => {
     expect(changes(model)).toBe('install, trial');
     await approve(run, 'cutover');
     expect(statusText(await awaiting(run, 'accept'))).toContain('spec.nodes[2].host.dataDir');
+    expect((await awaiting(run, 'accept')).nodes.map(({ lag }) => lag).slice(1)).toEqual([0, undefined]);
     await expect(run.update('rollback')).rejects.toMatchObject({
       cause: { type: 'CONTROL_REFUSED', message: expect.stringContaining('spare replica c') as unknown },
     });
