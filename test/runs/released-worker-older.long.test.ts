@@ -1,0 +1,7 @@
+import { describe } from 'vitest';
+import { fullReleases } from '../releases/release.js';
+import { testTakeoverFrom } from './released-worker.js';
+
+describe.each(fullReleases.slice(0, -1))('R-KEEP-2: the current worker finishes what %s started', (release) =>
+  testTakeoverFrom(release, 'full'),
+);
