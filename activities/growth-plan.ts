@@ -101,7 +101,6 @@ export async function inspectGrowth(
   );
   // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
-    // `undefined` and `false` skip the checks for installing software and saving a backup.
     gatherFacts(deps, { ...serving, routing: [] }, view, undefined, ctx),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),

@@ -46,7 +46,6 @@ export function createStorageActivities(deps: ActivityDependencies) {
       makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
         const system = systemForPlan(deps, cluster);
         const [facts, storage] = await Promise.all([
-          // `undefined` and `false` skip the checks for installing software and saving a backup.
           gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx),
           inspectStorageChange(deps, { cluster, storageChange }, ctx),
         ]);

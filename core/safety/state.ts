@@ -26,7 +26,7 @@ export interface RestartBaseline {
   readonly reference?: NodeId;
   /** The displayed values of the facts that differed. */
   readonly differing: Readonly<Record<string, string>>;
-  /** The facts that had a pending change on either node. */
+  /** The facts that are not compared: unread, pending on either node, or listed in `setInUpgrade`. */
   readonly pending: readonly string[];
 }
 
