@@ -2,8 +2,7 @@ import { type ErrorCode, RollgateError } from './errors.js';
 import type { NodeId, Obstacle } from './view.js';
 
 /**
- * Converts the error of a failed preflight check to an obstacle (a condition that blocks a run). Activities and
- * systems use it so that the plan lists the problem instead of failing.
+ * Lets a plan list the error of a failed preflight check instead of failing.
  * @throws The original error if it is not a `RollgateError`.
  */
 export function asObstacle(error: unknown, node?: NodeId): Obstacle & { readonly code: ErrorCode } {

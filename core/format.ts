@@ -1,4 +1,4 @@
-// Formatting for messages and reports. Nothing here depends on the locale, so workflow code can use it.
+// Nothing here depends on the locale, so workflow code can use it.
 
 const durationUnits = [
   ['h', 3_600_000],
@@ -33,7 +33,6 @@ export function formatBytes(bytes: number): string {
 /** Formats an integer with thousands separators: `31,204`. */
 export const formatCount = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+(?!\d))/g, ',');
 
-/** Returns the form of a word or phrase that agrees with `count`. */
 export const plural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
   count === 1 ? singular : pluralForm;
 
@@ -53,7 +52,6 @@ export const namesAre = (names: readonly string[]): string =>
     ? `${names.slice(0, -1).join(', ')} and ${names.at(-1) ?? ''} are`
     : `${names.join('')} is`;
 
-/** Renders a text table as lines, with two spaces between columns and no trailing whitespace. */
 export function aligned(rows: readonly (readonly string[])[]): string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((r) => (r[column] ?? '').length)));
   return rows.map((row) =>
@@ -67,6 +65,5 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
 /** Capitalizes a fragment that starts a line. Do not use it for text that may start with a name. */
 export const capitalized = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
-/** Returns the display name of a major upgrade's replication stream in the given direction. */
 export const replicationName = (direction: string): string =>
   direction === 'forward' ? 'forward replication' : 'reverse replication';

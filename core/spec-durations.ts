@@ -1,5 +1,3 @@
-/* The syntax of durations in files and flags. */
-
 const unitMs = { w: 604_800_000, d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 
 /** Units are lowercase, because `1M` can mean a month. */
@@ -8,7 +6,6 @@ const term = String.raw`(\d+(?:\.\d+)?)( ?(?:second|sec|minute|min|hour|hr|day|w
 /** Matches `0`, or a sum of terms such as `1h30m` or `2 days`. */
 export const durationPattern = new RegExp(`^(?:0|(?:${term} ?)+)$`);
 
-/** Converts text that matches `durationPattern` to milliseconds. */
 export function durationMs(text: string): number {
   const terms = [...text.matchAll(new RegExp(term, 'g'))].map(
     ([, amount, unit = '']) =>

@@ -12,10 +12,7 @@ import {
 } from './spec.js';
 import { ReleaseTrainSpec } from './train/spec.js';
 
-/**
- * Maps the `kind` of a configuration document to its schema. `StorageMigration` is the stored name of
- * `MajorUpgrade`.
- */
+/** `StorageMigration` is the stored name of `MajorUpgrade`. */
 export const kinds = {
   Cluster: ClusterSpec,
   RollingUpgrade: RollingUpgradeSpec,

@@ -2,8 +2,6 @@ import { z } from 'zod';
 import { namePattern, nameRule, versionPattern } from './spec-constants.js';
 import { durationMs, durationPattern, durationRules, maxDurationMs } from './spec-durations.js';
 
-/* The schemas of single values in configuration documents, such as durations, names and addresses. */
-
 const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
 
 /** Uses the same message for a non-string value, because a bare number needs a unit rather than quotes. */

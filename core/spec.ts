@@ -262,7 +262,6 @@ export type ClusterSpec = z.infer<typeof ClusterSpec>;
 const parallelism = z.int().min(1).max(64);
 const learnerLag = z.int().min(0).default(100);
 
-/** The settings that all kinds of run share. */
 const runFields = {
   accept: z
     .array(z.string().describe('The name of a risk to acknowledge.'))
@@ -808,7 +807,6 @@ export const NodeDrainSpec = z.strictObject({
 });
 export type NodeDrainSpec = z.infer<typeof NodeDrainSpec>;
 
-/** The parsed settings that all kinds of run share. */
 export type RunSettings = Pick<RollingUpgradeSpec, 'name' | keyof typeof runFields>;
 
 export const apiVersion = 'rollgate/v1';

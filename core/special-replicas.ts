@@ -1,12 +1,6 @@
 import type { ClusterSpec } from './spec.js';
 import type { SpecialReplica, ClusterView, NodeId } from './view.js';
 
-/*
- * Helpers for special-purpose replicas, such as delayed and cascading replicas, which are never promoted.
- * Observations, plans and activity arguments mark such a replica with the `aside` property.
- */
-
-/** The special-purpose replicas of a cluster, by node ID. */
 export type SpecialReplicas = Readonly<Record<NodeId, SpecialReplica>>;
 
 export const specialReplicasOf = (
@@ -22,8 +16,8 @@ export const declaredSpecialReplicas = ({ nodes }: Pick<ClusterSpec, 'nodes'>): 
   );
 
 /**
- * Marks the given nodes as special-purpose replicas in a new observation. The observation alone is not
- * enough: a cascading replica looks like an ordinary one after its upstream node is promoted.
+ * A new observation alone is not enough to recognize these replicas: a cascading replica looks like an
+ * ordinary one after its upstream node is promoted.
  */
 export const markSpecialReplicas = (view: ClusterView, replicas: SpecialReplicas): ClusterView => ({
   ...view,
@@ -36,10 +30,8 @@ export const markSpecialReplicas = (view: ClusterView, replicas: SpecialReplicas
   })),
 });
 
-/** Returns the cascading replicas, which keep their upstream node in a switchover. */
 export const cascadingReplicas = (replicas: SpecialReplicas = {}): NodeId[] =>
   Object.keys(replicas).filter((id) => replicas[id]?.follows !== undefined);
 
-/** Filters out the replicas that receive or apply changes with a delay. */
 export const withoutDelayed = (ids: readonly NodeId[], replicas: SpecialReplicas): NodeId[] =>
   ids.filter((id) => replicas[id]?.late !== true);

@@ -1,9 +1,6 @@
 import type { Code, RiskName } from './codes.js';
 
-/*
- * The system-independent model of an observed cluster. `DataSystem.observe` produces it, and gates and
- * planners read it. Observations are stored in workflow histories, so their properties cannot be renamed.
- */
+/* Observations are stored in workflow histories, so their properties cannot be renamed. */
 
 /**
  * An observed value, or the reason that it could not be determined. An unknown value is never replaced with a
@@ -15,10 +12,7 @@ export type Observed<T> =
 export const known = <T>(value: T): Observed<T> => ({ kind: 'known', value });
 export const unknown = (reason: string): { kind: 'unknown'; reason: string } => ({ kind: 'unknown', reason });
 
-/**
- * Returns the value, or `undefined` if it is unknown. Use this only for display and for comparisons that fail
- * closed.
- */
+/** Use this only for display and for comparisons that fail closed. */
 export function valueOf<T>(observed: Observed<T>): T | undefined {
   return observed.kind === 'known' ? observed.value : undefined;
 }
@@ -41,7 +35,6 @@ export interface Position {
 export interface OverrideRequest {
   readonly node: NodeId;
   readonly setting: string;
-  /** The temporary value. */
   readonly value: string;
   /**
    * The risk name (`acceptAs`) of a blocker that the override causes. Gates ignore that blocker during the
@@ -73,10 +66,7 @@ export interface StopSafety {
   };
 }
 
-/**
- * Describes a special-purpose replica, such as a delayed or cascading one. It is upgraded after the other
- * replicas, is never promoted, and does not have to be in sync.
- */
+/** Such a replica is upgraded after the other replicas, is never promoted, and does not have to be in sync. */
 export interface SpecialReplica {
   /** The reason, as a phrase that follows the node's name, such as `applies with a delay of 1 h`. */
   readonly reason: string;
@@ -113,7 +103,6 @@ export interface NodeView {
   readonly inSync: Observed<boolean>;
   /** The node from which this node replicates, or `undefined` for a primary. */
   readonly upstream: Observed<NodeId | undefined>;
-  /** The PostgreSQL timeline or Raft term, which increases with each new primary. */
   readonly epoch: Observed<number>;
   /** The identifier of the cluster to which the data belongs, such as PostgreSQL's system identifier. */
   readonly identity: Observed<string>;
@@ -136,7 +125,6 @@ export interface NodeView {
   readonly slow?: string;
   /** Set if the node is sealed and `DataSystem.attach` can unseal it. A run then does so even while it waits for gates. */
   readonly needsUnseal?: true;
-  /** Set for a special-purpose replica. */
   readonly aside?: SpecialReplica;
   /** The node's feature level, if the system has one. In etcd, this is the cluster and storage version. */
   readonly featureLevel?: Observed<string>;
@@ -149,10 +137,7 @@ export interface NodeView {
   readonly levelSince?: Observed<Position>;
 }
 
-/**
- * The feature level of a group, which is the version of behavior and formats that all its nodes agree on. One
- * committed log entry changes it. See R-SWITCH in test/RULES.md.
- */
+/** One committed log entry changes the feature level of a group. See R-SWITCH in test/RULES.md. */
 export interface FeatureLevelView {
   readonly active: Observed<string>;
   /** The target level of a downgrade in progress, or `undefined` if there is none. */
@@ -171,10 +156,7 @@ export interface GroupView {
   readonly nodes: readonly NodeView[];
 }
 
-/**
- * A blocker, which is a condition that prevents a run. If `acceptAs` is set, an operator can acknowledge the
- * risk under that name.
- */
+/** If `acceptAs` is set, an operator can acknowledge the risk under that name. */
 export interface Obstacle {
   readonly code: Code;
   readonly node?: NodeId;

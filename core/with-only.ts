@@ -1,8 +1,7 @@
 import type { ClusterSpec } from './spec.js';
 
-/* Helpers for cluster specs. They are separate from `spec.ts`, because workflow code must not load Zod. */
+/* These helpers are separate from `spec.ts`, because workflow code must not load Zod. */
 
-/** Returns a copy of the cluster that contains only the given nodes. */
 export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterSpec => ({
   ...cluster,
   nodes: cluster.nodes.filter((n) => ids.includes(n.id)),

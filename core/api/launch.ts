@@ -2,12 +2,8 @@ import type { ControlReply } from '../run/control.js';
 import type { RunState } from '../run/state.js';
 import type { Summary } from './summary.js';
 
-/*
- * The protocol between a launcher, its activities and its run. A launcher is the workflow execution that an outside
- * caller starts. `workflows/launch/launcher.ts` explains why the run is a separate execution.
- */
+/* `workflows/launch/launcher.ts` explains why a launcher and its run are separate executions. */
 
-/** The kinds of operation that a caller can start. */
 export type Operation = RunState['kind'] | 'Pipeline' | 'ReleaseTrain';
 
 /** Identifies a run or release train across continue-as-new. `runId` is the ID of the first execution. */
@@ -16,7 +12,6 @@ export interface WorkflowKey {
   readonly runId: string;
 }
 
-/** Everything that Temporal needs to start a run or release train. */
 export interface WorkflowStart {
   readonly type: string;
   readonly input: object;
@@ -34,7 +29,6 @@ export interface LaunchActivities {
   forwardUpdate(input: { to: WorkflowKey; action: string; payload: unknown }): Promise<ControlReply>;
 }
 
-/** The memo fields that link a launcher and its run. */
 export interface LaunchMemo {
   /** Marks a launcher. `run` is set once the run has started. */
   readonly launcher?: { readonly run?: WorkflowKey };
@@ -51,7 +45,6 @@ export const nestedWorkflowId = (workflowId: string): string => `${workflowId}/r
 /** Returns the name of the cluster or release train in a workflow ID such as `rollgate/orders`. */
 export const nameInWorkflowId = (workflowId: string): string => workflowId.split('/')[1] ?? workflowId;
 
-/** The signal with which a run reports its progress to its launcher. */
 export const progressSignal = 'rollgateProgress';
 
 export interface Progress {

@@ -4,8 +4,6 @@ import type { kinds } from '../spec-kinds.js';
 import type * as schemas from './spec.js';
 import type { RunSummary, TrainSummary } from './summary.js';
 
-/* The TypeScript types of workflow inputs. They are derived from the schemas that validate the inputs. */
-
 interface Document {
   readonly apiVersion: string;
   readonly kind: string;

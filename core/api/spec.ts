@@ -2,11 +2,8 @@ import { z } from 'zod';
 import { Duration, Name, NodeName } from '../spec.js';
 import { starterFields } from '../policy/spec.js';
 
-/* The schemas for the parts of a workflow input that are not configuration documents. */
-
 const Document = z.union([z.string(), z.looseObject({})]);
 
-/** The keys that an input can have in addition to those of the operation's `spec`. */
 export const RequestOptions = z.object({
   documents: z
     .union([Document, z.array(Document)], { error: 'expected a document, YAML text, or a list of either' })

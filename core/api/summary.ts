@@ -84,7 +84,7 @@ export const summarize = (state: RunState | Train, workflowId: string): Summary 
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-/** Summarizes a run. For a pipeline, the counts cover all stages. */
+/** For a pipeline, the counts cover all stages. */
 export function summarizeRun(state: RunState): RunSummary {
   const stages = [...(state.chapters ?? []), state];
   const { run } = stages[0] ?? state;
@@ -115,7 +115,7 @@ export function summarizeRun(state: RunState): RunSummary {
   };
 }
 
-/** Adds up the probe results. An unverified stage could have lost writes, so "0 lost" requires all stages. */
+/** An unverified stage could have lost writes, so "0 lost" requires all stages. */
 export function totalWrites(stages: readonly RunState[]): RunSummary['writes'] {
   const ledgers = stages.flatMap((stage) => stage.writes ?? []);
   const lost = sum(ledgers.map((ledger) => ledger.lost));

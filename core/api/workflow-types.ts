@@ -2,7 +2,6 @@ import type { TrainControl } from '../train/controls.js';
 import type { Operation } from './launch.js';
 import type { Workflows } from './requests.js';
 
-/** Maps the workflow types of the stable API to the operation that each one performs or plans. */
 export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
   rollingUpgrade: 'RollingUpgrade',
   majorUpgrade: 'StorageMigration',

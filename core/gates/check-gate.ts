@@ -38,17 +38,8 @@ import { isDelayedReplica, isSpecialReplica, stopRiskOf } from './node-traits.js
 type NodeGate = Extract<Gate, { node: string }>;
 type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' }>;
 
-/**
- * Evaluates one gate against an observation of the cluster. A gate is a health condition that a run polls
- * before or after a step. The result is `pass`, `hold` (not met) or `unknown`, with a description of the
- * observed state. The caller, `evaluateGates`, has already rejected stale observations.
- *
- * Each `why…` helper returns a failed check (an objection) or `undefined`, so a `??` chain yields the first
- * failure. A group is a primary with its replicas, an epoch is its timeline or term, and its feature level is
- * the version of behavior and formats that its nodes agree on, such as etcd's cluster version.
- */
+/** The caller, `evaluateGates`, has already rejected stale observations. */
 export function checkGate(gate: Gate, view: Observation, ctx: GateContext): Finding {
-  // A stream is the replication between the source and target clusters of a major upgrade.
   if (gate.gate === 'stream-caught-up')
     return checkStreamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
   if (gate.gate === 'replicas-caught-up') return checkReplicasCaughtUp(view, gate.maxLag);
@@ -158,7 +149,6 @@ function checkNodeGate(
       return checkVersion(node, gate.version);
     case 'caught-up':
       return checkCaughtUp(node, group, unit);
-    // The node must have been healthy and in sync for `forMs` without interruption.
     case 'soak-held':
       return checkSoakHeld(node, group, gate.forMs, ctx);
     case 'node-feature-level':
@@ -181,13 +171,12 @@ function checkNodeGate(
 const slowWarnings = (nodes: readonly NodeView[]): string =>
   nodes.map(({ slow }) => (slow === undefined ? '' : ` (warning: ${slow})`)).join('');
 
-/** Checks for unacknowledged blockers. Every node must be reachable, or a blocker could go undetected. */
+/** Every node must be reachable, or a blocker could go undetected. */
 function checkNoObstacles(
   group: GroupView,
   view: ClusterView,
   { accepted, primaryStays, appliesSettings }: Extract<Gate, { gate: 'no-obstacles' }>,
 ): Finding {
-  // `primaryStays` means that the run has no switchover, so blockers of a switchover do not apply.
   const blockers = view.obstacles
     .filter((o) => !isAcknowledged(o.acceptAs, accepted))
     .filter((o) => !(primaryStays && o.switchoverOnly) && !(appliesSettings && o.resolvedByRestart));
@@ -200,9 +189,6 @@ function checkNoObstacles(
   );
 }
 
-/**
- * Returns the system's verdict on stopping the node. A risk passes only if it was acknowledged.
- */
 function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Finding {
   const { verdict, evidence } = node.stop;
   const stopRisk = stopRiskOf(node);
@@ -223,7 +209,6 @@ function checkNoLag(node: NodeView, unit: string): Finding {
   return whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`);
 }
 
-/** Explains why the lag of a delayed replica is ignored. */
 const lagIgnoredText = ({ id, aside: special }: NodeView): string =>
   `${id} ${special?.reason ?? ''}, so its replication lag is ignored`;
 
@@ -238,7 +223,6 @@ function checkOthersInSync(
   if (!primary) return hold(`cannot check whether the replicas are in sync: ${describePrimaries(group)}`);
   const unreachable = whyUnreachable(primary);
   if (unreachable) return unreachable;
-  // Special-purpose replicas, such as delayed replicas, need not be in sync.
   const others = group.nodes.filter(
     (n) => n.id !== primary.id && !except.includes(n.id) && !isSpecialReplica(n),
   );
@@ -266,9 +250,7 @@ function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding 
   );
 }
 
-/**
- * Checks the version of each node. The result is unknown if a listed node is missing from the observation.
- */
+/** The result is unknown if a listed node is missing from the observation. */
 function checkAllOnTarget(
   group: GroupView,
   versions: Readonly<Record<string, string>>,
@@ -306,7 +288,7 @@ export function checkLevelActive(group: GroupView, level: string): Finding {
   );
 }
 
-/** Passes if all nodes other than `except` pass the check. The result is unknown if no node remains. */
+/** The result is unknown if `except` leaves no node. */
 function everyNode(
   group: GroupView,
   except: readonly NodeId[],

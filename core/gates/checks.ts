@@ -5,15 +5,10 @@ import { type ClusterView, type NodeId, type NodeView, type Observed, type Role,
 import type { Verdict } from './gate.js';
 import { isCascadingReplica } from './node-traits.js';
 
-/*
- * The building blocks of gates (health conditions) and plan checks. Each `why…` function checks one property
- * of an observed node and returns `undefined` if the check passes, so checks can be chained with `??`.
- */
+/* Each `why…` function returns `undefined` if its check passes, so checks can be chained with `??`. */
 
-/** The result of a check. `evaluateGates` extends it to a full `GateVerdict`. */
 export interface Finding {
   readonly verdict: Verdict;
-  /** A description of the observed state, with node names and values. */
   readonly observed: string;
 }
 
@@ -22,10 +17,8 @@ export const hold = (observed: string): Finding => ({ verdict: 'hold', observed 
 export const notKnown = (observed: string): Finding => ({ verdict: 'unknown', observed });
 
 /**
- * Checks one observed fact, and returns `undefined` only if the fact is known and acceptable.
- *
+ * Returns `undefined` only if the fact is known and acceptable.
  * @param subject Completes the message "could not determine …".
- * @param whyInvalid Returns the reason that a known value is unacceptable, or `undefined`.
  */
 export function whyUnmet<T>(
   fact: Observed<T>,
@@ -37,10 +30,7 @@ export function whyUnmet<T>(
   return reason === undefined ? undefined : hold(reason);
 }
 
-/**
- * Merges failed checks into one finding, or returns `undefined` if there are none. The verdict `hold` (not
- * met) takes precedence over `unknown`, because it is definite.
- */
+/** The verdict `hold` takes precedence over `unknown`, because it is definite. */
 export function mergeObjections(objections: readonly Finding[]): Finding | undefined {
   const first = objections.find((o) => o.verdict === 'hold') ?? objections[0];
   return first && { verdict: first.verdict, observed: objections.map((o) => o.observed).join('; ') };
@@ -69,10 +59,7 @@ const whyNotServing = (node: NodeView): Objection =>
     isServing ? undefined : `${node.id} is not serving requests`,
   );
 
-/**
- * Checks that a node is reachable, reports its role and serves requests. All gates and plans share this
- * definition of a healthy node.
- */
+/** All gates and plans share this definition of a healthy node. */
 export const whyUnhealthy = (node: NodeView): Objection =>
   whyUnreachable(node) ?? whyRoleUnknown(node) ?? whyNotServing(node);
 
@@ -81,10 +68,7 @@ export const whyNotInSync = (node: NodeView): Objection =>
     isInSync ? undefined : `${node.id} is not in sync`,
   );
 
-/**
- * Checks the replication lag. A negative lag counts as unknown, because the node may have diverged from the
- * primary.
- */
+/** A negative lag counts as unknown, because the node may have diverged from the primary. */
 export function whyLagExceeds(node: NodeView, maxLag: number, unit: string): Objection {
   if (node.lag.kind === 'known' && !isNonNegative(node.lag.value)) {
     return notKnown(`${node.id} reports an invalid replication lag of ${node.lag.value} ${unit}`);
@@ -104,7 +88,7 @@ export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objectio
       : `${node.id} is replicating from ${upstream} instead of ${primary}`;
   });
 
-/** Checks that a replica replicates from the primary. A cascading replica may replicate from any node. */
+/** A cascading replica may replicate from any node. */
 export const whyWrongUpstream = (node: NodeView, primary: NodeId): Objection =>
   !isCascadingReplica(node)
     ? whyNotReplicatingFrom(node, primary)
@@ -117,13 +101,11 @@ export const whyWrongVersion = (node: NodeView, allowed: readonly string[]): Obj
     allowed.includes(version) ? undefined : `${node.id} is running version ${version}`,
   );
 
-/** The observed state against which gates are evaluated. */
 export interface Observation extends ClusterView {
   /** The replication streams of a major upgrade. Only the streams that a gate refers to are observed. */
   readonly streams?: Readonly<Partial<Record<Direction, Observed<StreamView>>>>;
 }
 
-/** The inputs of a gate other than the observation. */
 export interface GateContext {
   /** The time of the evaluation, in ISO 8601 format. */
   readonly now: string;
@@ -139,6 +121,5 @@ export interface GateContext {
   readonly failure?: string;
 }
 
-/** Returns the running version of a node, or `undefined` if the node was not observed or did not report one. */
 export const reportedVersion = (node: NodeView | undefined): string | undefined =>
   node && valueOf(node.version);

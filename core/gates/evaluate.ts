@@ -3,9 +3,8 @@ import { type Gate, type GateVerdict, requirement } from './gate.js';
 import { checkGate } from './check-gate.js';
 
 /**
- * Evaluates gates (health conditions) against an observation and returns their verdicts in the same order.
- * Evaluation fails closed: the verdict is `unknown` if the observation is missing or stale, or lacks a value
- * that the gate needs. See R-ROLL 3 in test/RULES.md.
+ * Returns the verdicts in the order of `gates`. Evaluation fails closed: the verdict is `unknown` if the
+ * observation is missing or stale, or lacks a value that the gate needs. See R-ROLL 3 in test/RULES.md.
  */
 export function evaluateGates(
   gates: readonly Gate[],
@@ -29,7 +28,7 @@ export function evaluateGates(
   });
 }
 
-/** Whether every gate passed. An empty list does not count as a pass. */
+/** An empty list does not count as a pass. */
 export const allPass = (verdicts: readonly GateVerdict[]): boolean =>
   verdicts.length > 0 && verdicts.every((v) => v.verdict === 'pass');
 
@@ -41,7 +40,6 @@ export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[
     return left.name === right?.name && left.node === right.node && left.verdict === right.verdict;
   });
 
-/** Returns `undefined` if the observation is recent enough to evaluate. */
 function whyStale(view: Observation, ctx: GateContext): Finding | undefined {
   const age = Date.parse(ctx.now) - Date.parse(view.observedAt);
   // An invalid timestamp yields NaN, which fails this comparison and is therefore never fresh.

@@ -2,15 +2,9 @@ import type { Direction } from '../kinds/major-upgrade/migration.js';
 import { replicationName } from '../format.js';
 import type { GroupId, NodeId, Position } from '../view.js';
 
-/*
- * Defines the gates and describes what each one requires. A gate is a health condition that must pass before
- * a step of a run continues. `step-gates.ts` assigns gates to steps, and `check-gate.ts` evaluates them.
- */
-
 /** Whether a condition is met (`pass`), is not met (`hold`), or could not be evaluated (`unknown`). */
 export type Verdict = 'pass' | 'hold' | 'unknown';
 
-/** A gate that a run polls until it passes, with its parameters. */
 export type Gate =
   /** Every node other than those in `except` is reachable and serves requests. */
   | { readonly gate: 'cluster-healthy'; readonly group: GroupId; readonly except: readonly NodeId[] }
@@ -74,7 +68,7 @@ export type Gate =
       readonly position: Position;
     }
   | { readonly gate: 'epoch-grew'; readonly group: GroupId; readonly node: NodeId; readonly above: number }
-  /** Every node in `replicas` replicates from `primary` in the same epoch (timeline or term). */
+  /** Every node in `replicas` replicates from `primary` in the same epoch. */
   | {
       readonly gate: 'replicas-follow';
       readonly group: GroupId;
@@ -106,7 +100,7 @@ export type Gate =
       /** The feature levels that the version is known to support. */
       readonly levels: readonly string[];
     }
-  /** The node is a reachable learner (non-voting member) that lags by at most `maxLag`. */
+  /** The node is a reachable learner that lags by at most `maxLag`. */
   | { readonly gate: 'learner-caught-up'; readonly node: NodeId; readonly maxLag: number }
   /** Every group has one primary, all nodes are healthy, and no replica lags by more than `maxLag`. */
   | { readonly gate: 'replicas-caught-up'; readonly maxLag: number }
@@ -150,7 +144,6 @@ export interface GateVerdict {
   readonly at: string;
 }
 
-/** Maps the name of each gate to its parameters. */
 type GatesByName = { [G in Gate as G['gate']]: G };
 
 const lagLimit = (maxLag: number, unit: string): string =>
@@ -218,5 +211,5 @@ const requirements: { [N in keyof GatesByName]: (gate: GatesByName[N], unit: str
 const describeGate = <N extends keyof GatesByName>(name: N, gate: GatesByName[N], unit: string): string =>
   requirements[name](gate, unit);
 
-/** Describes the state that a gate requires. `unit` is the unit of replication lag, if it is known. */
+/** `unit` is the unit of replication lag, if it is known. */
 export const requirement = (gate: Gate, unit = ''): string => describeGate(gate.gate, gate, unit);

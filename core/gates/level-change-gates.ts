@@ -4,11 +4,6 @@ import type { Gate } from './gate.js';
 import { groupLevelGates, backupGates, copiesGates, healthGates } from './step-gates.js';
 import type { BackupSupport, Limits, StepGates } from './step-gates.js';
 
-/*
- * Lists the gates (health conditions) for a change of the feature level, which is the cluster-wide version of
- * behavior and formats, such as etcd's cluster version. Each result is keyed by phase, in execution order.
- */
-
 interface LevelChange {
   readonly group: GroupId;
   readonly to: string;
@@ -21,11 +16,7 @@ interface LevelChange {
 const burnInGates = ({ members, burnIn }: LevelChange): Gate[] =>
   burnIn > 0 ? members.map((node) => ({ gate: 'soak-held', node, forMs: burnIn })) : [];
 
-/**
- * Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. `how` is
- * `by-last-node` if upgrading the last node raises the level, `lower` to start a downgrade, or `cancel` to
- * cancel one.
- */
+/** Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. */
 export function levelChangeGates(
   step: LevelChange & {
     how: SwitchKind;
@@ -82,9 +73,6 @@ export function levelCommandGates(
   } satisfies StepGates;
 }
 
-/**
- * Requires a healthy group at the feature level that a command has set, or at any level if it is `undefined`.
- */
 export const healthyAtLevelGates = (group: GroupId, level: string | undefined): Gate[] => [
   ...healthGates(group),
   ...(level === undefined

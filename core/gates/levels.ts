@@ -1,16 +1,10 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
 import { type Finding, notKnown, mergeObjections, pass, whyUnmet, whyUnreachable } from './checks.js';
 
-/*
- * Implements the gates on feature levels. A feature level is the cluster-wide version of behavior and
- * formats, such as etcd's cluster version. These gates apply only to systems that have feature levels, so a
- * missing level counts as unknown. A check returns `pass`, `hold` (not met) or `unknown`. `whyUnmet` fails if
- * the observed value is unknown or its callback returns a reason, and returns `undefined` otherwise.
- */
+/* These gates apply only to systems that have feature levels, so a missing level counts as unknown. */
 
 const notReported = ({ id }: { id: string }, subject: string) => unknown(`${id} does not report ${subject}`);
 
-/** Checks the feature level that a node reports. Returns `undefined` if the check passes. */
 export const whyNotAtLevel = (node: NodeView, level: string): Finding | undefined =>
   node.featureLevel === undefined
     ? notKnown(`${node.id} does not report a feature level`)
@@ -18,7 +12,6 @@ export const whyNotAtLevel = (node: NodeView, level: string): Finding | undefine
         actual === level ? undefined : `${node.id} is at feature level ${actual}`,
       );
 
-/** Checks that the node's running version supports a feature level. Returns `undefined` if it does. */
 export const whyLevelUnsupported = (node: NodeView, level: string): Finding | undefined =>
   whyUnmet(
     node.understands ?? notReported(node, 'its supported feature levels'),
@@ -29,7 +22,6 @@ export const whyLevelUnsupported = (node: NodeView, level: string): Finding | un
         : `${node.id} does not support feature level ${level} (supported: ${levels.join(', ') || 'none'})`,
   );
 
-/** Checks that the group's current feature level is among the `levels` that a version supports. */
 export const checkVersionFits = (
   { id, featureLevel }: GroupView,
   { version, levels }: { version: string; levels: readonly string[] },

@@ -6,17 +6,6 @@ import type { Gate } from './gate.js';
 import { solePrimary, whyGroupUnhealthy } from './primary.js';
 import { isDelayedReplica } from './node-traits.js';
 
-/*
- * Implements the gates (health conditions that a run polls) of a major upgrade, which replicates a source
- * cluster to a target cluster. A gate passes, is not met, or is unknown. Each `why…` helper returns a failed
- * check (an objection), or `undefined` if the check passes.
- */
-
-/**
- * Checks that replication between the clusters is running and within `maxLag`. `direction` is `forward` from
- * the source to the target, and `back` for the reverse replication after the cutover.
- */
-
 export function checkStreamCaughtUp(
   { direction, maxLag }: Extract<Gate, { gate: 'stream-caught-up' }>,
   status: Observed<StreamView> | undefined,
@@ -41,8 +30,8 @@ export function checkStreamCaughtUp(
 }
 
 /**
- * Checks health and replication lag. The sync state is ignored, because it depends on the cluster's own
- * settings. Delayed replicas lag by design and only have to be healthy.
+ * The sync state is ignored, because it depends on the cluster's own settings. Delayed replicas lag by design
+ * and only have to be healthy.
  */
 export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Finding {
   if (view.groups.every((g) => g.nodes.length === 0)) return notKnown('no status is available for any node');

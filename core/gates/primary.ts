@@ -16,21 +16,10 @@ import {
 } from './checks.js';
 import { isDelayedReplica } from './node-traits.js';
 
-/*
- * Implements the gates (health conditions) on the primary of a replication group and on draining a node.
- * `checkGate` dispatches to these functions. A gate returns `pass`, `hold` (not met) or `unknown`, and each
- * `why…` helper returns a failed check or `undefined`. A drained node has been removed from the proxy's
- * client routing.
- */
-
-/**
- * Returns the only node that was observed to accept writes, or `undefined` if there are none or several. Use
- * {@link checkOnePrimary} to also rule out an undetected primary.
- */
+/** Use {@link checkOnePrimary} to also rule out an undetected primary. */
 export const solePrimary = (group: GroupView): NodeId | undefined =>
   group.primaries.length === 1 ? group.primaries[0] : undefined;
 
-/** Describes which nodes accept writes. */
 export function describePrimaries({ id, primaries }: GroupView): string {
   if (primaries.length === 0) return `no node in group ${id} is accepting writes`;
   if (primaries.length === 1) return `${primaries.join('')} is accepting writes`;
@@ -38,8 +27,8 @@ export function describePrimaries({ id, primaries }: GroupView): string {
 }
 
 /**
- * Checks for exactly one primary. The result is unknown if a node is unreachable or reports no role, because
- * that node could be a second primary.
+ * The result is unknown if a node is unreachable or reports no role, because that node could be a second
+ * primary.
  */
 export function checkOnePrimary(group: GroupView): Finding {
   if (group.primaries.length > 1) return hold(describePrimaries(group));
@@ -57,7 +46,6 @@ export function checkOnePrimary(group: GroupView): Finding {
   return pass(`${primary} is the only primary`);
 }
 
-/** Checks that all nodes are healthy and exactly one is the primary. Returns `undefined` if so. */
 export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
   const unhealthy = mergeObjections(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
   if (unhealthy) return unhealthy;
@@ -65,10 +53,7 @@ export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
   return primary.verdict === 'pass' ? undefined : primary;
 }
 
-/**
- * Verifies a promotion. `node` must be the only primary, in a later epoch than `above`, the epoch before the
- * switchover.
- */
+/** `above` is the epoch before the switchover. */
 export function checkEpochGrew(group: GroupView, node: NodeId, above: number): Finding {
   if (solePrimary(group) !== node)
     return hold(`${node} should be the only primary, but ${describePrimaries(group)}`);
@@ -81,10 +66,6 @@ export function checkEpochGrew(group: GroupView, node: NodeId, above: number): F
   );
 }
 
-/**
- * Checks that the replicas replicate from the primary and are in its epoch. An older epoch is an obsolete
- * timeline or term.
- */
 export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas: readonly NodeId[]): Finding {
   if (solePrimary(group) !== primary)
     return hold(`${primary} should be the only primary, but ${describePrimaries(group)}`);
@@ -114,10 +95,7 @@ export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas:
   return mergeObjections(objections) ?? pass(`${followers} from ${primary} (epoch ${primaryEpoch})`);
 }
 
-/**
- * Checks that no other node is drained. A node that this run drained counts even if the proxy reports
- * otherwise.
- */
+/** A node that this run drained counts even if the proxy reports otherwise. */
 export function checkNothingElseDrained(node: NodeId, view: ClusterView, ctx: GateContext): Finding {
   const routing = ctx.routing ?? {};
   const ids = [...nodesOf(view).map((n) => n.id), ...Object.keys(routing), ...ctx.drained];
@@ -134,10 +112,7 @@ export function checkNothingElseDrained(node: NodeId, view: ClusterView, ctx: Ga
   return pass(`${namesAre(others)} not drained${unmanaged}`);
 }
 
-/**
- * Checks that the node leads no additional consensus groups and that the transactions from before the drain
- * have finished. Later transactions are ignored, because clients may keep starting new ones.
- */
+/** Transactions that started after the drain are ignored, because clients may keep starting new ones. */
 export function checkInFlightFinished(node: NodeView, since: string, view: ClusterView): Finding {
   const { inFlight, leads, id } = node;
   const leading =

@@ -11,10 +11,7 @@ import {
 import { solePrimary } from './primary.js';
 import { isSpecialReplica } from './node-traits.js';
 
-/**
- * Tracks the soak period, during which a node must stay healthy and in sync before the run continues. Each
- * `awaitGates` activity returns this state, and the workflow passes it to the next one.
- */
+/** Each `awaitGates` activity returns this state, and the workflow passes it to the next one. */
 export interface Soak {
   /** The time of the last observation, in ISO 8601 format. */
   readonly lookedAt: string;
@@ -23,8 +20,7 @@ export interface Soak {
 }
 
 /**
- * Updates the soak state with a new observation. Returns `undefined`, which restarts all soak periods, if the
- * observation failed.
+ * Returns `undefined`, which restarts all soak periods, if the observation failed.
  * @param maxGapMs A longer gap between observations also restarts all soak periods.
  */
 export function updateSoak(
@@ -51,7 +47,6 @@ const whySoakInterrupted = (node: NodeView, group: GroupView): Finding | undefin
   whyUnhealthy(node) ??
   (solePrimary(group) === node.id || isSpecialReplica(node) ? undefined : whyNotInSync(node));
 
-/** Checks that the soak period is complete and that the node is still healthy in the current observation. */
 export function checkSoakHeld(node: NodeView, group: GroupView, forMs: number, ctx: GateContext): Finding {
   const interruption = whySoakInterrupted(node, group);
   if (interruption) return interruption;

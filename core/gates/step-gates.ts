@@ -5,24 +5,17 @@ import type { GroupId, NodeId } from '../view.js';
 import type { Gate, GateName } from './gate.js';
 
 /*
- * Lists the gates (health conditions; see `gate.ts`) of each step. Plans print the gate names and workflows
- * wait for the gates, both from these functions, so they cannot disagree. Plans pass placeholders for values
- * that are known only at run time, such as the start time of a drain.
- *
- * A feature level is the cluster-wide version of behavior and formats. `acceptedWindows` is the stored
- * name of the acknowledged risks.
+ * Plans print the gate names and workflows wait for the gates, both from these functions, so they cannot
+ * disagree. Plans pass placeholders for values that are known only at run time, such as the start time of a
+ * drain.
  */
 
 /** The gates of a step, keyed by phase in execution order. */
 export type StepGates = Readonly<Record<string, readonly Gate[] | SingleVerdict>>;
 
-/**
- * The name of a check that an activity performs once, such as a canary write. Such a check is not polled. A
- * canary is a test value that is written on the primary and read back on replicas.
- */
+/** The name of a check that an activity performs once, such as a canary write. Such a check is not polled. */
 type SingleVerdict = GateName;
 
-/** Returns the distinct gate names of the steps, in order of first use. */
 export const gateNames = (...steps: readonly StepGates[]): GateName[] => [
   ...new Set(
     steps
@@ -31,10 +24,8 @@ export const gateNames = (...steps: readonly StepGates[]): GateName[] => [
   ),
 ];
 
-/** The acknowledged risks and the maximum replication lag of a run. */
 export type Limits = Pick<RunSettings, 'accept' | 'maxLag'>;
 
-/** Returns the data comparison and backup verification, as far as the system supports them. */
 export const backupGates = (capabilities: BackupSupport): StepGates => ({
   ...copiesGates(capabilities),
   ...(capabilities?.backup === true ? { backup: 'backup-verified' } : {}),
@@ -89,7 +80,6 @@ const startGates = (node: NodeId, version: string): Gate[] => [
 export const nodeLevelGates = (nodes: readonly NodeId[], level: string | undefined): Gate[] =>
   level === undefined ? [] : nodes.map((node) => ({ gate: 'node-feature-level', node, level }));
 
-/** Requires the group and all its nodes to be at a feature level, unless `level` is `undefined`. */
 export const groupLevelGates = (group: GroupId, level: string | undefined): Gate[] =>
   level === undefined ? [] : [{ gate: 'feature-level-active', group, level }];
 
@@ -112,7 +102,6 @@ export const rejoinGates = ({ node, to, soak }: { node: NodeId; to: string; soak
   }) satisfies StepGates;
 
 /**
- * Returns the gates for draining a node, upgrading it in place and returning it to service.
  * @param step.level In a downgrade, the feature level that the node must reach before it stops.
  * @param step.since The start time of the drain.
  */
@@ -151,13 +140,10 @@ interface Promoted {
   readonly group: GroupId;
   readonly primary: NodeId;
   readonly replicas: readonly NodeId[];
-  /** The epoch (timeline or term) before the switchover. */
+  /** The epoch before the switchover. */
   readonly above: number;
 }
 
-/**
- * Verifies that the promoted node is the only primary, has a later epoch, and replicates to the other nodes.
- */
 export const promotedGates = ({ group, primary, replicas, above }: Promoted) =>
   ({
     verified: [
@@ -175,9 +161,7 @@ interface Candidates {
   readonly version: string;
 }
 
-/**
- * Returns the gates before a switchover. Omit `versions` if no node stops, which skips the redundancy checks.
- */
+/** Omit `versions` if no node stops, which skips the redundancy checks. */
 export const switchoverGates = (
   { group, from, candidates, version, versions }: Candidates & { versions?: readonly string[] },
   limits: Limits,
@@ -195,14 +179,12 @@ export function plannedSwitchover(
   return {
     before: switchoverGates(step, limits),
     canary: 'canary-replicated',
-    // Only if rollgate itself stops (fences) the primary is there a final position for the candidate to
-    // reach.
+    // Only if rollgate itself fences the primary is there a final position for the candidate to reach.
     ...((step.how ?? 'fence') === 'fence' ? { chosen: 'candidate-at-fence' } : {}),
     ...promotedGates({ group: step.group, primary, replicas, above: 0 }),
   };
 }
 
-/** Returns the gates that verify the result of a run on the live cluster. */
 export const endGates = (
   groups: readonly { readonly group: GroupId; readonly versions: Readonly<Record<NodeId, string>> }[],
   level: string | undefined,
@@ -213,7 +195,6 @@ export const endGates = (
     ...groupLevelGates(group, level),
   ]);
 
-/** Returns the gates for starting the first member of a new cluster. */
 export const serveGates = (node: NodeId, group: GroupId, version: string): Gate[] => [
   ...startGates(node, version),
   { gate: 'one-primary', group },
@@ -297,13 +278,11 @@ export const storageGates = (
     wire: 'wire-unchanged',
   }) satisfies StepGates;
 
-/** Returns the gates before a member is removed. */
 export const leaveGates = (node: NodeId, { accept, maxLag }: Limits): Gate[] => [
   { gate: 'quorum-without-node', node, acceptedWindows: accept },
   { gate: 'others-in-sync', node, maxLag, except: [] },
 ];
 
-/** Requires replication between the clusters of a major upgrade to have caught up. */
 export const streamGates = (direction: Direction, { maxLag }: Limits): Gate[] => [
   { gate: 'stream-caught-up', direction, maxLag },
 ];

@@ -5,8 +5,6 @@ import type { ClusterSpec, RunSettings } from '../spec.js';
 import type { CheckSpec } from './spec.js';
 import type { CheckPoint } from './state.js';
 
-/* Determines which custom checks apply to a run, and describes them in its plan. */
-
 const pointTexts: Readonly<Record<CheckPoint, string>> = {
   'before-run': 'before the run',
   'after-node': 'after each node',
@@ -27,13 +25,12 @@ type CheckSources = [
   nodes: readonly Pick<PlanNode, 'from' | 'to'>[],
 ];
 
-/** Returns the checks of a run. A downgrade has none, because it is the rollback of a finished upgrade. */
+/** A downgrade has no checks, because it is the rollback of a finished upgrade. */
 export function configuredChecks(...[cluster, document, nodes]: CheckSources): CheckSpec[] {
   const isDowngrade = document.downgrade === true && nodes.some((n) => compareVersions(n.to, n.from) < 0);
   return isDowngrade ? [] : [...(cluster.checks ?? []), ...(document.checks ?? [])];
 }
 
-/** Returns one plan note for each check. */
 export const checkNotes = (...sources: CheckSources): string[] =>
   configuredChecks(...sources).flatMap((check) => {
     const { when, timeout } = checkSettings(check);

@@ -1,8 +1,6 @@
 import { urlOrigin } from './hide-urls.js';
 import type { NotifyTarget } from './spec.js';
 
-/* The delivery rules that the notifications of runs and release trains share. */
-
 interface RetryAdvice {
   /** Whether the receiver rejected the message in a way that a retry cannot fix. */
   readonly isPermanent?: boolean;
@@ -40,6 +38,6 @@ export const messageId = (...parts: readonly string[]): string => parts.join('/'
 
 export const receiverKey = (to: NotifyTarget): string => to.slack ?? to.webhook ?? '';
 
-/** Describes a receiver for display. The URL path is omitted because it may contain a secret. */
+/** The URL path is omitted because it may contain a secret. */
 export const describeReceiver = ({ slack, webhook = '' }: NotifyTarget): string =>
   slack === undefined ? `webhook ${urlOrigin(webhook)}` : 'Slack';

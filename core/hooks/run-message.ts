@@ -11,8 +11,6 @@ import { messageId, receiverKey } from './delivery.js';
 import type { NotifyTarget } from './spec.js';
 import type { Message } from './state.js';
 
-/* Derives the notification that a run's current status requires, and its receivers. */
-
 /** The JSON body that a webhook receives. */
 export interface RunMessage extends Message {
   readonly kind: 'approval-wanted' | 'blocked' | 'ended';

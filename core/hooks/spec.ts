@@ -1,8 +1,6 @@
 import { z } from 'zod';
 import { Duration, Name, SecretRef } from '../spec-values.js';
 
-/* The schemas of custom checks and notifications. Release trains share the Prometheus and receiver settings. */
-
 const Url = z
   .url({ protocol: /^https?$/, error: 'a URL that starts with http:// or https://' })
   .refine(

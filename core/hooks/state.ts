@@ -2,8 +2,6 @@ import type { ClusterSpec } from '../spec.js';
 import type { CheckSpec, NotifyTarget } from './spec.js';
 import type { Delivery } from './delivery.js';
 
-/* The state and activities of custom checks and notifications. */
-
 export type CheckPoint = NonNullable<CheckSpec['when']>[number];
 
 /** Tells a custom check why it is running. A check workflow receives this object as its only argument. */
@@ -26,7 +24,6 @@ export interface CheckResult {
   readonly observed: string;
 }
 
-/** The fields that the notifications of runs and release trains share. */
 export interface Message {
   /** The ID is the same in every attempt to deliver the message. */
   readonly id: string;

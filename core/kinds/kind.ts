@@ -3,14 +3,10 @@ import type { RunState } from '../run/state.js';
 import type { RunFailure } from '../run/status.js';
 import type { ViewBlock, ViewLine } from '../run/view-block.js';
 
-/**
- * Describes one kind of run, such as a rolling upgrade. The engine, client, command line and report use these
- * descriptors instead of referring to individual kinds. The kind's procedure is in `workflows/`.
- */
+/** Describes one kind of run. The kind's procedure is in `workflows/`. */
 export interface RunKind<S extends RunState> {
   /** The display name, such as `rolling upgrade`. */
   readonly title: string;
-  /** The Temporal workflow type. */
   readonly workflow: string;
   /** The key of the run's spec under which its settings are stored. */
   readonly document: Exclude<keyof S['spec'], 'cluster'> & string;
@@ -40,7 +36,6 @@ export interface RunKind<S extends RunState> {
   canAbort?(state: S): boolean;
   /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
-  /** Returns additional status lines. */
   details?(state: S): ViewLine[];
   /**
    * Explains the consequences of the pending approval, or returns `undefined` if the step title is enough.
@@ -87,7 +82,6 @@ interface StageDescriptor<S extends RunState> {
   keeps?(plan: Plan): string | undefined;
   /** Returns the target for the table of stages. */
   to(spec: S['spec']): string;
-  /** Formats the target for display. */
   aim(to: string): string;
   /**
    * Describes a rollback of this stage. Returns `undefined` for the default text, or `none` if it is
@@ -96,7 +90,6 @@ interface StageDescriptor<S extends RunState> {
   undo?(state: S): string | undefined;
 }
 
-/** The leading columns of the node table in every plan. */
 export const commonColumns: PlanLayout['columns'] = [
   ['node', (n) => n.id],
   ['group', (n) => n.group],

@@ -10,7 +10,6 @@ import { storageMigration } from './major-upgrade/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
 import { inPlaceUpgrade } from './in-place-upgrade/kind.js';
 
-/** The descriptor of each kind of run. The compiler requires an entry for every member of `RunState`. */
 export const runKinds = {
   RollingUpgrade: rollingUpgrade,
   VersionSwitch: versionSwitch,
@@ -23,18 +22,15 @@ export const runKinds = {
   InPlaceUpgrade: inPlaceUpgrade,
 } as const satisfies { [S in RunState as S['kind']]: RunKind<S> };
 
-/** Returns the descriptor for a run. */
 export const kindOf = <S extends RunState>(state: S): RunKind<S> =>
   // The `satisfies` clause above guarantees that the entry matches the state type.
   runKinds[state.kind] as unknown as RunKind<S>;
 
-/** Returns the descriptor for a kind name stored in a report, or `undefined` if the name is unknown. */
 export const kindNamed = (
   name: string,
 ): Pick<RunKind<RunState>, 'title' | 'formatTarget' | 'stage'> | undefined =>
   Object.entries(runKinds).find(([kind]) => kind === name)?.[1];
 
-/** Infers the kind of run from the document that its spec contains. */
 export function nameOfKind(spec: RunState['spec']): RunState['kind'] {
   const entry = Object.entries(runKinds).find(([, { document }]) => document in spec);
   if (!entry)

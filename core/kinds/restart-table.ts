@@ -1,10 +1,7 @@
 import type { NodeProgress } from '../run/state.js';
 import { toneOfNode, type ViewBlock } from '../run/view-block.js';
 
-/**
- * Builds the node status table for cluster growth and storage changes, which restart nodes without changing
- * their version. `head` and `cell` define the column that is specific to the kind of run.
- */
+/** `head` and `cell` define the column that is specific to the kind of run. */
 export const restartTable = (
   nodes: readonly NodeProgress[],
   head: string,

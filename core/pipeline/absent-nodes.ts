@@ -2,7 +2,6 @@ import type { PipelinePlan } from '../plan/plan.js';
 import type { StageSpec } from '../run/state.js';
 import type { ClusterGrowthSpec, ClusterSpec } from '../spec.js';
 
-/** Returns the cluster growths among `stages` that apply to a cluster. */
 export const growthsOf = ({ name }: ClusterSpec, stages: readonly StageSpec[]): ClusterGrowthSpec[] =>
   stages.flatMap((stage) => ('growth' in stage && stage.cluster.name === name ? stage.growth : []));
 

@@ -2,10 +2,7 @@ import type { ProbeBucket } from '../run/ledger.js';
 import type { RunState } from '../run/state.js';
 import type { PipelineState } from './state.js';
 
-/*
- * A pipeline executes several runs (stages) in one workflow. A chapter is the state of one such execution,
- * either a stage or the rollback of a stage. Finished chapters are stored in `RunState.chapters`.
- */
+/* A chapter is the state of one executed pipeline stage, or of the rollback of a stage. */
 
 /** Returns all chapters, ending with the current one. A run outside a pipeline has one chapter. */
 export const chaptersOf = (state: RunState): readonly RunState[] => [...(state.chapters ?? []), state];
@@ -19,11 +16,9 @@ export const clusterOfRun = (state: RunState): string => (state.chapters?.[0] ??
 /** The run ID of a pipeline stage is that of its workflow, followed by a suffix. */
 export const firstRunIdOf = ({ runId }: { readonly runId: string }): string => runId.replace(/\..*/, '');
 
-/** The pipeline stage to which a chapter belongs. */
 export interface ChapterStage {
   /** The zero-based stage index. It is omitted if no stage matches the run ID. */
   readonly stage?: number;
-  /** Whether the chapter is the rollback of the stage. */
   readonly rollback: boolean;
 }
 

@@ -6,15 +6,6 @@ import { capitalized } from '../format.js';
 import { chaptersOf, isOver, findChapterStage } from './chapter.js';
 import type { PipelineState } from './state.js';
 
-/*
- * Selects the next stage of a pipeline, and describes the pipeline's progress and rollback for status output.
- * A chapter is the stored state of one executed stage or stage rollback.
- *
- * A pipeline executes several runs (stages), such as upgrades, in order, and rolls them back in reverse order
- * (`back`). Its `pointOfNoReturn` names the last completed stage that is irreversible.
- */
-
-/** The stage to run or roll back next. */
 type NextStage =
   | { readonly direction: 'forward'; readonly stage: number }
   /** `done` is the final state of the stage to roll back. */
@@ -42,10 +33,7 @@ export function nextStage(state: RunState): NextStage | undefined {
   return pipeline.onFailure === 'rollback' && leftNothing(state) ? stageToUndo(state, pipeline) : undefined;
 }
 
-/**
- * Whether the stage was rolled back, or its plan was refused before it changed anything. `leftUndone` lists
- * the undo actions that failed.
- */
+/** Whether the stage was rolled back, or its plan was refused before it changed anything. */
 const leftNothing = (state: RunState): boolean =>
   (outcomeOf(state) === 'rolled-back' && !leftNodeEmpty(state)) ||
   (outcomeOf(state) === 'failed' && state.plan?.kind === 'refused' && state.leftUndone.length === 0);
@@ -75,10 +63,7 @@ function stageToUndo(
   return undefined;
 }
 
-/**
- * Describes the current stage and the outcomes of earlier ones in one line. Returns `undefined` if the run is
- * not part of a pipeline.
- */
+/** Returns `undefined` if the run is not part of a pipeline. */
 export function stageText(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline) return undefined;
@@ -103,14 +88,10 @@ export function chapterName(chapter: RunState, pipeline: PipelineState): string 
   return rollback ? `rollback of ${name}` : name;
 }
 
-/**
- * Describes how a rollback would affect this stage and the earlier ones, or returns `undefined` if there is
- * nothing to roll back. See R-SAGA 6 in test/RULES.md.
- */
+/** Returns `undefined` if there is nothing to roll back. See R-SAGA 6 in test/RULES.md. */
 export function describePipelineRollback(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline || isOver(state) || state.status.kind === 'ended') return undefined;
-  // The kind of run returns `none` if a rollback is impossible, or `undefined` for the default text.
   const text = kindOf(state).stage?.undo?.(state);
   return text === 'none'
     ? undefined

@@ -39,9 +39,8 @@ export type ObservedStage =
   | { readonly migration: StorageMigrationSpec; readonly seen: PairFacts };
 
 /**
- * Plans all stages of a pipeline. Each stage is planned against the expected result of the earlier ones, so
- * that a missing artifact, invalid version path or blocker is reported before anything changes. Each plan is
- * `possible`, `refused`, or `done` if there is nothing to do.
+ * Each stage is planned against the expected result of the earlier ones, so that a missing artifact, invalid
+ * version path or blocker is reported before anything changes.
  */
 export function planPipeline(stages: readonly ObservedStage[], digest: PlanFacts['digest']): PipelinePlan {
   let projection: Projection = {};

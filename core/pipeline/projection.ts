@@ -46,7 +46,6 @@ export interface Projection {
   readonly storages?: readonly ChangingNode[];
 }
 
-/** Records the nodes that a stage's plan restarts. */
 export function withRestarts(projection: Projection, { steps }: Plan): Projection {
   const nodes = steps.flatMap(({ action }) =>
     action.kind === 'restart' || action.kind === 'restart-primary' ? action.node : [],
@@ -57,7 +56,6 @@ export function withRestarts(projection: Projection, { steps }: Plan): Projectio
 export const projectCluster = (projection: Projection, facts: PlanFacts): PlanFacts =>
   projectVersion(projection, projectMembers(projection, facts));
 
-/** Adds the joined nodes, and drops the blockers that the earlier stages resolve. */
 function projectMembers(
   { joined = [], cures = [], restarted = [] }: Projection,
   facts: PlanFacts,
@@ -229,10 +227,7 @@ function afterChanges(
   };
 }
 
-/**
- * Projects an observation to the expected version and feature level. The level follows from the version,
- * unless the system sets it by command.
- */
+/** The feature level follows from the version, unless the system sets it by command. */
 function projectVersion({ version, level: commanded }: Projection, facts: PlanFacts): PlanFacts {
   if (version === undefined && commanded === undefined) return facts;
   const expected =

@@ -18,13 +18,11 @@ export interface Capabilities {
    */
   readonly compare?: boolean;
   /**
-   * Whether the feature level (the cluster-wide version of behavior and formats) rises when the last node is
-   * upgraded or is set by a command, and whether it can be lowered again.
+   * Whether the feature level rises when the last node is upgraded or is set by a command, and whether it can
+   * be lowered again.
    */
   readonly versionSwitch?: { readonly kind: 'by-last-node' | 'by-command'; readonly lowers: boolean };
-  /**
-   * Whether the system supports the write probe, whose test writes measure downtime and detect lost writes.
-   */
+  /** Whether the system supports the write probe. */
   readonly probe?: boolean;
   /**
    * The number of groups with their own probe writers. It is omitted if the probe does not distinguish
@@ -116,7 +114,6 @@ export const replicaReadNotes = ({ noReplicaReads }: Capabilities): string[] =>
       ]
     : [];
 
-/** Describes the data comparison and backup for a plan step, as far as the system supports them. */
 export const backupEffects = (support: BackupSupport): string[] => [
   ...(comparesCopies(support) ? ['verifies that all nodes have identical data'] : []),
   ...(support.backup === true ? ['takes a backup and verifies that it can be restored'] : []),

@@ -3,10 +3,6 @@ import { type PlanInput, routersOf } from './input.js';
 import type { PlanStep } from './plan.js';
 import { hasEffect } from './step-types.js';
 
-/**
- * Returns the sentences of a plan's "Client impact" section, which tells operators what interruptions to
- * expect.
- */
 export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): string[] {
   const switchovers = steps.filter((step) => hasEffect(step, 'switches-over', 'switches-back')).length;
   const stopsNodes = steps.some((step) => hasEffect(step, 'stops-node'));

@@ -10,17 +10,13 @@ interface DescribeOptions {
   readonly verbose?: boolean | undefined;
 }
 
-/**
- * Renders a plan as plain text. By default, the plan of a three-node cluster fits on one screen.
- * @param layout The headings and columns for this kind of run. The default is inferred from the plan's nodes.
- */
+/** By default, the plan of a three-node cluster fits on one screen. */
 export const describePlan = (
   plan: Plan,
   layout: PlanLayout = inferLayout(plan),
   { verbose = false }: DescribeOptions = {},
 ): string => render([...sectionsOf(plan, layout, verbose), verboseHint(plan.kind, verbose)]);
 
-/** Renders the plan of each stage, below the hash that covers all of them. */
 export function describePipelinePlan(
   { kind, hash, stages, pointOfNoReturn }: PipelinePlan,
   { verbose = false, onFailure }: DescribeOptions & Partial<Pick<PipelineSpec, 'onFailure'>> = {},
@@ -140,7 +136,6 @@ function describeStep(step: PlanStep, index: number, { rollback }: Plan): string
 }
 
 function summary(plan: Plan, verbose: boolean): string[] {
-  // A plan stores its acknowledged risks as `windows`.
   const risks = plan.windows.map((w) => `${w.name}: ${verbose ? w.risk : abridged(w.risk)}`);
   const notes = plan.notes
     .filter((note) => verbose || plan.routineNotes?.includes(note) !== true)

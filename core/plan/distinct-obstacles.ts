@@ -1,9 +1,8 @@
 import { isNotTried, type Obstacle } from '../view.js';
 
 /**
- * Removes duplicates from the blockers (obstacles) that prevent a run. `NOT_TRIED` means that a preflight
- * check could not run because the node did not respond. Several checks may report that, so only the first is
- * kept for each node. The hosts of several nodes can also report the same blocker of the whole cluster.
+ * Several checks may report `NOT_TRIED`, so only the first is kept for each node. The hosts of several nodes
+ * can also report the same blocker of the whole cluster.
  */
 export function distinctObstacles(obstacles: readonly Obstacle[]): Obstacle[] {
   const distinct = new Map<string, Obstacle>();

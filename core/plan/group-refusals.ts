@@ -8,10 +8,7 @@ import { setsLevelByCommand } from './supported-levels.js';
 import { versionPath } from './version-path.js';
 import { isSpecialReplica } from '../gates/node-traits.js';
 
-/**
- * Returns the failed plan checks (refusals) that concern a replication group as a whole.
- * @param changes The nodes, in any group, that the run would stop.
- */
+/** @param changes The nodes, in any group, that the run would stop. */
 export function groupRefusals(
   input: PlanInput,
   group: GroupView,
@@ -27,7 +24,6 @@ export function groupRefusals(
   ];
 }
 
-/** Requires a promotion candidate. Learners and special-purpose replicas do not qualify. */
 function candidateRefusals(group: GroupView): Refusal[] {
   const voters = group.nodes.filter((n) => valueOf(n.role) !== 'learner');
   const ineligible = voters.filter((n) => isSpecialReplica(n) && !group.primaries.includes(n.id));
@@ -150,7 +146,6 @@ function switchoverRefusals(input: PlanInput, group: GroupView, changing: readon
   ];
 }
 
-/** Checks that the system's version rules allow a direct change from each running version to the target. */
 export function versionRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const { to } = input.change;
   const sources = [...new Set(changes.map((n) => n.from))].filter((from) => from !== unknownLabel);

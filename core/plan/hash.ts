@@ -8,22 +8,12 @@ import { checkNotes } from '../hooks/configured-checks.js';
 import { planSafety } from '../safety/kinds.js';
 import type { RunState } from '../run/state.js';
 
-/*
- * Completes a plan and computes its hash, so that an operator's approval becomes invalid if the plan changes.
- *
- * In a spec (`change`), `windows` lists maintenance windows. In a plan, `windows` lists acknowledged risks,
- * `refusals` the failed checks, and `means` the system's capabilities. `aside` marks a cascading (`follows`),
- * delayed (`late`) or other special-purpose replica, and `borrow` lists the settings to override while a node
- * is stopped.
- */
-
 /** Keys of a spec that do not affect the plan, or whose effect is hashed with the steps and risks. */
 const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes', 'notify'];
 
 /**
- * Computes the hash that approvals are bound to. It covers the plan's decisions as structured data, never
- * text or measurements. Lists are sorted, because the order of replicas depends on their lag and the order of
- * keys on the file.
+ * The hash covers the plan's decisions as structured data, never text or measurements. Lists are sorted,
+ * because the order of replicas depends on their lag and the order of keys on the file.
  * @param details Additional decisions that are specific to the kind of run.
  */
 export function planHash(
@@ -72,7 +62,6 @@ export function planHash(
   return hashOf(decided, input.digest);
 }
 
-/** Builds the final plan by adding the hash, summary and derived fields to a planner's decisions. */
 export function completePlan(
   kind: RunState['kind'],
   input: PlanInput,
@@ -105,7 +94,6 @@ export function completePlan(
 export const hashOf = (decided: object, digest: PlanInput['digest']): string =>
   digest(JSON.stringify(canonical(decided))).slice(0, 16);
 
-/** Returns the structured part of each step, without its title and description. */
 export const decidedSteps = (steps: readonly PlanStep[]): readonly unknown[] =>
   sortedById(steps).map(({ id, action, gates, reversibility, approval }) => ({
     id,

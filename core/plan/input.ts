@@ -9,15 +9,8 @@ import { stopRiskOf } from '../gates/node-traits.js';
 import type { PlannedSafety } from '../safety/state.js';
 
 /*
- * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them.
- *
- * An operator acknowledges a risk by listing its name in `change.accept`. Risks have two sources:
- *
- *   source                                      risk name           without a name
- *   a blocker (`view.obstacles`)                `acceptAs`          cannot be acknowledged
- *   an unsafe stop (`stop.verdict === 'hold'`)  `stop.window.name`  cannot be acknowledged
- *
- * A plan stores the acknowledged risks as `windows`, and marks special-purpose replicas with `aside`.
+ * Risks have two sources: a blocker (`acceptAs`) and an unsafe stop (`stop.window.name`). Without a name,
+ * neither can be acknowledged.
  */
 
 /** The requested change, in a form that is common to all kinds of run. */
@@ -32,7 +25,6 @@ export interface PlanInput extends PlanFacts {
   readonly change: RequestedChange;
 }
 
-/** The configuration and observed state of a cluster. */
 export interface PlanFacts {
   readonly cluster: ClusterSpec;
   readonly view: ClusterView;
@@ -85,7 +77,6 @@ export function planNodes({ cluster, change, view }: PlanInput): PlanNode[] {
 export const usesExternalUpdater = (change: Pick<RequestedChange, 'install' | 'strategy'>): boolean =>
   change.install === 'by-caller' && change.strategy !== 'by-membership';
 
-/** Adds the blockers from the switchover preflight checks if the plan includes a switchover. */
 export const withSwitchoverPreflight = (input: PlanInput, hasSwitchover: boolean): PlanInput =>
   hasSwitchover && input.rehearsed
     ? { ...input, view: { ...input.view, obstacles: [...input.view.obstacles, ...input.rehearsed] } }
@@ -123,7 +114,6 @@ export function acknowledgedRisks(
   return names.map((name) => ({ name, risk: [...risksOf(name)].join('; ') }));
 }
 
-/** Returns the names of all risks that can currently be acknowledged for this cluster. */
 export const acceptableNames = ({ view }: PlanInput): ReadonlySet<string> =>
   new Set(
     [
@@ -132,7 +122,6 @@ export const acceptableNames = ({ view }: PlanInput): ReadonlySet<string> =>
     ].filter((name) => name !== undefined),
   );
 
-/** Appends instructions for acknowledging the risk to a remedy, if the risk has a name. */
 export function orAccept(remedy: string, name: RiskName | undefined, risk?: string): string {
   if (name === undefined) return remedy;
   const riskText = risk === undefined ? '' : ` Risk: ${risk}.`;

@@ -8,10 +8,6 @@ import type { PlanNode, Refusal } from './plan.js';
 import { artifactRefusals, hostUnreadable, describeUnknowns } from './refusals.js';
 import { isCascadingReplica, isDelayedReplica, isSpecialReplica } from '../gates/node-traits.js';
 
-/**
- * Returns the failed plan checks (refusals) for one node's health and replication. If the run would stop the
- * node (`willStop`), the node must also be safe to stop.
- */
 export function nodeRefusals(
   input: PlanInput,
   group: GroupView,
@@ -120,10 +116,6 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
   return refusals;
 }
 
-/**
- * Checks that stopping the node preserves quorum and redundancy, unless that risk was
- * acknowledged.
- */
 function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   const { verdict, evidence, window: stopRisk } = node.stop;
   // `unknownFacts` has already reported the verdict `unknown`.

@@ -9,10 +9,7 @@ import type { SeedProgress } from '../ports/seed.js';
 import type { StepType } from './step-types.js';
 import type { PlannedSafety } from '../safety/state.js';
 
-/*
- * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and
- * printed as JSON, so their property names cannot change.
- */
+/* Plans are stored in the run state and printed as JSON, so their property names cannot change. */
 
 /**
  * How a step is rolled back.
@@ -88,7 +85,6 @@ export interface PlanStep {
   readonly effects: readonly string[];
 }
 
-/** A failed check that prevents a run from starting. */
 export interface Refusal {
   readonly code: Code;
   readonly node?: NodeId;

@@ -12,9 +12,7 @@ import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals
 import { unsupportedLevelRefusals } from './supported-levels.js';
 
 /**
- * Runs the plan checks of an upgrade or version switch and returns all that fail (the refusals). See R-PLAN 2
- * in test/RULES.md. A version switch changes the feature level (the cluster-wide version of behavior and
- * formats) and stops no node.
+ * See R-PLAN 2 in test/RULES.md.
  * @param changes The nodes whose version the run would change.
  */
 export function preconditionRefusals(
@@ -67,7 +65,6 @@ export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): r
   ];
 }
 
-/** Checks that the cluster file lists exactly the observed nodes. */
 export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   const missing = cluster.nodes.filter((n) => !findNode(view, n.id));
   const surplus = nodesOf(view).filter((n) => !cluster.nodes.some((declared) => declared.id === n.id));
@@ -87,10 +84,7 @@ export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   ];
 }
 
-/**
- * Rejects approvals of unknown steps. Completed steps count as known, so that the spec can be run again.
- * `replace` upgrades a node, `switch` changes the feature level, and `cancel` cancels its downgrade.
- */
+/** Completed steps count as known, so that the spec can be run again. */
 function approvalRefusals(input: PlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { change, cluster, view, rules } = input;
   const known = new Set([

@@ -8,10 +8,6 @@ import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
 import { stepName } from './step-name.js';
 
-/*
- * Plan checks that several kinds of run share. A refusal is a failed check, so an empty result means success.
- */
-
 /** Formats the labels of the unknown values for a message, grouped by the reason that they are unknown. */
 export function describeUnknowns(facts: readonly (readonly [string, Observed<unknown>])[]): string[] {
   const byReason = new Map<string, string[]>();
@@ -21,7 +17,6 @@ export function describeUnknowns(facts: readonly (readonly [string, Observed<unk
   return [...byReason].map(([reason, labels]) => `${labels.join(', ')} (${reason})`);
 }
 
-/** Checks that a version is available on a node's host and matches the cluster file. */
 export function artifactRefusals(
   artifacts: readonly ArtifactReport[],
   { node, version, purpose }: { node: NodeId; version: string; purpose: 'upgrade' | 'rollback' },
@@ -82,7 +77,6 @@ function describeProblem(
   }
 }
 
-/** Converts the unacknowledged blockers to failed checks. */
 export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: readonly string[]): Refusal[] =>
   distinctObstacles(obstacles)
     .filter((o) => !isAcknowledged(o.acceptAs, accepted))
@@ -127,7 +121,6 @@ export function notEmptyRefusals(node: NodeId, empty: Observed<boolean> | undefi
   ];
 }
 
-/** Checks that the system supports the write probe if the probe is enabled. */
 export function probeRefusals(
   enabled: boolean,
   system: string,
@@ -143,7 +136,6 @@ export function probeRefusals(
   ];
 }
 
-/** Rejects the entries of `approvals.before` that name no step of the plan. */
 export const unknownStepRefusals = (before: readonly string[], known: ReadonlySet<string>): Refusal[] =>
   before
     .filter((name) => !known.has(name))
@@ -153,7 +145,6 @@ export const unknownStepRefusals = (before: readonly string[], known: ReadonlySe
       remedy: `Remove the entry from approvals.before, or use one of these steps: ${[...known].map(stepName).join(', ')}.`,
     }));
 
-/** Rejects a cluster with several replication groups for an operation that supports only one. */
 export function severalGroupsRefusals(cluster: ClusterSpec, operation: string, remedy: string): Refusal[] {
   const groups = groupsIn(cluster);
   if (groups.length < 2) return [];
@@ -161,7 +152,6 @@ export function severalGroupsRefusals(cluster: ClusterSpec, operation: string, r
   return [{ code: 'SEVERAL_GROUPS', message, remedy }];
 }
 
-/** Rejects node names that the cluster file does not define. */
 export const unknownNodeRefusals = ({ name, nodes }: ClusterSpec, named: readonly NodeId[]): Refusal[] =>
   named
     .filter((node) => !nodes.some((n) => n.id === node))

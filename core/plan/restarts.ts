@@ -8,8 +8,7 @@ import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps
 import { typeOf } from './step-types.js';
 
 /**
- * Returns the plan steps that restart every node of a group, one at a time, to verify that each one starts
- * from its on-disk state. See R-PROOF 3 in test/RULES.md.
+ * The restarts verify that each node starts from its on-disk state. See R-PROOF 3 in test/RULES.md.
  * @param group The group with the nodes that it will have by then, and with its current primary.
  * @param hasSwitched Whether an earlier step switches over.
  */
@@ -48,7 +47,6 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   ];
 }
 
-/** Returns the step that returns the primary role to the group's current primary. */
 export function switchBackStep(input: PlanInput, group: GroupView): Draft {
   const [primary = ''] = group.primaries;
   return {
@@ -62,10 +60,6 @@ export function switchBackStep(input: PlanInput, group: GroupView): Draft {
   };
 }
 
-/**
- * Returns the step that restarts one node, with its health conditions (`gates`) and description (`effects`).
- * `free` means that a rollback needs only cleanup.
- */
 export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
   id: `restart/${node}`,
   type: 'restart',
@@ -91,10 +85,7 @@ export function withNodes(group: GroupView, ids: readonly NodeId[]): GroupView {
   return { ...group, nodes: ids.flatMap((id) => group.nodes.find((n) => n.id === id) ?? newReplica(id)) };
 }
 
-/**
- * Inserts the restart steps before the last step of an upgrade, if the spec sets `restart`.
- * @param groups The groups with the nodes that they will have by then.
- */
+/** @param groups The groups with the nodes that they will have by then. */
 export function withRestarts(input: PlanInput, steps: PlanStep[], groups: readonly GroupView[]): PlanStep[] {
   if (input.change.restart !== true) return steps;
   const hasSwitched = ({ id }: GroupView): boolean =>

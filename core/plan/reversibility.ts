@@ -4,8 +4,7 @@ import type { Plan, PlanNode, PlanStep, Refusal } from './plan.js';
 import { compareVersions, sharesFormat } from './version-path.js';
 
 /**
- * Determines from the system's version rules whether the previous versions can run on the upgraded data.
- * Returns `undefined` if they can, so that a rollback is possible.
+ * Returns `undefined` if the previous versions can run on the upgraded data, so that a rollback is possible.
  */
 export function rollbackRestriction(
   { rules, view }: PlanInput,

@@ -7,11 +7,7 @@ import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { membershipRefusals } from './preconditions.js';
 import { probeRefusals, unknownStepRefusals } from './refusals.js';
 
-/*
- * Planning helpers for cluster growth (adding or rebuilding nodes) and storage changes (moving a node's
- * data). These runs change no version, but reuse the checks of an upgrade. They finish by restarting nodes to
- * verify that each starts from disk. Restarting the primary takes a switchover and a switch back.
- */
+/* Cluster growth and storage changes change no version, but reuse the checks of an upgrade. */
 
 /** Returns the primary's version, or an empty string if it is unknown. */
 export function versionOfPrimary(view: ClusterView): string {
@@ -30,7 +26,6 @@ export function sameVersionInput(
   blockers: readonly Obstacle[],
   applies: (obstacle: Obstacle) => boolean,
 ): PlanInput {
-  // `rehearsed` holds the blockers from the switchover preflight checks.
   const { view, capabilities, rehearsed = [] } = facts;
   return {
     ...facts,
@@ -42,11 +37,7 @@ export function sameVersionInput(
   };
 }
 
-/**
- * Returns the failed checks for the final restarts, the write probe and the approvals. The probe sends test
- * writes throughout the run.
- * @param movesPrimary Whether the run includes a switchover.
- */
+/** Returns the failed checks for the final restarts, the write probe and the approvals. */
 export function verificationRefusals(
   input: PlanInput,
   nodes: readonly PlanNode[],

@@ -1,9 +1,8 @@
 import type { NodeId } from '../view.js';
 
 /*
- * Every step declares a type, both in the plan and when it is executed, and each type lists its effects. The engine
- * derives maintenance windows, approval points, custom checks and the plan's client impact from the effects. Whether a
- * step is irreversible depends on the versions, so the plan declares that separately (`reversibility`).
+ * Whether a step is irreversible depends on the versions, so the plan declares that separately
+ * (`reversibility`).
  */
 
 /** Lists each effect, and whether it can affect clients and therefore needs a maintenance window. */
@@ -103,14 +102,12 @@ const releasedTypes: readonly (readonly [RegExp, StepType])[] = [
 export const typeOf = ({ id, type }: StoredStep): StepType =>
   type ?? releasedTypes.find(([pattern]) => pattern.test(id))?.[1] ?? 'background';
 
-/** Returns whether the step has any of the given effects. */
 export const hasEffect = (step: StoredStep, ...wanted: readonly StepEffect[]): boolean =>
   effects[typeOf(step)].some((effect) => wanted.includes(effect));
 
 export const affectsClients = (step: StoredStep): boolean =>
   effects[typeOf(step)].some((effect) => needsWindow[effect]);
 
-/** Returns the node whose change an executed step finishes, if any. */
 export function nodeCompletedBy(step: StoredStep): NodeId | undefined {
   if (!hasEffect(step, 'completes-node')) return undefined;
   return step.type === undefined ? step.id.slice(step.id.indexOf('/') + 1) : step.node;

@@ -16,13 +16,6 @@ import { compareVersions, series } from './version-path.js';
 import { isSpecialReplica } from '../gates/node-traits.js';
 import { hasEffect } from './step-types.js';
 
-/*
- * Builds the plan steps that several kinds of run share. A step lists its gates (health conditions) and
- * describes its actions (`effects`) for the operator. To roll back a step, rollgate either repeats it in
- * reverse (`re-roll`) or only cleans up (`free`).
- */
-
-/** Marks the steps that require approval. */
 export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
   // `approvals.before` lists step IDs, `start` for the first step, or a kind of step.
   const { before: requested } = input.change.approvals;
@@ -36,7 +29,6 @@ export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanSt
   }));
 }
 
-/** A step before {@link withApprovals} has determined whether it requires approval. */
 export type Draft = Required<Omit<PlanStep, 'approval'>>;
 
 /** The fields that the first and last steps have in every kind of run. */
@@ -55,7 +47,7 @@ export const finishStep = {
   reversibility: 'free',
 } as const;
 
-/** Describes the start of the write probe. `shards` is set if each replication group has its own writers. */
+/** `shards` is set if each replication group has its own writers. */
 export function probeEffect({ enabled, writers, interval }: RunSettings['probe'], shards?: number): string {
   if (!enabled) return 'skips the write probe, so downtime and lost writes are not measured';
   const clients =
@@ -65,10 +57,7 @@ export function probeEffect({ enabled, writers, interval }: RunSettings['probe']
   return `starts the write probe (${clients}, write interval ${duration(interval)})`;
 }
 
-/**
- * Returns the first step. Set `triesCanary` if the run stops serving nodes, so that replication is verified
- * first.
- */
+/** Set `triesCanary` if the run stops serving nodes, so that replication is verified first. */
 export function draftPrepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
   return {
     ...prepareStep,
@@ -133,11 +122,9 @@ export function plannedLevels({ change, rules, view }: PlanInput): Plan['levels'
   return changesLevel && from !== undefined ? { from, to } : undefined;
 }
 
-/** Returns the step that moves the primary role away from the node `from`. */
 export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId): Draft {
   const { change, cluster, capabilities } = input;
   const routers = routersOf(cluster).join(', ');
-  // Learners (non-voting members) and special-purpose replicas are never promoted.
   const candidates = group.nodes
     .filter((n) => n.id !== from && valueOf(n.role) !== 'learner' && !isSpecialReplica(n))
     .map((n) => n.id);
@@ -224,7 +211,6 @@ export function routingEffects({ cluster }: PlanInput, describe: (routers: strin
 export const drainEffect = (input: PlanInput, node: NodeId): string =>
   routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? noProxyEffect;
 
-/** Describes the acknowledged risk of stopping a node and the temporary overrides (`borrow`) that it requires. */
 export function riskEffects(input: PlanInput, node: NodeId): string[] {
   const risk = acceptedStopRisk(input, node);
   if (!risk) return [];

@@ -4,11 +4,6 @@ import { unknownLabel, type PlanInput } from './input.js';
 import type { Plan, PlanNode, Refusal } from './plan.js';
 import { series } from './version-path.js';
 
-/*
- * Checks that the versions a run installs support the cluster's feature level (the cluster-wide version of
- * behavior and formats). The stored property `understands` lists the supported levels.
- */
-
 /** Whether the feature level is set by a command, so that it is independent of the installed versions. */
 export const setsLevelByCommand = ({ capabilities }: Pick<PlanInput, 'capabilities'>): boolean =>
   capabilities.versionSwitch?.kind === 'by-command';
@@ -36,7 +31,6 @@ export const supportedLevels = (input: PlanInput, changes: readonly PlanNode[]):
     ? Object.fromEntries(usedVersions(input, changes).map((v) => [v, levelsOf(v, input) ?? []]))
     : undefined;
 
-/** Checks that the target and rollback versions support the current feature level of every group. */
 export function unsupportedLevelRefusals(input: PlanInput, changes: readonly PlanNode[]): Refusal[] {
   if (!setsLevelByCommand(input) || changes.length === 0) return [];
   const levels = input.view.groups.flatMap((group) => activeLevel(group) ?? []);

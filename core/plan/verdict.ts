@@ -3,19 +3,15 @@ import type { GroupId, Obstacle } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { Plan, Refusal } from './plan.js';
 
-/**
- * The results of a planner, before it is known whether the run can start. `refusals` lists the failed checks,
- * `windows` the acknowledged risks, and `cutOff` the replication groups that an interrupted run left stopped.
- * A new run recovers those groups and then plans again.
- */
+/** The results of a planner, before it is known whether the run can start. */
 interface Findings extends Pick<Plan, 'nodes' | 'steps' | 'refusals' | 'windows' | 'cutOff'> {
   /** Whether the cluster is already in the requested state. */
   readonly isDone?: boolean;
 }
 
 /**
- * Decides whether a plan is refused, has nothing to do, or is possible. Only a possible plan keeps its steps.
- * If an earlier run left nodes stopped (`cutOff`), one failed check replaces those that follow from it.
+ * Only a possible plan keeps its steps. If an earlier run left nodes stopped, one failed check replaces those
+ * that follow from it.
  */
 export function decidePlan({ isDone = false, ...findings }: Findings): Findings & Pick<Plan, 'kind'> {
   const refusals = findings.cutOff ? [cutOffRefusal(findings.cutOff)] : findings.refusals;

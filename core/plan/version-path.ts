@@ -1,13 +1,8 @@
 import type { VersionRow, VersionRules } from './plan.js';
 
-/*
- * Compares versions and applies a system's version rules to decide whether an upgrade or downgrade is
- * allowed. A series is a release line, such as PostgreSQL 17 or etcd 3.6. A waypoint is a required
- * intermediate version.
- */
+/* A waypoint is a required intermediate version. */
 
 type VersionPath =
-  /** The versions are equal. */
   | { readonly kind: 'same' }
   | { readonly kind: 'direct' }
   /** The change needs one run to each waypoint in order, and then one to the target. */
@@ -73,7 +68,6 @@ export function versionPath(
   return downgradePath(from, to, rules, options.allowDowngrade === true || isRequested);
 }
 
-/** Returns the rule that marks a version as bad, if there is one. */
 export const knownBad = (version: string, rules: VersionRules): KnownBad | undefined =>
   rules.rows.find(
     (row): row is KnownBad =>
@@ -146,7 +140,6 @@ function badTarget(to: string, rules: VersionRules): Extract<VersionPath, { kind
   );
 }
 
-/** Whether a waypoint rule matches the upgrade and its waypoint is strictly between the two versions. */
 const needsWaypoint = (row: Waypoint, from: string, to: string, rules: VersionRules): boolean =>
   series(to, rules) === row.series &&
   compareVersions(from, row.from) >= 0 &&
@@ -171,7 +164,6 @@ function withinReach(from: string, to: string, rules: VersionRules): boolean {
   return Math.abs((a[last] ?? 0) - (b[last] ?? 0)) === 1;
 }
 
-/** Whether two versions are in the same series, or in series that the rules list as compatible. */
 export function sharesFormat(a: string, b: string, rules: VersionRules): boolean {
   const [left, right] = [series(a, rules), series(b, rules)];
   return left === right || (rules.compatible ?? []).some((set) => set.includes(left) && set.includes(right));
@@ -196,6 +188,5 @@ export const series = (version: string, rules: Pick<VersionRules, 'seriesDepth'>
   return Array.from({ length: rules.seriesDepth }, (_, i) => parts[i] ?? 0).join('.');
 };
 
-/** Returns the verb for a version change in the title of a step. */
 export const changeVerb = ({ from, to }: { readonly from: string; readonly to: string }): string =>
   compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade';

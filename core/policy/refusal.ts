@@ -1,8 +1,8 @@
 import type { Plan } from '../plan/plan.js';
 
 /**
- * Rejects a plan with `POLICY_VIOLATED`. A worker calls this if the run would violate the cluster's policy,
- * and the workflow calls it if the worker cannot enforce a declared policy.
+ * A worker calls this if the run would violate the cluster's policy, and the workflow calls it if the worker
+ * cannot enforce a declared policy.
  */
 export const refusedByPolicy = (plan: Plan, message: string, remedy: string): Plan => ({
   ...plan,

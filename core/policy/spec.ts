@@ -1,7 +1,5 @@
 import { z } from 'zod';
 
-/* The schemas of a cluster's policy, and of the signatures in workflow inputs and control requests. */
-
 const Signer = z.strictObject({
   name: z
     .string()

@@ -25,7 +25,6 @@ export interface BackupRequest {
   readonly known?: StoredBackup | undefined;
 }
 
-/** The blockers and notes that a backup tool adds to a plan. */
 export interface BackupFindings {
   readonly obstacles: readonly Obstacle[];
   readonly notes: readonly string[];

@@ -205,7 +205,6 @@ export interface LeadershipFacet {
   allow(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
 }
 
-/** The nodes and versions that the preflight checks cover. */
 export interface PreflightScope {
   /** The nodes that the run will restart. */
   readonly nodes: readonly NodeId[];
@@ -216,7 +215,6 @@ export interface PreflightScope {
   readonly versions: readonly string[];
 }
 
-/** Plan notes and blockers that concern the services that depend on a cluster. */
 export interface Dependents {
   readonly notes: readonly string[];
   readonly obstacles: readonly Obstacle[];
@@ -224,7 +222,6 @@ export interface Dependents {
   readonly repairsSince?: string | undefined;
 }
 
-/** The capabilities and version rules that apply to one cluster. */
 export interface OfferedCapabilities extends Capabilities {
   readonly versionRules: VersionRules;
 }
@@ -289,7 +286,6 @@ export interface Promotion {
   readonly warning?: string;
 }
 
-/** The method by which a system changes its primary. */
 export type Switchover = FencedSwitchover | TransferSwitchover;
 
 /** A failed preflight check. It has an `ErrorCode`, because it can also fail a step. */
@@ -297,17 +293,15 @@ export interface PreflightObstacle extends Obstacle {
   readonly code: ErrorCode;
 }
 
-/** The timeout and polling interval for an operation on a node's process. */
 export interface Limits {
   readonly timeoutMs: number;
   readonly pollMs: number;
 }
 
 /**
- * The operations of a switchover that fences the old primary before it promotes a replica. Fencing stops the
- * primary and writes a guard, which is a record on its host that prevents a restart as a writable primary.
- * `selectStep` chooses the next operation from the observed nodes. Each operation is idempotent and checks
- * the state again immediately before it acts.
+ * The operations of a switchover that fences the old primary before it promotes a replica. `selectStep`
+ * chooses the next operation from the observed nodes. Each operation is idempotent and checks the state again
+ * immediately before it acts.
  *
  * In all methods, `staying` lists the cascading replicas, which keep their current upstream node.
  */
@@ -481,10 +475,7 @@ export interface TransferSwitchover {
   ): Promise<Promotion>;
 }
 
-/**
- * Changes the feature level, which is the cluster-wide version of behavior and formats, with one committed
- * log entry. See R-SWITCH in test/RULES.md.
- */
+/** Changes the feature level with one committed log entry. See R-SWITCH in test/RULES.md. */
 export type VersionSwitchFacet = SelfRaisingSwitch | CommandedSwitch;
 
 /** A feature level that rises automatically when the last node is upgraded, as in etcd. */

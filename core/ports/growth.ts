@@ -2,8 +2,6 @@ import type { ClusterGrowthSpec, ClusterSpec } from '../spec.js';
 import type { NodeId, Obstacle } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/* The interface through which a system adds nodes to a running cluster and rebuilds replicas. */
-
 /**
  * The settings of a ClusterGrowth document that the system applies. `synchronous` enables synchronous
  * replication, and `maxRate` limits the copy in bytes per second.
@@ -25,7 +23,6 @@ export interface GrowthRequest extends GrowthOptions {
   readonly version: string;
 }
 
-/** The result of the preflight checks for a cluster growth. */
 export interface GrowthPreflight {
   /** The blockers, including any that would prevent restarts and switchovers in the enlarged cluster. */
   readonly obstacles: readonly Obstacle[];

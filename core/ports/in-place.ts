@@ -21,11 +21,9 @@ export interface InPlaceRequest {
   readonly maxPauseMs?: number;
 }
 
-/** The decisions of the plan. */
 export interface InPlaceLayout {
   /** The primary, which keeps its role. */
   readonly primary: NodeId;
-  /** The selected transfer mode. */
   readonly mode: TransferMode;
   /** The replicas that are converted while writes are paused. All others are rebuilt later. */
   readonly replicas: readonly NodeId[];
@@ -35,13 +33,10 @@ export interface InPlaceLayout {
 
 /** A planned in-place upgrade. */
 export interface InPlaceJob extends InPlaceRequest {
-  /** The decisions of the plan. */
   readonly layout: InPlaceLayout;
-  /** The risks that the operator has acknowledged. */
   readonly accept?: readonly string[];
 }
 
-/** The findings from which an in-place upgrade is planned. */
 export interface InPlaceView {
   /** The running version. */
   readonly from: string;
@@ -52,9 +47,7 @@ export interface InPlaceView {
    * those of that run, and the servers may be down. `opened` means that clients may have written to the new version.
    */
   readonly unfinished?: 'prepared' | 'opened' | undefined;
-  /** The blockers and risks. */
   readonly obstacles: readonly Obstacle[];
-  /** Information for the operator. */
   readonly notes: readonly string[];
 }
 

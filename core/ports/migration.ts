@@ -38,15 +38,9 @@ export interface StreamView {
 }
 
 /**
- * The operations of a major upgrade, which copies a live source cluster to a target cluster (`destination`),
- * replicates changes, compares both, and cuts over. A cut is a pair of matching snapshots of the two
- * clusters.
- *
- * Every method checks the current state first and can be repeated after a crash. All objects that the methods
- * create are listed in `MigrationView.residue`. See R-MIG in test/RULES.md.
- *
- * `pair` holds both clusters, and a `Side` names one of them. The direction `forward` is from the source to
- * the target. `back` is the reverse replication after the cutover, or a rollback.
+ * The operations of a blue/green major upgrade. Every method checks the current state first and can be
+ * repeated after a crash. All objects that the methods create are listed in `MigrationView.residue`. See
+ * R-MIG in test/RULES.md.
  */
 export interface MigrationFacet {
   /**

@@ -3,12 +3,6 @@ import type { ClusterSpec } from '../spec.js';
 import type { GroupId } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/*
- * The interfaces of the write probe, a separate process that sends test writes throughout a run to measure
- * downtime and detect lost writes. Each system implements `ProbeFacet`, and activities control the process
- * through `ProbeRunner`.
- */
-
 export type WriteOutcome =
   | { readonly kind: 'acknowledged' }
   /** The server rejected the write or never received it, so the write was not applied. */

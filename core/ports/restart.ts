@@ -13,7 +13,6 @@ export interface PendingRestarts {
   readonly first: readonly NodeId[];
   /** The conditions that make a rolling restart unsafe. */
   readonly obstacles: readonly Obstacle[];
-  /** Notes for the plan. */
   readonly notes: readonly string[];
 }
 

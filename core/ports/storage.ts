@@ -4,11 +4,6 @@ import type { NodeId, Obstacle, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 import type { FollowUp } from './consumers.js';
 
-/*
- * The interface through which a system moves a node to new storage, such as another directory or storage
- * engine.
- */
-
 /** One of the two copies of a node's data during a storage change. */
 export type WhichStorage = 'old' | 'new';
 
@@ -18,7 +13,6 @@ export interface ChangingNode {
   readonly to: WantedStorage;
 }
 
-/** The observed storage of a node. */
 export interface StorageView {
   /**
    * The storage that the node uses, or would use at its next start. `new` is any storage that matches the
@@ -36,7 +30,6 @@ export interface StorageView {
   readonly isOldPartial?: boolean;
 }
 
-/** The result of the preflight checks for a storage change. */
 export interface StoragePreflight {
   readonly obstacles: readonly Obstacle[];
   /** The codes of observed blockers that an interrupted storage change caused and that `drop` resolves. */

@@ -14,14 +14,9 @@ import type {
   TrainMessage,
 } from '../train/state.js';
 
-/*
- * The interfaces of a release train, which upgrades a fleet of clusters in waves by starting an ordinary run
- * for each.
- */
-
 /**
  * Accesses the runs of a train in Temporal. They are not child workflows, because they must outlive the
- * train. `mark` is the Temporal memo by which the train recognizes its own runs.
+ * train.
  */
 export interface TrainRuns {
   /** Returns the state of a cluster's run. Throws if Temporal cannot be queried. */
@@ -44,7 +39,6 @@ export interface TrainRuns {
   ): Promise<void>;
 }
 
-/** The external services that the activities of a train use. */
 export interface TrainPorts {
   readonly runs: TrainRuns;
   /** Evaluates a metric check. Errors produce an `unknown` verdict and are never thrown. */
@@ -62,7 +56,6 @@ export interface TrainPorts {
 export interface TrainActivities {
   /**
    * Polls the runs until there is a new decision, or returns `undefined` after a day without one. Read-only.
-   * A decision lists the train's next actions, such as starting a run or sending a notification.
    */
   watchTrain(input: {
     readonly runId: string;

@@ -60,21 +60,13 @@ import type { SafetyActivities } from '../safety/state.js';
 import type { BackupChangingActivities, BackupReadingActivities } from './backup-activities.js';
 
 /*
- * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
- * names and the properties of their arguments and results are stored in workflow histories, so they cannot be
- * renamed.
- *
- * A gate is a health condition that a step waits for. A soak gate requires a node to stay healthy for a
- * period. The probe is a process that sends test writes throughout a run, and `place` is where it runs. An
- * artifact is the installation files of a version. A cluster formation converts a standalone node (the seed)
- * to a cluster. A major upgrade ("migration") moves a database between a `pair` of clusters (sides).
+ * Activity names and the properties of their arguments and results are stored in workflow histories, so they
+ * cannot be renamed.
  */
 
-/** The arguments that all activities on one cluster share. */
 export interface Target {
   readonly cluster: ClusterSpec;
   readonly runId: string;
-  /** The recorded host and server identifiers, which detect an address that now reaches another node. */
   readonly identities?: Identities | undefined;
 }
 
@@ -122,7 +114,6 @@ export interface RetryPeriod {
   readonly patienceMs?: number;
 }
 
-/** The input of `settlePrimary`, which reconciles a replication group and optionally switches over. */
 export interface ReconcileInput extends Target {
   group: GroupId;
   /** The requested switchover. `epoch` is the epoch in which `from` was observed as the primary. */
@@ -131,7 +122,6 @@ export interface ReconcileInput extends Target {
   isRollback?: boolean;
   /** The nodes to ignore, because another step restarts them. */
   leave?: readonly NodeId[];
-  /** The special-purpose replicas, which are never promoted. */
   asides?: SpecialReplicas;
   stopMs: number;
   startMs: number;
@@ -157,7 +147,6 @@ export interface PrimaryRestartInput extends Omit<ReconcileInput, 'move'> {
   startedAt: string;
 }
 
-/** The state of a replication group after `settlePrimary`, and the outcome of the requested switchover. */
 export interface ReconcileResult {
   /** The node that accepts writes. If there is none yet, `waiting` gives the reason. */
   readonly primary?: NodeId;
@@ -177,10 +166,8 @@ export interface ReconcileResult {
   readonly did: readonly NodeChange[];
 }
 
-/** The result of a switchover that a backup worker took over from an unresponsive worker. */
 export type TakeoverResult = ReconcileResult & Takeover;
 
-/** The result of a backup worker's attempt to end the write pause of a major upgrade's cutover. */
 export type CutoverTakeover = Takeover &
   (({ readonly node: NodeId } & RedirectResult) | { readonly failure: string });
 
@@ -222,7 +209,6 @@ export type WatchedWriters =
   | { readonly kind: 'pass' }
   | { readonly kind: 'unwatched' };
 
-/** Activities that change nothing. */
 export interface ReadingActivities
   extends
     SafetyActivities<Target>,
@@ -230,10 +216,7 @@ export interface ReadingActivities
     TaskReadingActivities,
     InPlaceReadingActivities,
     BackupReadingActivities {
-  /**
-   * Observes the cluster. With `hosts`, the result includes blockers from hosts, proxies and dependent
-   * services.
-   */
+  /** With `hosts`, the result includes blockers from hosts, proxies and dependent services. */
   observeCluster(input: Target & { readonly hosts?: true }): Promise<ClusterView>;
   makePlan(input: Target & { upgrade: RollingUpgradeSpec }): Promise<Plan>;
   makeDrainPlan(input: Target & { drain: NodeDrainSpec }): Promise<Plan>;
@@ -248,7 +231,6 @@ export interface ReadingActivities
       gates: readonly Gate[];
       /** The clusters of a major upgrade, for gates on the replication between them. */
       pair?: Pair;
-      /** The nodes that this run has removed from client routing. */
       drained: readonly NodeId[];
       timeoutMs: number;
       pollMs: number;
@@ -287,18 +269,13 @@ export interface ReadingActivities
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   /** Returns `identities`, extended with the nodes whose identity has not been recorded yet. */
   identifyNodes(input: Target & { accessibleOnly: boolean }): Promise<Identities>;
-  /**
-   * Returns the consumers, such as WAL archivers and subscribers, that make no progress on the current
-   * primary. It may complete and archive WAL segments, and changes no data.
-   */
+  /** This activity may complete and archive WAL segments, and changes no data. */
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
   ): Promise<readonly string[]>;
-  /** Returns cleanup tasks for objects that consumers left on the previous primaries (`nodes`). */
   findAbandonedConsumers(
     input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
   ): Promise<readonly FollowUp[]>;
-  /** Returns the repairs that remain after a rolling upgrade from `version`. */
   listRepairs(input: Target & { version: string }): Promise<readonly FollowUp[]>;
   verifyArtifact(
     input: Target & { node: NodeId; version: string; accept?: readonly string[] },
@@ -307,25 +284,21 @@ export interface ReadingActivities
   awaitOrchestrator(
     input: Target & { node: NodeId; name: OrchestratorGate | 'template-applied'; timeoutMs: number },
   ): Promise<{ readonly blocker?: Obstacle }>;
-  /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
   readSetting(input: Target & { request: OverrideRequest }): Promise<{ formerValue: string | undefined }>;
-  /** Compares the probe's acknowledged writes with the data in the cluster. */
   readWriteLedger(input: Target & { place?: ProbeLocation }): Promise<WriteLedger>;
   /** Observes the state from which a cluster formation is planned and its next stage is selected. */
   inspectFormation(input: Target & { formation: ClusterFormationSpec } & RetryPeriod): Promise<FormationView>;
-  /** Observes the members, and the data directories of the `joining` nodes. */
   observeMembers(input: Target & { joining: readonly NodeId[] } & RetryPeriod): Promise<MembersView>;
   makeFormationPlan(
     input: Target & { formation: ClusterFormationSpec; stages: readonly FormationStage[] },
   ): Promise<Plan>;
-  /** Compares the data of all nodes at the same position. */
   compareCopies(input: Target & { readonly without?: ClusterSpec['nodes'] }): Promise<GateVerdict>;
 }
 
 /**
- * Activities that make changes. Each checks the state, acts only if necessary, and verifies the result. A
- * test ensures that a crash scenario covers every entry of {@link changingActivities}.
+ * Each activity checks the state, acts only if necessary, and verifies the result. A test ensures that a
+ * crash scenario covers every entry of {@link changingActivities}.
  */
 export interface ChangingActivities
   extends
@@ -340,31 +313,23 @@ export interface ChangingActivities
    * timers.
    */
   releaseData(input: Target & LockScope & { timersOnly?: true }): Promise<readonly SkippedNode[] | undefined>;
-  /** Creates the temporary tables or keys for canary writes and the write probe. */
   createScratch(input: Target): Promise<void>;
   dropScratch(input: Target): Promise<void>;
-  /**
-   * Starts the write probe. `also` is the other cluster of a major upgrade, to which the probe fails over.
-   */
+  /** `also` is the other cluster of a major upgrade, to which the probe fails over. */
   startProbe(
     input: Target & { probe: RollingUpgradeSpec['probe']; also?: ClusterSpec; place?: ProbeLocation },
   ): Promise<ProbeLocation>;
   stopProbe(input: Target & { place?: ProbeLocation }): Promise<void>;
-  /** Writes a canary on node `from` and reads it on each node in `on`. */
   proveReplication(
     input: Target & Limits & { token: string; from: NodeId; on: readonly NodeId[] },
   ): Promise<GateVerdict>;
-  /**
-   * Removes a node from client routing. `timeoutMs` limits the leadership transfer of its additional
-   * consensus groups.
-   */
+  /** `timeoutMs` limits the leadership transfer of the node's additional consensus groups. */
   drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<DrainResult>;
   /**
    * Reverts `drainNode`. With `staysOut`, the node becomes eligible for leadership but receives no client
    * traffic.
    */
   restoreNode(input: Target & { node: NodeId; staysOut?: true }): Promise<void>;
-  /** Overrides a server setting temporarily. `giveBackSetting` restores it. */
   borrowSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
   giveBackSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
   /** Stops a node if that is safe. `accept` lists the acknowledged risks. */
@@ -376,11 +341,10 @@ export interface ChangingActivities
     input: Target & { node: NodeId; version: string; isRollback?: boolean },
   ): Promise<VersionSelection | undefined>;
   /**
-   * Starts a node. With `replica`, it replicates from `upstream` if that node is available, or else from the
-   * current primary.
+   * With `replica`, the node replicates from `upstream` if that node is available, or else from the current
+   * primary.
    */
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
-  /** Makes the other nodes retain the WAL that `node` needs after a stop. */
   startRetention(input: Target & { node: NodeId }): Promise<readonly NodeChange[]>;
   /** Returns the unreachable nodes. If there are any, the retention continues unless `force` is set. */
   releaseRetention(input: Target & { force: boolean }): Promise<readonly NodeId[]>;
@@ -389,9 +353,7 @@ export interface ChangingActivities
   /** Restarts the primary in place. `refused` is the error of the restart, if any. */
   restartPrimary(input: PrimaryRestartInput & NotAfter): Promise<ReconcileResult>;
   /**
-   * Prepares a switchover.
-   * @returns The active consumers on `from` and the settings to override. Workers of 0.1.0 return
-   * `undefined`.
+   * Returns the active consumers on `from` and the settings to override. Workers of 0.1.0 return `undefined`.
    */
   prepareSwitchover(
     input: Target & {
@@ -419,10 +381,7 @@ export interface ChangingActivities
   awaitLeader(
     input: Target & Limits & { group: GroupId; from?: NodeId },
   ): Promise<{ readonly node: NodeId; readonly epoch: number; readonly at: string }>;
-  /**
-   * Writes a node's mode file, which records its progress toward cluster membership. Fails unless the current
-   * mode is `to` or is listed in `from`.
-   */
+  /** Fails unless the current mode is `to` or is listed in `from`. */
   writeMode(
     input: Target & {
       node: NodeId;
@@ -434,7 +393,6 @@ export interface ChangingActivities
   ): Promise<void>;
   stopStandalone(input: Target & Limits & { seed: NodeId }): Promise<void>;
   snapshotStandalone(input: Target & { seed: NodeId; version: string }): Promise<SeedSnapshot>;
-  /** Restores the snapshot as a new single-member cluster with the bootstrap token `token`. */
   restoreSeed(
     input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot; token: string },
   ): Promise<void>;
@@ -454,7 +412,7 @@ export interface ChangingActivities
   cancelDowngrade(input: Target): Promise<void>;
   /** Raises or lowers the feature level by command, unless the level is already active. */
   changeLevel(input: Target & { to: string }): Promise<void>;
-  /** Takes a backup. `name` must be a single word that is unique within the run. */
+  /** `name` must be a single word that is unique within the run. */
   saveBackup(input: Target & { name: string }): Promise<Backup>;
   writeReport(input: Target & { state: RunState }): Promise<{ directory: string }>;
 }
@@ -489,7 +447,6 @@ export type Activities = ReadingActivities &
   MigrationReadingActivities &
   MigrationChangingActivities;
 
-/** The names of all changing activities; the compiler checks them against the interface. */
 export const changingActivities = Object.keys({
   holdData: true,
   releaseData: true,
@@ -564,7 +521,6 @@ export const changingActivities = Object.keys({
   discardInPlace: true,
 } satisfies Record<keyof ChangingActivities, true>) as (keyof ChangingActivities)[];
 
-/** The arguments that all activities of a major upgrade share. */
 export interface PairTarget {
   readonly pair: Pair;
   readonly runId: string;
@@ -573,7 +529,6 @@ export interface PairTarget {
   readonly start?: 'standby';
 }
 
-/** The read-only activities of a major upgrade. See `MigrationFacet`. */
 export interface MigrationReadingActivities {
   makeMigrationPlan(input: PairTarget & { migration: StorageMigrationSpec }): Promise<Plan>;
   /**
@@ -590,7 +545,7 @@ export interface MigrationReadingActivities {
       onlyTables?: readonly string[];
     },
   ): Promise<TableListing & { readonly next?: number }>;
-  /** Hashes table ranges. A retry resumes at the range that was interrupted. */
+  /** A retry resumes at the range that was interrupted. */
   hashRanges(
     input: PairTarget & { cut: Cut; side: Side; ranges: readonly TableRange[] },
   ): Promise<readonly TableHash[]>;
@@ -631,10 +586,8 @@ export interface MigrationReadingActivities {
       limits: ForecastLimits;
     },
   ): Promise<ReplicationForecast | null>;
-  /** Returns the setting override that makes replication in this direction synchronous. */
   synchronousRequest(input: PairTarget & { direction: Direction }): Promise<OverrideRequest>;
   observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
-  /** Returns whether each cluster accepts clients. */
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 }
 
@@ -647,27 +600,21 @@ export interface RedirectResult {
   readonly clients?: { readonly error?: string };
 }
 
-/**
- * The activities of a major upgrade that make changes. Each checks the state, acts only if necessary, and
- * verifies the result.
- */
+/** Each activity checks the state, acts only if necessary, and verifies the result. */
 export interface MigrationChangingActivities {
   /** A worker of release 0.1 ignores `databases`, and returns nothing. */
   prepareMigration(
     input: PairTarget & { readonly databases?: readonly string[] | undefined },
   ): Promise<'prepared' | undefined>;
-  /** Takes the snapshot for the initial copy, and retains all later changes for the target. */
   exportSource(input: PairTarget): Promise<ExportCut>;
   createSchema(input: PairTarget): Promise<void>;
   /** Copies either `ranges` or the tables of `tableGroup`. */
   copyRanges(
     input: PairTarget & { cut: ExportCut; ranges?: readonly TableRange[]; tableGroup?: TableGroup },
   ): Promise<{ readonly rows: number; readonly bytes: number }>;
-  /** Creates the keys, indexes, constraints and triggers after the rows have been copied. */
   finishSchema(input: PairTarget): Promise<void>;
   startStream(input: PairTarget & { direction: Direction; synchronous: boolean }): Promise<void>;
   stopStream(input: PairTarget & { direction: Direction }): Promise<void>;
-  /** Takes a cut, which is a pair of matching snapshots of the source and target. */
   makeCut(input: PairTarget & Parameters<MigrationFacet['cut']>[1]): Promise<Cut>;
   releaseCut(input: PairTarget & { name: string }): Promise<void>;
   /**
@@ -686,25 +633,17 @@ export interface MigrationChangingActivities {
   unfenceSide(
     input: PairTarget & { direction: Direction },
   ): Promise<{ readonly node: NodeId } & RedirectResult>;
-  /** Enables writes on the receiving cluster of a cutover or rollback. */
   openSide(
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
   ): Promise<CutoverResult & RedirectResult>;
-  /** Enables writes on the source after the target is permanently lost. */
   openSurvivor(input: PairTarget): Promise<SourceRecovery & RedirectResult>;
-  /**
-   * Finalizes the major upgrade. `without` names a lost source, and `compared` states that both clusters were
-   * just found equal.
-   */
+  /** `without` names a lost source, and `compared` states that both clusters were just found equal. */
   acceptMigration(
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;
   /** Removes the upgrade's objects. `patienceMs` limits the wait for an unreachable cluster. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<readonly FollowUp[] | undefined>;
 
-  // These activities build the target from a physical standby of the source, which is created, promoted,
-  // upgraded and started. `checkIndexes` rebuilds indexes whose collation changed, first those that
-  // replication uses (`keys`) and later the `others`.
   followSource(input: PairTarget & { maxRate?: number | undefined }): Promise<readonly NodeId[]>;
   promoteStandby(input: PairTarget & { node: NodeId }): Promise<Position>;
   upgradeStandby(input: PairTarget & { node: NodeId; jobs: number }): Promise<readonly string[]>;
@@ -714,9 +653,6 @@ export interface MigrationChangingActivities {
   addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<string[]>;
 }
 
-/**
- * The names of all changing activities of a major upgrade; the compiler checks them against the interface.
- */
 export const changingMigrationActivities = Object.keys({
   prepareMigration: true,
   exportSource: true,

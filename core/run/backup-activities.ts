@@ -4,7 +4,6 @@ import type { FollowUp } from '../ports/consumers.js';
 import type { InPlaceTarget } from './in-place-activities.js';
 import type { RunTarget } from './node-activities.js';
 
-/** The input that the activities of an in-place or a blue/green major upgrade share. */
 export type MajorTarget =
   InPlaceTarget | (Omit<RunTarget, 'cluster'> & { readonly pair: Pair; readonly start?: 'standby' });
 

@@ -2,17 +2,7 @@ import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { GroupId, NodeId } from '../view.js';
 import type { TemporaryChange } from './ledger.js';
 
-/*
- * A compensation is an undo action. A run records it before making a change, and runs the recorded actions in
- * reverse order to clean up or roll back. `workflows/engine/saga.ts` executes them.
- */
-
-/**
- * The undo actions of a major upgrade, which replicates a source cluster to a target cluster. `stop-stream`
- * stops replication in one direction, and `unfence-side` lets clients use that direction's sender again after
- * an incomplete cutover. `unlock-clusters` releases the node locks of both clusters, and `release-cut`
- * releases the snapshots of a row comparison.
- */
+/** `unfence-side` lets clients use the direction's sender again after an incomplete cutover. */
 export type MigrationCompensation =
   /** Removes everything that the upgrade created, provided that the source accepts writes. */
   | { readonly id: string; readonly kind: 'discard-migration' }
@@ -28,10 +18,8 @@ export type KindCompensation =
   | { readonly id: string; readonly kind: 'withdraw-node' | 'drop-storage'; readonly node: NodeId };
 
 /**
- * An entry of the undo stack. It is plain data so that it survives continue-as-new. `give-back` restores an
- * overridden setting, `drop-scratch` removes the test tables or keys, and `release-data` releases the node
- * locks. Those locks exclude other runs. `stop-probe` stops the process that sends test writes. `id`
- * identifies the change, so that its undo action is recorded only once.
+ * An entry of the undo stack. It is plain data so that it survives continue-as-new. `id` identifies the
+ * change, so that its undo action is recorded only once. `release-data` releases the node locks.
  *
  * `restore-routing` returns a drained node to service. With `staysOut`, the node was already drained before
  * the run, so only its eligibility for leadership is restored.

@@ -4,11 +4,6 @@ import type { ControlAction } from './state.js';
 import { whyAmbiguous } from './unknown-keys.js';
 import type { Signed } from '../policy/state.js';
 
-/*
- * The Temporal protocol between clients and runs: control requests, workflow types and IDs, and search
- * attributes.
- */
-
 /**
  * The control requests. Each is available both as a Temporal Update and as a Signal. `rejoin` returns a
  * drained node to service, `proceed` starts a step outside the maintenance window, and `reschedule` replaces
@@ -96,9 +91,8 @@ const narrowingKeys: Partial<Record<ControlAction, readonly (keyof ControlInput)
 };
 
 /**
- * Returns the reason that a control request's payload is too ambiguous to act on, or `undefined` if it is
- * not. An unknown key may be a misspelled narrowing key, whose default would then apply, so such a payload
- * must specify all narrowing keys.
+ * An unknown key may be a misspelled narrowing key, whose default would then apply, so such a payload must
+ * specify all narrowing keys.
  */
 export const whyControlAmbiguous = (action: ControlAction, data: unknown): string | undefined =>
   whyAmbiguous(data, (key) => controlKeys.includes(key), narrowingKeys[action]);
@@ -114,7 +108,6 @@ export interface ControlReply {
 /** The first detail of a `CONTROL_REFUSED` failure when the run has ended or is finishing. */
 export const runEndingDetail = { reason: 'run-ending' } as const;
 
-/** Whether a request was rejected because the run has ended or is finishing. */
 export function isRunEndingRejection(failure: {
   readonly message: string;
   readonly details?: readonly unknown[] | null | undefined;

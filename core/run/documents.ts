@@ -2,7 +2,6 @@ import { kindOfSpec } from '../kinds/registry.js';
 import type { RunSettings } from '../spec.js';
 import type { RunState } from './state.js';
 
-/** The parsed configuration documents of a run of any kind, including the `cluster` that it operates on. */
 export type RunSpec = RunState['spec'];
 
 /** Returns the document that holds the run's settings, such as `spec.upgrade` for a rolling upgrade. */

@@ -5,7 +5,7 @@ import type { InPlaceFacet, InPlaceLayout } from '../ports/in-place.js';
 import type { InPlaceUpgradeSpec } from '../spec.js';
 import type { RunTarget } from './node-activities.js';
 
-/** The input of the activities of an in-place major upgrade. `cluster` is the definition before the upgrade. */
+/** `cluster` is the definition before the upgrade. */
 export interface InPlaceTarget extends RunTarget {
   readonly inPlace: InPlaceUpgradeSpec;
   readonly layout: InPlaceLayout;

@@ -26,7 +26,6 @@ import type {
   UpgradeRunState,
 } from './state.js';
 
-/** The workflow arguments that all kinds of run share. The types below add each kind's documents. */
 export interface CommonInput<S extends RunState = RunState> {
   readonly cluster: ClusterSpec;
   /**
@@ -38,10 +37,8 @@ export interface CommonInput<S extends RunState = RunState> {
   readonly state?: S;
 }
 
-/** The input of a rolling upgrade. */
 export type RunInput = UpgradeRunSpec & CommonInput<UpgradeRunState>;
 
-/** The input of a version switch, which sets the cluster-wide feature level with a command. */
 export type SwitchInput = SwitchRunSpec & CommonInput<SwitchRunState>;
 
 export interface FormationInput extends FormationRunSpec, CommonInput<FormationRunState> {
@@ -49,7 +46,6 @@ export interface FormationInput extends FormationRunSpec, CommonInput<FormationR
   readonly rollback?: boolean;
 }
 
-/** The input of a major upgrade, which moves a database to another cluster. */
 export type MigrationInput = MigrationRunSpec & CommonInput<MigrationRunState>;
 
 /** The input for an on-demand validation of a major upgrade that is replicating in `direction`. */
@@ -61,7 +57,6 @@ export interface ValidationInput extends MigrationInput {
 
 export type DrainInput = DrainRunSpec & CommonInput<DrainRunState>;
 
-/** The input of a run that adds nodes or rebuilds replicas. */
 export type GrowthInput = GrowthRunSpec & CommonInput<GrowthRunState>;
 
 export type StorageInput = StorageRunSpec & CommonInput<StorageRunState>;
@@ -69,7 +64,6 @@ export type MaintenanceInput = MaintenanceRunSpec & CommonInput<MaintenanceRunSt
 
 export type InPlaceInput = InPlaceRunSpec & CommonInput<InPlaceRunState>;
 
-/** The input of a pipeline, which executes several runs (stages) in one workflow. */
 export interface PipelineInput extends CommonInput<StageRunState> {
   readonly pipeline: PipelineSpec;
   /** The resolved documents of the stages, in order. */

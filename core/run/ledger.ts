@@ -1,10 +1,5 @@
 import type { GroupId, NodeId } from '../view.js';
 
-/*
- * Two records in the run state: the temporary changes that the run must revert, and the results of the write
- * probe, which sends test writes throughout the run.
- */
-
 /**
  * A temporary change, such as a setting override or a drained node. The run records it with the previous
  * value before making the change, and removes the record after reverting it.

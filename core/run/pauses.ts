@@ -20,6 +20,5 @@ export const isPausedBy = (state: RunState, owner: string | undefined): boolean 
 export const describePause = ({ owner, by, reason }: Pause): string =>
   `${owner ?? by}${reason === '' ? '' : ` (${reason})`}`;
 
-/** Whether the run or its pipeline is rolling back. */
 export const isRollingBack = ({ direction, pipeline }: RunState): boolean =>
   direction === 'back' || pipeline?.direction === 'back';

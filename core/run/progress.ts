@@ -14,7 +14,6 @@ export interface DataAmount {
   readonly label: string;
   /** The unit of the amounts and the rate. */
   readonly unit: 'bytes' | 'rows';
-  /** The amount processed so far. */
   readonly done: number;
   /** The estimated total, if it is known. */
   readonly total?: number | undefined;
@@ -120,7 +119,6 @@ export function progressText(progress: DataProgress, now?: string): string {
 export const formatEstimate = (ms: number): string =>
   ms < 60_000 ? `${Math.ceil(ms / 1000)} s` : formatMs(ms);
 
-/** The activities that copy or compare data. */
 export const dataActivities: readonly string[] = [
   'fillNode',
   'startJoiner',

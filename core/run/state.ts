@@ -37,12 +37,8 @@ import type { StepType } from '../plan/step-types.js';
 import type { SafetyState } from '../safety/state.js';
 
 /*
- * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
- * histories, so its properties cannot be renamed. All times are in ISO 8601 format.
- *
- * A run is one operation on a cluster, such as an upgrade. A gate is a health condition that a step waits
- * for, and the probe is a process that sends test writes throughout the run. The feature level is the
- * cluster-wide version of behavior and formats, such as etcd's cluster version.
+ * The state is stored in workflow histories, so its properties cannot be renamed. All times are in ISO 8601
+ * format.
  */
 
 /**
@@ -296,7 +292,6 @@ export interface WindowWait {
 export interface ParkedWait {
   /** What the step waits for. A blocked run waits for an operator's `decision`. */
   readonly kind: 'approval' | 'decision' | 'rejoin' | 'timer';
-  /** The node of the step. */
   readonly node?: NodeId;
 }
 
@@ -369,20 +364,17 @@ export interface RunRecord extends HookState, PolicyState, SafetyState {
   /** The latest verdict for each gate and node, in order of first evaluation. */
   gates: GateVerdict[];
   switchovers: SwitchoverRecord[];
-  /** The host and server identifiers of each node, which detect an address that now reaches another node. */
   identities?: Identities | undefined;
   /**
    * The consumers, such as WAL archivers and subscribers, that were active before the first switchover. They
    * are verified at the end.
    */
   consumers?: readonly Consumer[] | undefined;
-  /** The tasks that remain for the operator after the run. */
   followUps?: readonly FollowUp[];
   /** How the nodes that are recreated from a template currently get their version. */
   selection?: VersionSelection;
   /** A warning that the feature level rose before its step, because the last node was recreated. */
   earlyLevelRise?: string;
-  /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
   /** The compacted final states of the pipeline's earlier stages and stage rollbacks, oldest first. */
   chapters?: readonly RunState[];
@@ -397,29 +389,23 @@ export interface RunRecord extends HookState, PolicyState, SafetyState {
   timeline: TimelineEvent[];
   samples: LagSample[];
   approved: StepId[];
-  /** The nodes that the operator has skipped. */
   skipped: NodeId[];
   /** The failure codes despite which the operator has permitted the deletion of data. */
   skippedDeletionChecks?: string[];
   /** The failure that triggered an automatic rollback. It remains set after the rollback succeeds. */
   cause?: RunFailure;
-  /** The results of the probe, including downtime and lost writes. */
   writes?: WriteLedger;
   /** Set while the system or a proxy reports blocked writers. */
   stall?: Stall;
   /** The cluster does not acknowledge test writes. Reported unless `stall` gives a more specific explanation. */
   probeStall?: Stall;
-  /** The host and directory in which the probe runs. */
   probePlace?: ProbeLocation;
   /** The undo actions that failed, each with the equivalent manual command. */
   leftUndone: { what: string; command: string; error: string }[];
   faults: Fault[];
   /** The command that follows or resumes the run, or an empty string if there is nothing to resume. */
   resumeHint: string;
-  /**
-   * The number of progress reports sent to the launcher, which is the parent workflow that starts a run for
-   * an outside caller. Reports stop when this count reaches a limit.
-   */
+  /** The number of progress reports sent to the launcher. Reports stop when this count reaches a limit. */
   progressReports?: number;
 }
 
@@ -445,13 +431,11 @@ export interface MigrationRunState extends RunRecord {
   readonly migration: MigrationState;
 }
 
-/** The state of a drain, which keeps one node out of service until a `rejoin` request. */
 export interface DrainRunState extends RunRecord {
   readonly kind: 'NodeDrain';
   readonly spec: DrainRunSpec;
 }
 
-/** The state of a run that adds or rebuilds nodes. */
 export interface GrowthRunState extends RunRecord {
   readonly kind: 'ClusterGrowth';
   readonly spec: GrowthRunSpec;
@@ -472,7 +456,6 @@ export interface GrowthRunState extends RunRecord {
   membership?: GroupMembership[];
 }
 
-/** The state of a rolling restart or maintenance task. */
 export interface MaintenanceRunState extends RunRecord {
   readonly kind: 'Maintenance';
   readonly spec: MaintenanceRunSpec;
@@ -484,7 +467,6 @@ export interface MaintenanceRunState extends RunRecord {
   current?: NodeWork & { stage: 'draining' | 'task' | 'starting' };
 }
 
-/** The state of a run that moves nodes to new storage. */
 export interface StorageRunState extends RunRecord {
   readonly kind: 'StorageChange';
   readonly spec: StorageRunSpec;
@@ -499,7 +481,6 @@ export interface StorageRunState extends RunRecord {
   acceptedAt?: string;
 }
 
-/** The state of an in-place major upgrade. */
 export interface InPlaceRunState extends RunRecord {
   readonly kind: 'InPlaceUpgrade';
   readonly spec: InPlaceRunSpec;
@@ -518,7 +499,6 @@ export type RunState =
   | InPlaceRunState
   | StorageRunState;
 
-/** The state of a run that a pipeline can have as a stage. */
 export type StageRunState =
   | UpgradeRunState
   | SwitchRunState
@@ -533,10 +513,8 @@ export type UndoableRunState = UpgradeRunState | SwitchRunState | GrowthRunState
 /** The documents of one pipeline stage. Each stage is a run with its own plan and write verification. */
 export type StageSpec = StageRunState['spec'];
 
-/** Returns the major upgrade state, or `undefined` for other kinds of run. */
 export const migrationIn = (state: RunState): MigrationState | undefined =>
   'migration' in state ? state.migration : undefined;
 
-/** Returns the cluster formation state, or `undefined` for other kinds of run. */
 export const formationIn = (state: RunState): FormationState | undefined =>
   'formation' in state ? state.formation : undefined;

@@ -2,8 +2,6 @@ import type { Code } from '../codes.js';
 import type { StepId } from '../plan/plan.js';
 import type { NodeId } from '../view.js';
 
-/* The lifecycle status of a run (running, waiting, paused, blocked or ended), and accessors for it. */
-
 /** An error that occurred during a run. */
 export interface RunFailure {
   /** The stable error code. Run `rollgate explain CODE` for a description. */
@@ -17,7 +15,6 @@ export interface RunFailure {
   readonly at: string;
 }
 
-/** The outcome of a finished run. */
 export type Ending = 'completed' | 'rolled-back' | 'aborted' | 'failed';
 
 /**
@@ -26,7 +23,6 @@ export type Ending = 'completed' | 'rolled-back' | 'aborted' | 'failed';
  */
 export type Outcome = Ending | 'running';
 
-/** The work that an active run is performing. */
 export type Work =
   | 'planning'
   | 'rolling'
@@ -67,7 +63,6 @@ export interface AwaitedWindow {
   readonly text: string;
 }
 
-/** The fields that all unfinished statuses share. */
 interface Active {
   /** The current work, or the work that the run will resume. */
   readonly work: Work;
@@ -104,26 +99,21 @@ interface WithStatus {
 export const outcomeOf = ({ status }: WithStatus): Outcome =>
   status.kind === 'ended' ? status.outcome : 'running';
 
-/** Returns the end time in ISO 8601 format, or `undefined` if the run is active. */
 export const endedAtOf = ({ status }: WithStatus): string | undefined =>
   status.kind === 'ended' ? status.at : undefined;
 
-/** Returns the pending approval, if any. */
 export const awaitedApproval = ({ status }: WithStatus): AwaitedApproval | undefined =>
   status.kind === 'waiting-for-approval' ? status.approval : undefined;
 
-/** Returns the step that is waiting for a maintenance window or the end of a change freeze, if any. */
 export const awaitedWindow = ({ status }: WithStatus): AwaitedWindow | undefined =>
   status.kind === 'waiting-for-window' ? status.window : undefined;
 
-/** Returns the node that is drained and can be stopped for external maintenance, if any. */
 export const drainedNode = ({ status }: WithStatus): NodeId | undefined =>
   status.kind === 'waiting-for-caller' ? status.node : undefined;
 
 /** Returns the failure that blocked or ended the run, or that is being retried. */
 export const currentFailure = ({ status }: WithStatus): RunFailure | undefined => status.failure;
 
-/** Whether the run is paused or will pause before its next step. */
 export const isPauseRequested = ({ status }: WithStatus): boolean =>
   status.kind === 'paused' || (status.kind !== 'ended' && status.pauseRequested);
 

@@ -2,9 +2,6 @@ import { listed } from '../format.js';
 import { clipText } from '../train/text.js';
 
 /**
- * Returns the reason that the payload of a Temporal Signal or Update is too ambiguous to act on, or
- * `undefined`.
- *
  * An omitted key has a default, such as "the step that is waiting". An unknown key may be a misspelling of
  * such a key, so a payload that contains one must specify every key in `narrowing`. The caller checks their
  * values.

@@ -12,7 +12,6 @@ export interface ViewLine {
   readonly tone: Tone;
 }
 
-/** A paragraph or a table. */
 export type ViewBlock =
   | { readonly kind: 'lines'; readonly lines: readonly ViewLine[] }
   | {

@@ -28,15 +28,8 @@ import { progressText } from './progress.js';
 import { routersOf } from '../plan/input.js';
 import { unverifiedIn } from '../safety/unverified.js';
 
-/*
- * A run is one operation on a cluster, such as an upgrade, and may be a stage of a pipeline of runs. `kindOf`
- * supplies the text that is specific to the operation. A gate is a health condition that a step waits for,
- * and `writes` holds the results of the probe, which sends test writes throughout the run.
- */
-
 /**
- * Builds the status display of a run for `rollgate status`, `rollgate watch` and the Temporal UI, with the
- * most important information first.
+ * The most important information comes first.
  * @param now The current time in ISO 8601 format, or `undefined` if the display is read later.
  */
 export function buildRunView(state: RunState, now?: string): ViewBlock[] {
@@ -109,7 +102,6 @@ const progressLines = ({ status, dataProgress = [] }: RunState, now: string | un
     ? []
     : dataProgress.map((p) => line(progressText(p, now), p.isStale ? 'attention' : 'busy'));
 
-/** Returns the time at which the current wait started, or `undefined` if the run is not waiting. */
 function waitingSince(state: RunState): string | undefined {
   const { status } = state;
   if (status.kind === 'blocked') return status.failure.at;
@@ -133,7 +125,6 @@ const requiresSignatures = (state: RunState): boolean => state.authorization?.re
 
 const signingFlag = (state: RunState): string => (requiresSignatures(state) ? ' --signing-key KEY' : '');
 
-/** Describes who paused the run and why, and how to resume it. */
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
@@ -149,7 +140,6 @@ export function pauseTexts(state: RunState): string[] {
     : [`Pause requested by ${requesters}. The run will pause before its next step.`];
 }
 
-/** Describes the wait for a maintenance window and how to override it. */
 export function windowTexts(state: RunState): string[] {
   const awaited = awaitedWindow(state);
   if (!awaited) return [];
@@ -160,10 +150,6 @@ export function windowTexts(state: RunState): string[] {
   ];
 }
 
-/**
- * Describes blocked writes, their causes, and how to unblock them. The database or a proxy reports `stall`,
- * whereas `probeStall` means only that test writes fail.
- */
 function stallLines(state: RunState): ViewLine[] {
   const stalled = state.stall ?? state.probeStall;
   if (!stalled) return [];
@@ -204,7 +190,6 @@ function toneOf(state: RunState): Tone {
   return state.status.kind === 'running' || state.status.kind === 'paused' ? 'busy' : 'attention';
 }
 
-/** Describes the current pipeline stage, and the failures and probe results of earlier stages. */
 function stageLines(state: RunState): ViewLine[] {
   const { pipeline, chapters: finishedStages = [] } = state;
   const text = stageText(state);
@@ -266,7 +251,6 @@ function nodeTable(state: RunState): ViewBlock {
   };
 }
 
-/** Adds a shard column to the node table and sorts by it, if there are several replication groups. */
 function withShards(block: ViewBlock, state: RunState): ViewBlock {
   const groups = groupsOf(state);
   if (block.kind !== 'table' || groups.length < 2) return block;
@@ -280,7 +264,6 @@ function withShards(block: ViewBlock, state: RunState): ViewBlock {
   };
 }
 
-/** Returns the command that approves the pending step, or `undefined` if no approval is pending. */
 export function approveCommand(state: RunState): string | undefined {
   const waiting = awaitedApproval(state);
   if (!waiting) return undefined;
@@ -312,10 +295,6 @@ function approvalLines(state: RunState): ViewLine[] {
   ];
 }
 
-/**
- * Returns the command that puts the drained node back in service, or `undefined` if the run is not waiting
- * for one.
- */
 export function rejoinCommand(state: RunState): string | undefined {
   const node = drainedNode(state);
   return node === undefined ? undefined : `rollgate rejoin ${clusterOfRun(state)} ${node}`;
@@ -336,7 +315,6 @@ function rejoinLines(state: RunState): ViewLine[] {
   ];
 }
 
-/** Tells the operator what to do with a node that is out of service. */
 function maintenanceText({ nodes, direction }: RunState, id: string): string {
   const node = nodes.find((n) => n.id === id);
   if (!node || node.from === node.to) return 'You can now stop the node for maintenance';
@@ -379,7 +357,6 @@ function failureLines(state: RunState): ViewLine[] {
 
 const shownGates = 6;
 
-/** Lists the gates that have not passed, followed by the most recently passed ones. */
 function gateLines(state: RunState): ViewLine[] {
   if (state.status.kind === 'ended') return [];
   const unmet = state.gates.filter((g) => g.verdict !== 'pass');
@@ -429,9 +406,6 @@ const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
   cancel: 'canceling a downgrade',
 };
 
-/**
- * Describes a version switch, which changes the cluster's feature level and is unrelated to a switchover.
- */
 function switchText({ from, to, how, predicates, clearedAt, at, ...record }: SwitchRecord): string {
   const { nodesAtLevel, position } = record;
   const title = `Version switch ${from} → ${to} (${switchMethods[how]})`;
@@ -452,7 +426,6 @@ export function writesText(writes: NonNullable<RunState['writes']>): string {
   return `probe writes: ${writes.acknowledged} acknowledged, ${writes.lost} lost${where === '' ? '' : ` (${where})`}, ${writes.unknown} with unknown outcome, ${longest}${unobservedMs > 0 ? `, NOT OBSERVED for ${unobservedMs} ms` : ''}`;
 }
 
-/** Lists the temporary changes that are still in effect and the undo actions that failed. */
 function cleanupLines(state: RunState): ViewLine[] {
   const { borrowed: temporaryChanges, restingSince: idleSince } = state;
   const hasEnded = state.status.kind === 'ended';

@@ -3,8 +3,6 @@ import type { Verdict } from '../gates/gate.js';
 import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
 
-/* Converts stored values and IDs to the text shown in status output, timelines and reports. */
-
 /** Completes "the run …". */
 export const outcomeTexts: Readonly<Record<Ending, string>> = {
   completed: 'completed',
@@ -56,6 +54,5 @@ export function describeLeftUndone(what: string): string {
   return change === undefined ? what : `could not clean up ${change}`;
 }
 
-/** Returns the timeline text for a change that an activity reported. */
 export const changeText = ({ node, text, isSentence }: NodeChange): string =>
   isSentence ? text : `${node} ${text}`;

@@ -2,15 +2,12 @@ import { listed } from '../format.js';
 import type { Fact, FactKind, FactName, NodeFacts, SafetyFacet, Treatment } from '../ports/safety.js';
 import type { NodeId } from '../view.js';
 
-/* Compares and displays the facts of nodes. */
-
 export type Reported = NodeFacts & { readonly id: NodeId };
 
 export type Advice = Pick<SafetyFacet, 'howToChange' | 'differenceCode'>;
 
 const kindOfFact = (name: FactName): FactKind => name.slice(0, name.indexOf('/')) as FactKind;
 
-/** Returns the sorted names of the facts that have one of the treatments on any node. */
 export function namesOf(nodes: readonly NodeFacts[], ...treatments: readonly Treatment[]): FactName[] {
   const all = nodes.flatMap(({ facts }) => Object.entries(facts) as [FactName, Fact][]);
   return [

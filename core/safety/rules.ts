@@ -15,7 +15,6 @@ export type RuleSupport =
 
 export type SafetyDeclaration = Readonly<Record<SafetyRule, RuleSupport>>;
 
-/** Returns an entry of the "not verified" list for each declined rule. */
 export const describeDeclined = (declaration: SafetyDeclaration): string[] =>
   Object.entries(declaration).flatMap(([rule, support]) =>
     'declined' in support ? `that ${safetyRules[rule as SafetyRule]}: ${support.declined}` : [],

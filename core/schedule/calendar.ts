@@ -15,7 +15,6 @@ export interface RunCalendars {
   readonly cluster: Calendar;
 }
 
-/** Extracts the calendar fields from a document. */
 export const calendarOf = ({ windows, freezes }: Calendar): Calendar => ({
   ...(windows && { windows }),
   ...(freezes && freezes.length > 0 && { freezes }),
@@ -24,7 +23,6 @@ export const calendarOf = ({ windows, freezes }: Calendar): Calendar => ({
 export const isAlwaysOpen = ({ windows, freezes = [] }: Calendar): boolean =>
   windows === undefined && freezes.length === 0;
 
-/** Returns the time zone for display: that of the first window, otherwise that of a freeze, otherwise UTC. */
 export const timeZoneOf = (calendars: readonly Calendar[]): string =>
   calendars.flatMap((c) => c.windows ?? [])[0]?.timezone ??
   calendars.flatMap((c) => c.freezes ?? []).find((f) => f.timezone !== undefined)?.timezone ??

@@ -4,9 +4,8 @@ import type { Calendar } from './calendar.js';
 import { absoluteTime } from './syntax.js';
 
 /*
- * Calculates when maintenance windows and change freezes allow a step to start. Only activities may use this
- * module, because time zone data can differ between workers and would break replay. Times are Unix
- * milliseconds.
+ * Only activities may use this module, because time zone data can differ between workers and would break
+ * replay. Times are Unix milliseconds.
  */
 
 /**
@@ -28,7 +27,6 @@ export type Openness =
 const dayMs = 86_400_000;
 const horizonMs = 366 * dayMs;
 
-/** Returns whether all calendars allow a step to start at `now` and, if not, the next opening. */
 export function opennessAt(calendars: readonly Calendar[], now: number): Openness {
   const zoneOf = (calendar: Calendar): string =>
     [calendar, ...calendars].find((c) => c.windows)?.windows?.[0]?.timezone ?? 'UTC';

@@ -5,9 +5,8 @@ import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.
 import { opennessAt, formatLocalTime } from './openings.js';
 
 /*
- * Adds maintenance window information to plans. Only activities may use this module, because it depends on
- * the worker's time zone data. The plan hash is unaffected: windows determine when steps run, not what they
- * do.
+ * Only activities may use this module, because it depends on the worker's time zone data. The plan hash is
+ * unaffected: windows determine when steps run, not what they do.
  */
 
 type Document = Calendar & Partial<Pick<StorageMigrationSpec, 'cutover'>>;
@@ -38,7 +37,7 @@ export function withCalendars(plan: Plan, documents: readonly Document[], now: n
   return { ...plan, kind: 'refused', refusals: [...plan.refusals, refusal] };
 }
 
-/** Applies {@link withCalendars} to each pipeline stage. `documents` contains one list per stage. */
+/** `documents` contains one list per stage. */
 export function withStageCalendars(
   pipeline: PipelinePlan,
   documents: readonly (readonly Document[])[],

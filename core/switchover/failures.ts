@@ -3,12 +3,6 @@ import type { ReconcileResult, ReconcileInput } from '../run/activities.js';
 import type { NodeId } from '../view.js';
 import type { Move, NodeState } from './next-step.js';
 
-/*
- * Builds the failures that the state machine in `reducer.ts` reports when it gives up a switchover. A
- * switchover fences (cleanly stops) the primary `from` and promotes one of the `candidates` that has all its
- * writes. If that fails, `from` is restored. The functions here only describe the failure.
- */
-
 export type SwitchoverFailure = NonNullable<ReconcileResult['refused']>;
 
 export const failureFrom = ({ code, message, remedy }: RollgateError): SwitchoverFailure => ({

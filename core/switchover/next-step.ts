@@ -2,10 +2,6 @@ import type { SpecialReplicas } from '../special-replicas.js';
 import type { NodeId, Position } from '../view.js';
 
 /*
- * Derives the next step of a switchover from the observed nodes. A switchover fences (cleanly stops) the
- * primary, promotes a replica that has all its writes, and rejoins the old primary as a replica. An epoch is
- * a counter that each promotion increases, such as a PostgreSQL timeline.
- *
  * A switchover from A (epoch 1) to B passes through these states:
  *
  *   A                       B                               step
@@ -85,7 +81,7 @@ export interface Move {
 export type SwitchoverStep =
   /** One node accepts writes, and every node that was stopped for a switchover replicates from it. */
   | { readonly kind: 'done'; readonly primary: NodeId; readonly epoch: number }
-  /** Stop the primary and prevent it from restarting as one. `heir` is the promotion candidate. */
+  /** Stop the primary and prevent it from restarting as one. */
   | { readonly kind: 'fence'; readonly node: NodeId; readonly epoch: number; readonly heir: NodeId }
   /** Promote a replica. `begun` means that an earlier promotion may have started a new epoch. */
   | { readonly kind: 'promote'; readonly node: NodeId; readonly old: StoppedPrimary; readonly begun: boolean }
@@ -208,7 +204,6 @@ function withoutPrimary(situation: GroupSituation): SwitchoverStep {
     const reason = `the most recent primary, ${last.node}, crashed or was stopped outside rollgate`;
     return { kind: 'wait', reason, lost: last.node };
   }
-  // The guard stores the promotion candidate as `heir`.
   const selectedId = situation.promotionNotRequested ? undefined : last.guard?.heir;
   const selected = nodes.find((n) => n.node === selectedId);
   if (selectedId !== undefined && !selected) {

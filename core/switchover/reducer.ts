@@ -7,7 +7,7 @@
  *
  * Each round starts in `observing`. `selectStep` derives the next step from the observed nodes instead of stored
  * progress, so a retry continues wherever a crashed worker stopped. A normal switchover takes four rounds: `fence`,
- * `promote`, `rejoin` and `done`. Steps and guards store the promotion candidate as `heir`.
+ * `promote`, `rejoin` and `done`.
  *
  *     observing → preparing   The step is a fence. Slow work comes first, while writes still succeed.
  *     observing → acting      The step is any other change, or the final cleanup.
@@ -25,10 +25,6 @@
  * The goal of a round is the requested switchover until that fails or times out. After that there is no goal, so the
  * fenced primary is restored unless a candidate has already taken over. If the router keeps rejecting the new
  * primary, the goal becomes a failback.
- *
- * In heartbeats and results, `move` is the requested switchover, `refused` is its failure, and `back` is the
- * failback. `reported` is the blocker that the workflow has already reported. A guard is the record on a stopped
- * node that makes it restart as a replica, and a node's `latest` is the latest epoch that it has recorded.
  *
  * ## Deadlines
  *
@@ -124,7 +120,6 @@ export function startSwitchover(attempt: Attempt, previous: Partial<SwitchoverPr
   });
 }
 
-/** Returns the next state and command, given the event that the previous command produced. */
 export function reduceSwitchover(previous: SwitchoverState, event: SwitchoverEvent): Transition {
   const state = { ...previous, now: event.now };
   return event.kind === 'observed'
@@ -261,7 +256,6 @@ function startStep(state: SwitchoverState, step: Step): Transition {
     case 'wait': {
       const candidateBlocker = state.goal ? step.reason : state.candidateBlocker;
       const waiting = { ...state, blocker: step.reason, candidateBlocker };
-      // `lost` names a primary that crashed or was stopped outside rollgate.
       return step.lost === undefined
         ? sleepOrReport(waiting, step)
         : act(waiting, step, { kind: 'recover', node: step.lost, timeoutMs: startMs });
@@ -288,13 +282,10 @@ function startStep(state: SwitchoverState, step: Step): Transition {
       const { now, stopRequestedAt = now } = state;
       return change({ ...step, timeoutMs: Math.max(0, stopRequestedAt + stopMs - now) }, { stopRequestedAt });
     }
-    // A cluster manager, such as Patroni, performs the whole switchover.
     case 'handover':
       return change({ ...step, timeoutMs: stepTimeoutMs(state) });
-    // Stop a candidate whose requested promotion could still take effect.
     case 'restrain':
       return change({ ...step, timeoutMs: stopMs });
-    // Start an interrupted candidate (`revive`), the previous primary (`resume`), or a replica (`rejoin`).
     case 'revive':
     case 'resume':
     case 'rejoin':
@@ -339,10 +330,7 @@ function onStepSucceeded(state: SwitchoverState, step: Step, fence: Fence | unde
   return observe(step.kind === 'fence' && fence ? recordFence(state, step, fence) : state);
 }
 
-/**
- * Records that this attempt has fenced the primary, which is now cleanly stopped (`closed`) by rollgate
- * (`ours`). Caching that state is safe because `promote` verifies the fence on its host again.
- */
+/** Caching the fenced primary's state is safe because `promote` verifies the fence on its host again. */
 function recordFence(state: SwitchoverState, step: StepOf<'fence'>, fence: Fence): SwitchoverState {
   const { node, epoch, position, at } = fence;
   const guard = { runId: state.attempt.runId, was: 'primary', heir: step.heir, at } as const;

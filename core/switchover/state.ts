@@ -5,13 +5,6 @@ import type { NodeId } from '../view.js';
 import type { SwitchoverFailure } from './failures.js';
 import type { Move, NodeState, SwitchoverStep } from './next-step.js';
 
-/*
- * The state, commands and events of the switchover state machine in `reducer.ts`. Each round observes the
- * nodes, selects a step and issues a command, whose result is the next event. A switchover fences (cleanly
- * stops) the primary, promotes a candidate that has all its writes, releases the clients that the proxy
- * (router) has paused, and rejoins the old primary as a replica.
- */
-
 /** The fixed parameters of one attempt of the `settlePrimary` activity. */
 export interface Attempt extends Omit<ReconcileInput, 'cluster' | 'group'> {
   /** The time after which Temporal abandons the attempt. */
@@ -52,9 +45,6 @@ export type SwitchoverProgress = Step & {
  *   unset      unset       `attempt.move` until its deadline, then none
  *   set        unset       none
  *   set        set         `failback`
- *
- * A round goes from `observing` through `preparing` (before a fence only) to `acting`. It continues with
- * `releasing` if a node became writable, or with `sleeping` if it made no progress.
  */
 export interface SwitchoverState {
   readonly attempt: Attempt;
@@ -115,12 +105,6 @@ export interface SwitchoverState {
   readonly routerRejectedAt?: number;
 }
 
-/**
- * A command that changes a node. The recovery commands force a hanging primary to stop (`abandon`), restart a
- * candidate whose promotion was interrupted (`revive`), make the previous primary writable again (`resume`),
- * stop a candidate whose promotion could still take effect (`restrain`), and handle a crashed primary
- * (`recover`).
- */
 export type NodeCommand = { readonly timeoutMs: number } & (
   | StepOf<'fence' | 'handover' | 'abandon' | 'revive' | 'resume' | 'restrain' | 'rejoin'>
   /** If `fence` is absent, it must first be read from the previous primary's host. */

@@ -15,9 +15,8 @@ import { clipText, clusterStatusLabels, shortList } from './text.js';
 import { trainTarget, wordsOf } from './operation.js';
 
 /*
- * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
- * change only the requested state or the documents, and the train's next decision acts on them. This code
- * runs in the workflow, so changes must be compatible with replay.
+ * Requests change only the requested state or the documents, and the train's next decision acts on them. This
+ * code runs in the workflow, so changes must be compatible with replay.
  */
 
 /** The names of the Temporal updates and signals that control a train. */
@@ -37,7 +36,6 @@ export interface TrainControlInput {
   readonly documents?: TrainDocuments;
 }
 
-/** Returns the reason for rejecting a request, or `undefined` if it can be applied. */
 export function whyTrainRejects(
   train: Train,
   action: TrainControl,
@@ -203,7 +201,7 @@ const requestOrigin = ({ by, reason }: TrainControlInput, at: string): RequestOr
 
 const maxRequests = 100;
 
-/** Appends a request to the audit log. `result` describes its effect or the reason for its rejection. */
+/** `result` describes the effect of the request or the reason for its rejection. */
 export function recordRequest(
   train: Train,
   action: TrainControl,

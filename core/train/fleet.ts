@@ -6,15 +6,6 @@ import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from 
 import { shortList } from './text.js';
 import { runSettingsOf, wordsOf } from './operation.js';
 
-/*
- * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact
- * input of the train's workflow.
- *
- * A release train upgrades many clusters in successive groups (waves). A Cluster document is the parsed
- * configuration file of one cluster. Clusters that share a value of one of a wave's `apart` labels are never
- * upgraded concurrently.
- */
-
 /** A mismatch between a train and its clusters. `path` locates the key within the train's `spec`. */
 export interface FleetProblem {
   readonly path: readonly (string | number)[];
@@ -36,7 +27,6 @@ const matchesWave = (cluster: ClusterSpec, { clusters }: WaveSpec): boolean =>
   clusters === 'others' ||
   (Array.isArray(clusters) ? clusters.includes(cluster.name) : hasLabels(cluster, clusters));
 
-/** Whether a cluster passes the `only` filter of a train. */
 export const isSelected = ({ only }: ReleaseTrainSpec, cluster: ClusterSpec): boolean =>
   (only.system ?? cluster.system) === cluster.system && hasLabels(cluster, only.labels);
 
@@ -67,8 +57,8 @@ function describeLabels(clusters: readonly ClusterSpec[], requested: readonly st
 }
 
 /**
- * Validates a train against its clusters. Unmatched clusters and selectors are errors, because a mistyped
- * label could otherwise put production clusters into the wrong wave.
+ * Unmatched clusters and selectors are errors, because a mistyped label could otherwise put production
+ * clusters into the wrong wave.
  */
 export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[]): FleetProblem[] {
   const { chosen } = assignWaves(spec, documents);
@@ -116,7 +106,6 @@ export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly Cluste
   return problems;
 }
 
-/** Checks the name, the cluster selection and the anti-affinity labels of each wave. */
 function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], add: AddProblem): void {
   const { chosen, taken } = assignWaves(spec, documents);
   for (const [i, { wave, clusters }] of taken.entries()) {
@@ -172,12 +161,7 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
   }
 }
 
-/**
- * Builds the workflow input. The documents must have no {@link fleetProblems}.
- *
- * `fleet` summarizes each cluster and stores each distinct calendar (maintenance windows and change freezes)
- * once. `packs` holds the full documents in batches, which `pack` compresses.
- */
+/** The documents must have no {@link fleetProblems}. */
 export function trainDocuments(
   spec: ReleaseTrainSpec,
   documents: readonly ClusterSpec[],

@@ -12,7 +12,6 @@ interface Operation {
 export const trainTarget = ({ to, maintenance }: Operation): string =>
   maintenance ? `${describeMaintenance(maintenance)}${maintenance.ifPending ? ' if pending' : ''}` : to;
 
-/** Returns the settings that all runs share. */
 export const runSettingsOf = ({ maintenance, upgrade }: ReleaseTrainSpec) => maintenance ?? upgrade;
 
 /** Returns the words for the operation in messages. `noun` is also the key of its settings. */

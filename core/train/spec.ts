@@ -12,8 +12,6 @@ import {
 } from '../spec.js';
 import { maxConcurrentRuns, parseConcurrency } from './concurrency.js';
 
-/* The schema of the `ReleaseTrain` document, which describes an upgrade or maintenance of many clusters in waves. */
-
 const Percentage = z.string().regex(/^([1-9]\d?|100)%$/, 'an integer, or a whole percentage from 1% to 100%');
 
 const Wave = z.strictObject({

@@ -4,14 +4,8 @@ import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
 import { clipText } from './text.js';
 
 /*
- * The stored state of a release train, which upgrades many clusters in waves. Operator requests update
- * `wanted`, and decisions (`decide/next.ts`) update `progress`. A train runs for weeks, possibly on workers
- * of different releases, so field names cannot change and code must preserve unknown fields. Times are in ISO
- * 8601 format.
- *
- * A run is the upgrade workflow of one cluster. Its probe writes continuously to measure lost writes and
- * write gaps. A halt is an automatic stop that an operator must clear. A calendar is a set of maintenance
- * windows and change freezes.
+ * A train runs for weeks, possibly on workers of different releases, so field names cannot change and code
+ * must preserve unknown fields. Times are in ISO 8601 format.
  */
 
 export const trainWorkflowType = 'releaseTrain';
@@ -59,14 +53,12 @@ export const packFor = ({ fleet, packs }: TrainDocuments, action: TrainAction): 
     ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / clustersPerPack)]
     : undefined;
 
-/** The sender, reason and time of an operator request. */
 export interface RequestOrigin {
   readonly by: string;
   readonly reason: string;
   readonly at: string;
 }
 
-/** The state requested by operators. */
 interface RequestedState {
   /** Increases with each accepted request. */
   revision: number;
@@ -169,7 +161,7 @@ interface WaveProgress {
   readonly begunAt?: string;
   /** The time at which every cluster in the wave was on the target version or skipped. */
   readonly doneAt?: string;
-  /** The time at which the train moved on, after the waiting (soak) period that follows the wave. */
+  /** The time at which the train moved on, after the wave's soak period. */
   readonly soakedAt?: string;
 }
 
@@ -257,7 +249,6 @@ export interface TrainProgress {
   /** A cluster without an entry is pending. */
   clusters: Record<string, ClusterProgress>;
   waves: Record<string, WaveProgress>;
-  /** The current wave. */
   wave?: string;
   waits: TrainWait[];
   /**
@@ -360,7 +351,6 @@ export type ClusterAction = { readonly title: string; readonly cluster: string }
     }
 );
 
-/** The result of looking up a cluster's run in Temporal. */
 export type RunObservation =
   | { readonly kind: 'unknown'; readonly why: string }
   /** The requested run does not exist, and no other run is in progress. */
@@ -487,10 +477,7 @@ export const isInProgress = (status: ClusterStatus): boolean => status === 'star
 export const isFinished = (status: ClusterStatus): boolean =>
   status === 'done' || status === 'already' || status === 'skipped';
 
-/**
- * Returns the effective status. A skip request does not affect a cluster that is being upgraded or is already
- * upgraded.
- */
+/** A skip request does not affect a cluster that is being upgraded or is already upgraded. */
 export const statusOf = (
   { wanted }: Pick<Train, 'wanted'>,
   cluster: string,

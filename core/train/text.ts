@@ -1,8 +1,5 @@
-/*
- * Text helpers for release trains. Messages are stored in the workflow state, so their size must be bounded.
- */
+/* Messages are stored in the workflow state, so their size must be bounded. */
 
-/** Cluster statuses as they appear in text output. */
 export const clusterStatusLabels = {
   pending: 'not started',
   starting: 'starting',

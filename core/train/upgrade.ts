@@ -4,17 +4,10 @@ import type { ClusterSpec, RollingUpgradeSpec } from '../spec.js';
 import type { ReleaseTrainSpec } from './spec.js';
 import { trainTarget } from './operation.js';
 
-/*
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. An operator
- * can be required to approve the plans of a wave first. A feature level change (`switch`) raises the
- * cluster-wide protocol version, and can otherwise require its own approval in each run.
- */
-
 export type TrainRunSpec = UpgradeRunSpec | MaintenanceRunSpec;
 
 /**
- * Builds the run that a release train starts for one cluster. It includes the train's
- * calendar, so the run is independent of the train.
+ * The spec includes the train's calendar, so the run is independent of the train.
  * @param isApproved Whether an operator approved the wave, which also approves a feature level change.
  */
 export function buildRunSpec(
@@ -52,10 +45,7 @@ const buildUpgradeSpec = (
 const irreversibleRisk = 'a point of no return';
 const primaryRestartRisk = 'an in-place restart of the primary';
 
-/**
- * Returns the parts of a plan that an approval covers: the versions to replace, the data loss risks
- * (`windows`), an in-place restart of a primary, and any point of no return.
- */
+/** Returns the parts of a plan that an approval covers. */
 export const approvalTerms = ({
   nodes,
   steps,

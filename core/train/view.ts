@@ -13,17 +13,6 @@ import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionRe
 import { clipText, clusterStatusLabels, shortList } from './text.js';
 import { describeGoal, describeVersions, trainTarget, wordsOf } from './operation.js';
 
-/*
- * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the
- * report.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. `wanted`
- * holds the requests of operators, and `progress.waits` the reasons that the train is waiting. Each run's
- * write probe makes continuous test writes to measure lost writes and write gaps. A tone selects the color or
- * emphasis of a line.
- */
-
-/** A cluster's progress with its name, wave and effective status. */
 export interface ShownCluster extends Omit<ClusterProgress, 'status'> {
   readonly name: string;
   readonly wave: string;
@@ -146,7 +135,6 @@ export function waitsOf(train: Train): TrainWait[] {
   ];
 }
 
-/** Returns the versions and risks that an operator is asked to approve. */
 export function viewOfApproval(
   train: Train,
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
@@ -268,7 +256,6 @@ export function otherCounts(members: readonly ShownCluster[]): string[] {
   }).flatMap(([label, n]) => (n > 0 ? [`${n} ${label}`] : []));
 }
 
-/** Describes a wave's approval, concurrency, anti-affinity and soak settings. */
 export const describeWaveSettings = ({
   atOnce,
   apart,
@@ -282,14 +269,6 @@ export const describeWaveSettings = ({
     ...(soak > 0 ? [`${duration(soak)} soak period`] : []),
   ].join(', ');
 
-/**
- * Returns the status line of a wave. `begunAt` is set when its first run is requested.
- *
- *   `doneAt`  `soakedAt`  state of the wave
- *   unset     unset       Not reached yet, or some clusters are neither upgraded nor skipped.
- *   set       unset       In the wait that follows its runs (`soak`), or the train cannot continue.
- *   set       set         The train has moved on.
- */
 export function waveState(
   { progress }: Train,
   wave: WaveSpec,
@@ -315,7 +294,6 @@ export function waveState(
   );
 }
 
-/** Returns the status line of one cluster. */
 export function clusterStatusLine({ spec, wanted }: Train, cluster: ShownCluster): ViewLine {
   const { name, status, why = '', waits, gapMs, lost, busySince } = cluster;
   switch (status) {
@@ -366,7 +344,6 @@ function probeLines(train: Train): ViewLine[] {
   return [line(text, lost > 0 ? 'bad' : 'plain')];
 }
 
-/** Returns the completion estimate and a warning about undelivered notifications, where applicable. */
 export function forecastLines({ progress: { forecast, outbox } }: Train): ViewLine[] {
   const stuck = outbox.find((m) => m.error !== undefined);
   return [

@@ -8,16 +8,6 @@ import { describeFormationRollback } from './undo.js';
 const briefText = ({ mode, checkpoint }: FormationState): string =>
   `mode ${mode}, checkpoint ${checkpoint === '' ? 'none' : checkpoint}`;
 
-/**
- * Describes cluster formation for plans, status output and reports. A formation converts a standalone node
- * (the seed) to the first member of a cluster and then adds the other members.
- *
- * The seed's `mode` advances from `standalone` through `preparing` and `seeded` (data converted) to
- * `cluster`, and `checkpoint` is the last milestone reached. `stages` are the parts of the formation that the
- * operator requested, and `resumeHint` is the command that continues it. `document` is the key of the run's
- * settings in its spec, `start` returns the workflow's metadata, `aim` summarizes the current goal, and
- * `undo` previews a rollback.
- */
 export const clusterFormation: RunKind<FormationRunState> = {
   title: 'cluster formation',
   workflow: workflowTypes.clusterFormation,

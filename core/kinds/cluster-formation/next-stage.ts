@@ -16,11 +16,7 @@ export type NextStage =
   | { readonly stage: 'complete' }
   | { readonly stage: 'stuck'; readonly message: string; readonly remedy: string };
 
-/**
- * Selects the next of the requested stages of a cluster formation, which converts a standalone node (the
- * seed) to a cluster. The decision uses only the member list and the mode file, rollgate's progress record
- * next to the seed's data directory, so a new run can resume after any interruption.
- */
+/** The decision uses only the member list and the mode file, so a new run can resume after any interruption. */
 export function nextStage(
   view: FormationView,
   formation: ClusterFormationSpec,
@@ -35,8 +31,6 @@ export function nextStage(
         'Give the worker read access to the state file <data directory>.rollgate-mode.json, then retry.',
     };
   }
-  // Without a mode file, nothing has started. `preparing` is an unfinished conversion, `seeded` is a finished
-  // one whose member has yet to serve, and the remaining mode is `cluster`.
   const mode = view.mode.value?.mode ?? 'standalone';
   if (mode === 'standalone' || mode === 'preparing')
     return ifRequested(stages, { stage: 'init', node: seed });

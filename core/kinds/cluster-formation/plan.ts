@@ -22,15 +22,6 @@ import { planSafety, nothingObserved } from '../../safety/kinds.js';
 import type { PlannedSafety } from '../../safety/state.js';
 import { acknowledgedRisks } from '../../plan/input.js';
 
-/**
- * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
- * members, and optionally transfers leadership and removes members. Returns the steps or the failed checks.
- *
- * Each step lists its health conditions (`gates`) and describes its actions (`effects`). Its rollback needs
- * only cleanup (`free`), the reverse procedure (`re-roll`), or a backup (`restore`). The write probe sends
- * test writes to measure downtime and detect lost writes. The hash covers the plan's decisions, and approvals
- * are bound to it.
- */
 export function planFormation(input: FormationPlanInput): Plan {
   const { cluster, formation, stages } = input;
   const steps = pendingSteps(input);
@@ -48,7 +39,6 @@ export function planFormation(input: FormationPlanInput): Plan {
     nodes,
     steps: allSteps,
     refusals,
-    // In a stored plan, `windows` lists the acknowledged risks and `means` the system's capabilities.
     windows: acknowledgedRisks(input.rehearsed ?? [], formation.accept),
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
@@ -59,10 +49,7 @@ export function planFormation(input: FormationPlanInput): Plan {
   };
 }
 
-/**
- * Adds the `prepare` and `finish` steps and marks the approvals. `prepare` starts the write probe, so it
- * comes after the steps that start the first member.
- */
+/** `prepare` starts the write probe, so it comes after the steps that start the first member. */
 function withCommonSteps(input: FormationPlanInput, steps: readonly PlanStep[]): PlanStep[] {
   const { before } = input.formation.approvals;
   const seeding = steps.filter(({ action }) => isSeeding(action));
@@ -122,17 +109,6 @@ function notesOf({ formation, view, notes = [] }: FormationPlanInput): string[] 
   ];
 }
 
-/**
- * Returns the steps of the requested stages that are not complete yet, in order.
- *
- * The seed's mode is recorded next to its data directory:
- *
- *   mode        state of the seed                         next stage
- *   standalone  unchanged (the default without a record)  init
- *   preparing   conversion of its data is unfinished      init, again
- *   seeded      converted, but not serving yet            serve
- *   cluster     has started as a member                   expand, transfer-leader, remove-member
- */
 function pendingSteps(input: FormationPlanInput): PlanStep[] {
   const { formation, stages, view } = input;
   const { seed } = formation;

@@ -18,26 +18,12 @@ import type { ClusterFormationSpec, ClusterSpec, FormationStage } from '../../sp
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import type { PlannedSafety } from '../../safety/state.js';
 
-/*
- * The plan checks of a cluster formation, which converts a standalone node (the seed) to a cluster. Each
- * function returns its failed checks (refusals).
- *
- * The seed's mode is recorded next to its data directory:
- *
- *   mode        state of the seed                         next stage
- *   standalone  unchanged (the default without a record)  init
- *   preparing   conversion of its data is unfinished      init, again
- *   seeded      converted, but not serving yet            serve
- *   cluster     has started as a member                   expand, transfer-leader, remove-member
- */
-
 export interface FormationPlanInput {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
   readonly stages: readonly FormationStage[];
   readonly view: FormationView;
   readonly artifacts: readonly ArtifactReport[];
-  /** The blockers that the preflight checks found on the hosts. */
   readonly rehearsed?: readonly Obstacle[];
   /** A node that a service manager starts, so that rollgate cannot set its command line. */
   readonly serviceManagedNode?: NodeId | undefined;
@@ -51,7 +37,6 @@ export interface FormationPlanInput {
   readonly digest: (text: string) => string;
 }
 
-/** Returns all failed checks that prevent the formation from starting. */
 export function formationRefusals(input: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { view, formation } = input;
   if (!input.capabilities.formation) {
@@ -108,11 +93,9 @@ export function formationRefusals(input: FormationPlanInput, steps: readonly Pla
   ];
 }
 
-/** Returns the node of each step that belongs to one of `stages`, in plan order. */
 const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeId[] =>
   steps.flatMap(({ action }) => (action.kind === 'form' && stages.includes(action.stage) ? action.node : []));
 
-/** Rejects stages whose prerequisite stage is neither complete nor requested. */
 function stageOrderRefusals({ view, stages, formation }: FormationPlanInput): Refusal[] {
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const missing = mode === 'seeded' ? 'serve' : 'init';

@@ -2,10 +2,8 @@ import type { NodeId } from '../../view.js';
 import type { FormationState } from './state.js';
 
 /**
- * Describes what a rollback of a cluster formation would do now. As in the workflow, this depends on how far
- * the standalone node (`seed`) has been converted. See R-SAGA 6 in test/RULES.md. It is `preparing` while the
- * step `init` converts a copy of its data, `seeded` once that copy has replaced the original (retained at
- * `kept`), and `cluster` once it runs as a member.
+ * As in the workflow, a rollback depends on how far the seed has been converted. See R-SAGA 6 in
+ * test/RULES.md.
  */
 export function describeFormationRollback(seed: NodeId, { mode, kept }: FormationState): string {
   switch (mode) {

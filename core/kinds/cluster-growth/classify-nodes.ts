@@ -18,9 +18,6 @@ export interface JoinersView {
  * depends only on the observed state, so the same ClusterGrowth document can be run again after any
  * interruption.
  *
- * `growth.add` lists new, empty nodes, and `growth.rebuild` lists replicas whose data is to be replaced with
- * a new copy.
- *
  *   checkpoint in the mode file           node in `add`                      node in `rebuild`
  *   no file                               member if it has joined otherwise  to rebuild
  *   before `admitted` (partially joined)  to add, and `begun`                to rebuild, and `begun`
@@ -42,8 +39,7 @@ export function classifyGrowthNodes(
     return node && valueOf<unknown>(node[name]);
   };
   const groupOf = (id: NodeId): string | undefined => cluster.nodes.find((n) => n.id === id)?.group;
-  // An identity is the cluster identifier in a node's data, such as PostgreSQL's system identifier. The
-  // group's nodes that are not being changed provide the reference value.
+  // The group's nodes that are not being changed provide the reference identity.
   const peerIdentities = (node: NodeId): unknown[] =>
     ids
       .filter((id) => !named.includes(id) && groupOf(id) === groupOf(node))

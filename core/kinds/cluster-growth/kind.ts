@@ -13,14 +13,6 @@ export const describeGrowth = ({ seed, rebuild, add }: ClusterGrowthSpec): strin
     .flatMap(([action, ids]) => (ids.length > 0 ? [`${action} ${ids.join(' and ')}`] : []))
     .join(', ');
 
-/**
- * Describes cluster growth (adding and rebuilding nodes) for plans, status output and reports. A rebuild
- * replaces a replica's data with a new copy. `joins` is a node's planned action, and `leftUndone` lists the
- * undo actions that failed.
- *
- * `document` is the key of the run's settings in its spec, `start` returns the workflow's metadata, `aim`
- * summarizes the current goal, and `undo` previews a rollback.
- */
 export const clusterGrowth: RunKind<GrowthRunState> = {
   title: 'cluster growth',
   workflow: workflowTypes.clusterGrowth,

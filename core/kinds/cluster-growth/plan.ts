@@ -28,32 +28,22 @@ export interface GrowthPlanInput extends JoinersView {
   /** The whole cluster, including the joining nodes. */
   readonly cluster: ClusterSpec;
   readonly growth: ClusterGrowthSpec;
-  /** The existing members and the nodes still to add or rebuild. `begun` lists the partially joined nodes. */
   readonly wanted: GrowthRequest;
   readonly start: GrowthStart;
   /** The result of the system's preflight checks, or `undefined` if the system cannot add nodes. */
   readonly prospect: GrowthPreflight | undefined;
-  /** The blockers that the hosts and proxies report for the joining nodes. */
   readonly hostObstacles: readonly Obstacle[];
   /** The nodes that are unreachable and empty, but are not listed to be added or rebuilt. */
   readonly unlistedEmptyNodes: readonly NodeId[];
 }
 
-/**
- * Plans a cluster growth, which rebuilds replicas, adds nodes, and then restarts them to verify that they
- * start from disk. Returns the steps or the failed checks (refusals). See R-FORM 5 in test/RULES.md.
- *
- * `modes` holds each joining node's mode file, the record on its host of how far earlier runs got. In the
- * plan, `windows` lists the acknowledged risks, and `cutOff` the replication groups that an interrupted run
- * left stopped, which a new run recovers first. `joinsAs` is a node's role until it is a full member, and
- * `before` is the original state that a rollback restores.
- */
+/** See R-FORM 5 in test/RULES.md. */
 export function planGrowth(observed: GrowthPlanInput): Plan {
   const { facts, cluster, growth, wanted, prospect, hostObstacles, modes, start } = observed;
   const joining = [...wanted.rebuild, ...wanted.add];
   const restartsAll = restartsEveryNode(growth);
   const input = sameVersionInput(
-    // The blockers from the switchover preflight checks (`rehearsed`) matter only if the primary restarts.
+    // The blockers from the switchover preflight checks matter only if the primary restarts.
     restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
     [
@@ -61,7 +51,6 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
       ...start.obstacles,
       ...(prospect?.obstacles ?? []).filter((o) => !isExpected(observed, o)),
     ],
-    // Ignore the blockers on joining nodes and those that adding the nodes resolves (`cures`).
     (o) =>
       !joining.includes(o.node ?? '') &&
       !isExpected(observed, o) &&
@@ -181,7 +170,6 @@ const restartsEveryNode = ({ restart, approvals }: ClusterGrowthSpec): boolean =
 
 const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';
 
-/** Lists the existing members, followed by the joining nodes in the order in which they join. */
 function nodesOf(input: PlanInput, { cluster, wanted, start }: GrowthPlanInput): PlanNode[] {
   const { version } = wanted;
   return [
@@ -281,8 +269,7 @@ function joinerRefusals(
 }
 
 /**
- * Lists the steps, each with its health conditions (`gates`) and its description (`effects`). A rollback
- * removes an added node (`take-out`) but cannot undo a rebuild.
+ * A rollback removes an added node but cannot undo a rebuild.
  * @param install The joining nodes that do not have the cluster's version installed yet.
  */
 function buildSteps(
@@ -311,7 +298,6 @@ function buildSteps(
         ? [`stops ${node} and moves its data directory aside without deleting it`]
         : []),
       ...(install.includes(node) ? [`installs ${wanted.version} on ${node}`] : []),
-      // The system describes how a node gets its initial data (`fill`) and becomes a full member (`admit`).
       ...prospect.effects.fill,
       ...(prospect.effects.enroll
         ? [

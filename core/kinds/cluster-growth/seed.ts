@@ -39,7 +39,6 @@ export const seedGates = (node: NodeId, group: GroupId, version: string, accepte
     unblocked: [{ gate: 'no-obstacles', group, accepted }],
   }) satisfies Record<string, Gate[]>;
 
-/** Returns the steps that remain until a seed in this mode serves as a member. */
 export function seedSteps(node: NodeId, mode: DataMode): Draft[] {
   const init: Draft = {
     id: `init/${node}`,

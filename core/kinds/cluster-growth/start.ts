@@ -9,7 +9,6 @@ export interface GrowthStart {
   readonly isSeedStopped?: boolean;
   /** A node that an earlier run may have added as a voter without finishing its join. */
   readonly resumes?: NodeId;
-  /** The blockers for the conversion of the seed. */
   readonly obstacles: readonly Obstacle[];
 }
 
@@ -20,7 +19,6 @@ export const needsConversion = ({ seed }: GrowthStart): boolean =>
 export const hasStartSteps = (start: GrowthStart): boolean =>
   needsConversion(start) || start.resumes !== undefined;
 
-/** Returns the steps that precede `prepare`. */
 export function startSteps({ seed, resumes }: GrowthStart, seedNode = ''): Draft[] {
   if (resumes === undefined) return seed ? seedSteps(seedNode, seed.mode) : [];
   return [

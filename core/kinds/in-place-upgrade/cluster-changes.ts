@@ -1,7 +1,6 @@
 import type { InPlaceRunState, RunState } from '../../run/state.js';
 import type { ClusterSpec } from '../../spec.js';
 
-/** Returns the cluster's new definition if the run has changed it. */
 export const changedCluster = (state: RunState): ClusterSpec | undefined =>
   state.kind === 'InPlaceUpgrade' && clusterChanges(state).length > 0
     ? state.plan?.inPlace?.upgraded

@@ -7,7 +7,6 @@ import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { clusterChanges } from './cluster-changes.js';
 
-/** Explains why the run cannot roll back, or returns `undefined` if it can. */
 export function whyIrreversible({ inPlace, spec, plan, steps }: InPlaceRunState): string | undefined {
   if (inPlace.stage !== 'opened') return undefined;
   const reason = `version ${spec.inPlace.to} has accepted writes that the previous version cannot read`;
@@ -39,7 +38,6 @@ export const describeWritePause = ({ limitMs, predictedMs, measuredMs }: WritePa
 const pauseText = (state: InPlaceRunState): string =>
   `Write pause: ${describeWritePause(writePauseOf(state))}`;
 
-/** Describes in-place major upgrades for plans, status output and reports. */
 export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
   title: 'in-place major upgrade',
   workflow: workflowTypes.inPlaceUpgrade,

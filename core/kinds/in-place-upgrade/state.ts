@@ -1,15 +1,12 @@
 import type { InPlaceLayout, InPlaceView } from '../../ports/in-place.js';
 import type { ClusterSpec } from '../../spec.js';
 
-/** The part of a plan that is specific to an in-place major upgrade. */
 export interface InPlacePlan extends Pick<InPlaceView, 'unfinished'> {
-  /** The role of each node in the upgrade. */
   readonly layout: InPlaceLayout;
   /** The cluster's definition after the upgrade. */
   readonly upgraded: ClusterSpec;
 }
 
-/** The progress of an in-place major upgrade. */
 export interface InPlaceState {
   /**
    * - `unchanged`: The old version accepts writes, and there is nothing to discard.
@@ -28,6 +25,5 @@ export interface InPlaceState {
   skipsRefresh?: true;
 }
 
-/** Returns whether a version such as `18.4` belongs to a major version such as `18`. */
 export const isOfMajor = (version: string | undefined, major: string): boolean =>
   version?.split('.')[0] === major;

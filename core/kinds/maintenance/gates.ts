@@ -1,7 +1,6 @@
 import { type Limits, nodeUpgradeGates, recoveredGates, type StepGates } from '../../gates/step-gates.js';
 import type { GroupId, NodeId } from '../../view.js';
 
-/** Returns the gates for restarting a primary in place. */
 export function primaryRestartGates(
   step: {
     node: NodeId;

@@ -9,7 +9,6 @@ import { line } from '../../run/view-block.js';
 export const describeMaintenance = ({ task }: Pick<MaintenanceSpec, 'task'>): string =>
   task === undefined ? 'rolling restart' : `task ${task}`;
 
-/** Describes rolling restarts and maintenance tasks for plans, status output and reports. */
 export const maintenance: RunKind<MaintenanceRunState> = {
   title: 'maintenance',
   workflow: workflowTypes.maintenance,

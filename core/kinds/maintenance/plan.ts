@@ -49,7 +49,6 @@ export interface MaintenancePlanInput {
   readonly task: TaskPreflight | undefined;
 }
 
-/** Plans a rolling restart or a maintenance task. Both use the order and the safety checks of a rolling upgrade. */
 export function planMaintenance(observed: MaintenancePlanInput): Plan {
   const { facts, maintenance, restarts, task } = observed;
   const selected = selectNodes(observed);

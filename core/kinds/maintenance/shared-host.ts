@@ -32,7 +32,6 @@ const runs = ({ processes, services }: HostFacts, names: RegExp): boolean =>
 
 export type DcsObservation = Observed<readonly DcsMember[] | 'unsupported'>;
 
-/** Splits the members of the DCS into those on the host and all others. */
 export function locateMembers(dcs: DcsObservation, host: HostFacts): Record<'local' | 'others', DcsMember[]> {
   const members = dcs.kind === 'known' && dcs.value !== 'unsupported' ? dcs.value : [];
   const local = members.filter(({ addresses }) => addresses.some((ip) => host.addresses.includes(ip)));

@@ -57,7 +57,6 @@ const mergeExcerpts = <T>(a: Excerpt<T>, b: Excerpt<T>, nameOf: (item: T) => str
   count: a.count + b.count,
 });
 
-/** Combines the comparisons of two disjoint sets of tables. */
 export const mergeComparisons = (a: Comparison, b: Comparison): Comparison => ({
   tables: a.tables + b.tables,
   rows: a.rows + b.rows,
@@ -70,7 +69,6 @@ export const mergeComparisons = (a: Comparison, b: Comparison): Comparison => ({
 const jsonBytes = (value: unknown): number =>
   encodeURIComponent(JSON.stringify(value)).replaceAll(/%../g, '.').length;
 
-/** Returns the leading items that fit in `maxBytes`. */
 function fitting<T>(items: readonly T[], maxBytes: number): T[] {
   let bytes = 0;
   const end = items.findIndex((item) => (bytes += jsonBytes(item) + 1) > maxBytes);

@@ -67,7 +67,6 @@ const standbyLabels: Readonly<Record<string, string>> = {
   replicas: 'replicas',
 };
 
-/** Returns the plan's notes about an estimate, including a warning for each limit that it exceeds. */
 export function estimateNotes(observed: Observed<UpgradeEstimate>, spec: StorageMigrationSpec): string[] {
   if (observed.kind === 'unknown')
     return [`could not estimate the duration and disk space: ${observed.reason}`];

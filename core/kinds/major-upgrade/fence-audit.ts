@@ -1,10 +1,8 @@
 import type { Side } from './migration.js';
 
 /**
- * The result of checking whether the fenced (inactive) cluster of a major upgrade has committed anything
- * other than replicated changes. The fence locks clients out, because their writes would never reach the
- * active cluster. It is `intact`, was `bypassed`, or could not be checked (`unverified`). `side` is the
- * audited cluster.
+ * The result of checking whether the fenced cluster (`side`) has committed anything other than replicated
+ * changes. Such writes would never reach the active cluster.
  */
 export type FenceAudit = {
   readonly side: Side;
@@ -17,10 +15,7 @@ export type FenceAudit = {
   | { readonly kind: 'bypassed'; readonly tables: readonly string[]; readonly remedy: string }
 );
 
-/**
- * Returns a key that is equal for audits with the same findings. It omits the message, which can vary between
- * attempts.
- */
+/** The key omits the message, which can vary between attempts. */
 export const auditKey = (audit: FenceAudit | undefined): string =>
   audit
     ? [

@@ -45,7 +45,6 @@ interface MeasuredForecast {
   readonly database?: string | undefined;
 }
 
-/** A prediction of whether the target of a major upgrade will catch up with the source. */
 export type ReplicationForecast = MeasuredForecast | { readonly kind: 'unknown'; readonly reason: string };
 
 export interface ForecastLimits {
@@ -98,10 +97,7 @@ export function forecastReplication(
 export const needsAttention = ({ kind }: ReplicationForecast): boolean =>
   kind === 'nearing-limit' || kind === 'falling-behind' || kind === 'stalled' || kind === 'unknown';
 
-/**
- * Describes a forecast for the timeline and the status.
- * @param gateMs The value of `timeouts.gate`, which limits the wait for the target to catch up.
- */
+/** @param gateMs The value of `timeouts.gate`, which limits the wait for the target to catch up. */
 export function forecastText(forecast: ReplicationForecast, gateMs: number): string {
   if (forecast.kind === 'unknown') return `Could not measure forward replication: ${forecast.reason}`;
   const { walBytesPerSecond, applyBytesPerSecond, lagBytes, retainedBytes, catchUpMs = 0 } = forecast;

@@ -8,15 +8,6 @@ import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
 import { sideName } from './labels.js';
 import { currentFailure } from '../../run/status.js';
 
-/**
- * Describes major upgrades for plans, status output and reports. In stored names, the upgrade is a
- * "migration", the target cluster is the `destination`, and `authority` is the cluster that accepts writes.
- *
- * The upgrade copies a source cluster to the target, moves writes there (the cutover), and can be rolled back
- * until finalization retires the source. `document` is the key of the run's settings in its spec, `start`
- * returns the workflow's metadata, `aim` summarizes the current goal, and `undo` previews a rollback. `stage`
- * describes the upgrade as part of a pipeline, which is a sequence of runs.
- */
 export const storageMigration: RunKind<MigrationRunState> = {
   title: 'major upgrade',
   workflow: workflowTypes.storageMigration,
@@ -63,7 +54,6 @@ export const storageMigration: RunKind<MigrationRunState> = {
     to: ({ destination }) => destination.name,
     aim: (to) => to,
     undo({ migration }) {
-      // `none` means that a rollback is impossible, and `undefined` selects the default description.
       if (isRetiring(migration)) return 'none';
       // After the cutover, undoing the upgrade takes two rollback requests.
       return migration.authority === 'destination' && !shouldDiscard(migration)

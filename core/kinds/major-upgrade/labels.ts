@@ -1,7 +1,5 @@
 import type { MigrationPhase } from './state.js';
 
-/* Display names for the stored values of a major upgrade. */
-
 /** The name of a cluster's role in messages. Specs, state and JSON output use `destination`. */
 export const sideName = (side: string): string => (side === 'destination' ? 'target' : side);
 

@@ -7,9 +7,8 @@ import { receiverOf } from './migration.js';
 import { lostSide } from './state.js';
 
 /*
- * Accounts for lost writes in a major upgrade. After the cutover, the target cluster (`destination`)
- * replicates back to the source. If that replication is asynchronous and the target fails permanently, a
- * rollback loses the most recent commits.
+ * If reverse replication is asynchronous and the target fails permanently, a rollback loses the most recent
+ * commits.
  *
  * The period of possible loss ends when writes return to the source (phase `cut-back`, `authority` is
  * `source`). Its start depends on the replication mode:
@@ -18,11 +17,8 @@ import { lostSide } from './state.js';
  *   synchronous throughout                                  none
  *   made asynchronous because commits stalled               `asynchronousSince`
  *   configured asynchronous, risk listed in `plan.windows`  `openedAt` of the last cutover in `switches`
- *
- * The loss is measured with the probe, which sends test writes throughout the run (`writes`).
  */
 
-/** The name under which an operator acknowledges the risk of asynchronous reverse replication. */
 export const reverseAsynchronous = 'reverse-asynchronous';
 
 /** The period in which commits on a failed target cluster may not have reached the source. */
@@ -81,8 +77,7 @@ export function acceptedLoss(state: RunState): Pick<RunFailure, 'code' | 'messag
 }
 
 /**
- * Returns the blockers that the spec does not acknowledge. Acknowledging `reverse-asynchronous` has no effect
- * while the spec requests synchronous reverse replication.
+ * Acknowledging `reverse-asynchronous` has no effect while the spec requests synchronous reverse replication.
  */
 export const withoutAccepted = (
   obstacles: readonly Obstacle[],

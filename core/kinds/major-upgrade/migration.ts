@@ -3,25 +3,22 @@ import type { MovedSlot } from '../../slots.js';
 import type { GroupId, NodeId, Obstacle, Position } from '../../view.js';
 
 /*
- * The data types of a major upgrade ("migration" in stored names), which copies a source cluster to a target
- * cluster, replicates changes, compares both, and cuts over. The branded types, including the `Fence` of an
- * ordinary switchover, make the compiler enforce the order of safety-critical operations. All times are in
- * ISO 8601 format.
+ * The branded types, including the `Fence` of an ordinary switchover, make the compiler enforce the order of
+ * safety-critical operations. All times are in ISO 8601 format.
  */
 
-/** The source or target (`destination`) cluster. The names do not change at the cutover. */
+/** The names do not change at the cutover. */
 export type Side = 'source' | 'destination';
 
 /** The direction of replication or of a cutover. `forward` is from the source to the target. */
 export type Direction = 'forward' | 'back';
 
-/** Returns the cluster that sends changes in this direction. */
 export const senderOf = (direction: Direction): Side => (direction === 'forward' ? 'source' : 'destination');
 export const receiverOf = (direction: Direction): Side =>
   direction === 'forward' ? 'destination' : 'source';
 export const opposite = (direction: Direction): Direction => (direction === 'forward' ? 'back' : 'forward');
 
-/** The source and target clusters. The settings of each one name the main database. */
+/** The settings of each cluster name the main database. */
 export interface Pair {
   readonly source: ClusterSpec;
   readonly destination: ClusterSpec;
@@ -43,10 +40,8 @@ export interface TableRange {
   readonly below?: number;
 }
 
-/** The result of inspecting both clusters for a plan. */
 export interface MigrationView {
   readonly versions: Readonly<Record<Side, string>>;
-  /** The blockers on either cluster. */
   readonly obstacles: readonly Obstacle[];
   /** Maps a blocker's code to the first source version to which the blocker no longer applies. */
   readonly goneFrom?: Readonly<Record<string, string>>;
@@ -93,7 +88,6 @@ export interface UpgradeEstimate {
   readonly totalMs: number;
   /** How long the source retains WAL before replication starts. */
   readonly retentionMs: number;
-  /** The measured WAL rate of the source. */
   readonly walBytesPerSecond: number;
   /** The WAL that the source has retained when replication starts. */
   readonly retainedWalBytes: number;
@@ -121,7 +115,6 @@ export interface ExportCut {
   readonly at: string;
 }
 
-/** A pair of matching snapshots of the source and target, taken at the same logical position. */
 export interface Cut {
   /** A name that is unique within the run, such as `before-cutover-1`. */
   readonly name: string;
@@ -153,7 +146,6 @@ export interface RangeHash {
   readonly dropped?: boolean;
 }
 
-/** A row that differs between the source and the target. */
 export interface Mismatch {
   readonly table: string;
   /**
@@ -227,10 +219,7 @@ export interface PassedValidation {
   readonly [passed]: true;
 }
 
-/**
- * Creates a {@link PassedValidation}, or returns `undefined` if the validation found a difference or had no
- * tables.
- */
+/** Returns `undefined` if the validation found a difference or had no tables. */
 export function passedFrom(validation: Validation): PassedValidation | undefined {
   const { id, cut, position, tables, differing, left: deferredTables = 0, mismatches } = validation;
   if (tables + deferredTables === 0 || mismatches > 0 || differing.length > 0) return undefined;
@@ -239,7 +228,6 @@ export function passedFrom(validation: Validation): PassedValidation | undefined
 
 declare const closed: unique symbol;
 
-/** The observations that prove that a cluster is fenced. */
 export interface SideFenceEvidence {
   readonly side: Side;
   /**
@@ -267,9 +255,7 @@ export interface SideFence extends SideFenceEvidence {
   readonly [closed]: true;
 }
 
-/**
- * Creates a {@link SideFence}. Only `MigrationFacet.fence` may call this, after verifying all the evidence.
- */
+/** Only `MigrationFacet.fence` may call this, after verifying all the evidence. */
 export const sideFenceFrom = (evidence: SideFenceEvidence): SideFence => evidence as SideFence;
 
 /** The result of enabling writes on the source again after the target was permanently lost. */
@@ -327,7 +313,7 @@ export interface Fence extends FenceEvidence {
   readonly [fenced]: true;
 }
 
-/** Creates a {@link Fence}. Only `FencedSwitchover.fence` may call this, after verifying all the evidence. */
+/** Only `FencedSwitchover.fence` may call this, after verifying all the evidence. */
 export const fenceFrom = (evidence: FenceEvidence): Fence => evidence as Fence;
 
 /** The hash of part of a table. The sums for the same table and cluster are added together. */

@@ -52,7 +52,6 @@ const predecessors: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> 
   discarded: migrationPhases.filter((p) => !['observing', 'accepted', 'discarded'].includes(p)),
 };
 
-/** Checks a transition and its preconditions. Returns why it is not allowed, or `undefined` if it is. */
 export function whyCannotEnterPhase(state: MigrationState, next: MigrationPhase): string | undefined {
   if (!predecessors[next].includes(state.phase))
     return `cannot enter phase ${next} from phase ${state.phase}`;
@@ -107,7 +106,6 @@ function whyCannotValidate(state: MigrationState): string | undefined {
   return state.phase === 'cut-back' ? whyNotValidated(state, failbackValidationName(state)) : undefined;
 }
 
-/** The name of the validation of the initial copy. */
 export const copyValidationName = 'at-export';
 /** The name of the source snapshot that is kept open until the initial copy has been validated. */
 export const exportSnapshotName = 'export';
@@ -132,14 +130,10 @@ export function cutoverValidation(
   return state.validations.findLast((v) => names.includes(v.cut));
 }
 
-/** Counts the completed cutovers to the target. */
 export const countCutovers = ({ switches }: Pick<MigrationState, 'switches'>): number =>
   switches.filter((s) => s.direction === 'forward' && s.result === 'done').length;
 
-/**
- * Returns the current replication direction, or `undefined` if validation must wait because replication is not
- * ready or a cutover is in progress.
- */
+/** Returns `undefined` if validation must wait because replication is not ready or a cutover is in progress. */
 export function replicationDirection(
   state: Pick<MigrationState, 'phase' | 'standby'>,
 ): Direction | undefined {
@@ -150,7 +144,6 @@ export function replicationDirection(
   return forward.includes(phase) ? 'forward' : undefined;
 }
 
-/** Returns the latest validation with this name, if any. */
 export const validationOf = (
   { validations }: Pick<MigrationState, 'validations'>,
   name: string,

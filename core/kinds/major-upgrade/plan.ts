@@ -33,15 +33,6 @@ export interface MigrationPlanInput {
   readonly digest: (text: string) => string;
 }
 
-/**
- * Plans a major upgrade, which copies the source cluster to the target (`destination`), replicates changes,
- * validates the data, cuts over, and finalizes. Returns the steps or the failed checks (refusals).
- *
- * Each step lists its health conditions (`gates`) and describes its actions (`effects`). Its rollback needs
- * only cleanup (`free`), moves writes back to the source (`cut-back`), or is impossible (`none`). The step
- * `accept` finalizes the upgrade, whereas `migration.accept` lists the risks that the operator acknowledged.
- * The hash covers the plan's decisions, and approvals are bound to it.
- */
 export function planMigration(input: MigrationPlanInput): Plan {
   const { pair, migration, view, work } = input;
   const estimate = work?.kind === 'known' ? known(estimateUpgrade(work.value, pair, migration)) : work;
@@ -92,7 +83,7 @@ const hashedFields = ({ name, system, settings, nodes }: ClusterSpec): object =>
   nodes: sortedById(nodes),
 });
 
-/** Lists the nodes of one cluster. Each node keeps its version, because only the data moves. */
+/** Each node keeps its version, because only the data moves. */
 const nodesOf = (pair: Pair, side: Side, view: MigrationView | undefined): PlanNode[] => {
   const version = view?.versions[side] ?? '';
   return pair[side].nodes.map(({ id, group }) => ({ id, group, role: side, from: version, to: version }));
@@ -333,7 +324,6 @@ const withRiskName = (blocker: Obstacle): Obstacle =>
     ? blocker
     : { ...blocker, remedy: orAccept(blocker.remedy, blocker.acceptAs) };
 
-/** Returns the acknowledged risks, which a plan stores as `windows`. */
 function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['windows'] {
   // This risk is listed once below, and only if reverse replication is configured as asynchronous.
   const blockers = [...(view?.obstacles ?? []), ...obstacles].filter(

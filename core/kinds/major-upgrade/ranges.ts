@@ -1,10 +1,6 @@
 import type { Side, TableHash, TableRange, TableSize } from './migration.js';
 
-/*
- * Divides tables into page ranges (chunks) that a major upgrade copies and hashes in parallel streams, groups
- * the ranges into one batch per activity, and compares the resulting hashes. Sizes are in pages, which are 8
- * KiB in PostgreSQL.
- */
+/* Sizes are in pages, which are 8 KiB in PostgreSQL. */
 
 /** The default range size (32 MiB in PostgreSQL), which is the work that a crash can lose. */
 const defaultPages = 4096;
@@ -24,7 +20,6 @@ const minBatchPages = 4096;
 /** The fixed cost of one statement, expressed in pages. */
 const minRangeWeight = 64;
 
-/** Returns the size of a full range. */
 export function rangePages(tables: readonly TableSize[], streams: number): number {
   const total = tables.reduce((sum, t) => sum + t.pages, 0);
   let pages = defaultPages;
@@ -62,7 +57,7 @@ function weigh(ranges: readonly TableRange[], tables: readonly TableSize[]): num
 export const estimateWork = (ranges: readonly TableRange[], tables: readonly TableSize[]): number =>
   weigh(ranges, tables).reduce((sum, weight) => sum + weight, 0);
 
-/** Estimates the size of the ranges in bytes. The ranges of a table add up to exactly its size. */
+/** The ranges of a table add up to exactly its size. */
 export function estimateBytes(ranges: readonly TableRange[], tables: readonly TableSize[]): number {
   const sizes = new Map(tables.map((t) => [t.table, t]));
   return ranges.reduce((sum, { table, from, below }) => {
@@ -108,7 +103,6 @@ export function groupIntoBatches(
   return batch.length > 0 ? [...batches, batch] : batches;
 }
 
-/** The result of comparing one table. */
 export interface TableSums {
   readonly table: string;
   readonly rows: Readonly<Record<Side, number>>;
@@ -118,9 +112,9 @@ export interface TableSums {
 }
 
 /**
- * Compares the row counts and hash sums of each table. A table with an unreadable range on either cluster is
- * listed in `unread` and is neither equal nor different. A table that exists on only one cluster differs even
- * if it is empty. Partitions that were dropped after the snapshots are omitted.
+ * A table with an unreadable range on either cluster is listed in `unread` and is neither equal nor
+ * different. A table that exists on only one cluster differs even if it is empty. Partitions that were
+ * dropped after the snapshots are omitted.
  */
 export function compareSums(
   sizes: Readonly<Record<Side, readonly TableSize[]>>,
@@ -158,9 +152,7 @@ interface Sum {
 
 const emptySum: Sum = { rows: 0, sum: 0n };
 
-/**
- * Adds up the range hashes by cluster and table. An entry is `undefined` if one of its ranges was unreadable.
- */
+/** An entry is `undefined` if one of its ranges was unreadable. */
 function sumByTable(hashes: readonly TableHash[]): Record<Side, Map<string, Sum | undefined>> {
   const sums = {
     source: new Map<string, Sum | undefined>(),

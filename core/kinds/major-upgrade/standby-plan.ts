@@ -6,13 +6,7 @@ import type { Pair } from './migration.js';
 
 export type Draft = Required<Omit<PlanStep, 'approval' | 'action'>>;
 
-/**
- * Returns the plan steps of a major upgrade that build the target cluster (`destination`) from a physical
- * standby of the source (`copy.from: standby`). `planMigration` adds the cutover and the other steps.
- *
- * Each step lists the health conditions that it waits for (`gates`) and describes its actions for the
- * operator (`effects`). Clients stay on the source throughout, so a rollback needs only cleanup (`free`).
- */
+/** Clients stay on the source throughout these steps, so a rollback needs only cleanup. */
 export function stepsFromStandby({ source, destination }: Pair, migration: StorageMigrationSpec): Draft[] {
   const [from, to] = [source.name, destination.name];
   const hasSpare = destination.nodes.filter((n) => n.promote !== 'never').length > 1;

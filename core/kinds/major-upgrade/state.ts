@@ -5,11 +5,7 @@ import type { ReplicationForecast } from './forecast.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
 /*
- * The stored state of a major upgrade ("migration"), in which `destination` is the target cluster. The run
- * takes a snapshot of the source (`exporting`), builds the target (`bootstrapping`), replicates changes to it
- * (`dual-writing`), and validates it by comparing rows. The cutover fences the source, which locks out its
- * clients, and enables writes on the target. The target then replicates back (`observing`) until the upgrade
- * is finalized (`accepted`) or rolled back (`cut-back`).
+ * The stored state of a major upgrade has these combinations:
  *
  *   phase                      authority    course
  *   preflight to cutting-over  source       forward; back while discarding
@@ -74,7 +70,6 @@ export interface Progress {
   endedAt?: string;
 }
 
-/** The progress of a target cluster that is built from a physical standby of the source. */
 export interface StandbyProgress {
   /** The node whose standby becomes the target's primary. */
   readonly node: NodeId;
@@ -156,11 +151,9 @@ export interface MigrationState {
 export const isRetiring = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   course.kind === 'retiring' || (course.kind === 'alone' && course.lost === 'source');
 
-/** Returns the cluster that an operator has declared lost, if any. */
 export const lostSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'alone' ? course.lost : undefined;
 
-/** Returns the cluster that was unreachable during the rollback, if any. */
 export const unreachableSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'back' ? course.silent : undefined;
 
@@ -168,10 +161,7 @@ export const unreachableSide = ({ course }: Pick<MigrationState, 'course'>): Sid
 export const shouldDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   (course.kind === 'back' || course.kind === 'alone') && course.discard;
 
-/**
- * Returns the index check results of a target built from a standby, or `undefined` until the check is
- * complete.
- */
+/** Returns `undefined` until the check is complete. */
 export const checkedIndexes = ({
   standby,
 }: Pick<MigrationState, 'standby'>): StandbyProgress['indexes'] | undefined =>

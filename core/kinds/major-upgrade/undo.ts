@@ -5,16 +5,7 @@ import type { Validation } from './migration.js';
 import { isRetiring, type MigrationState } from './state.js';
 import { restartWarning } from './changed-types.js';
 
-/*
- * Describes the consequences of a rollback or approval in a major upgrade, and decides when an approved
- * cutover can start.
- *
- * The cutover moves writes from the source cluster to the target (`destination`), and requires a recent
- * validation, which compares their rows. Reverse replication then allows a rollback until the upgrade is
- * finalized. `authority` is the cluster that accepts writes, and `switches` lists the cutovers and rollbacks.
- */
-
-/** Describes what a rollback would do now and at what cost. See R-SAGA 6 in test/RULES.md. */
+/** See R-SAGA 6 in test/RULES.md. */
 export function describeMigrationRollback(migration: MigrationState): string {
   const { phase, authority, switches } = migration;
   if (phase === 'accepted') return 'not possible, because the upgrade has been finalized';
@@ -36,7 +27,6 @@ export function explainApproval(state: MigrationRunState): string | undefined {
   if (waiting.step === 'accept') {
     return `Approving finalizes the upgrade to ${destination}. Reverse replication to ${source} stops, and you can no longer roll back.`;
   }
-  // This matches `cutover` and numbered steps such as `cutover/2`.
   if (!/^cutover(\/\d+)?$/.test(waiting.step)) return undefined;
   const lossless = observe.synchronousReverse
     ? `loses no acknowledged writes. If ${destination} is lost, that guarantee covers only replicated tables`
@@ -54,7 +44,6 @@ function lastPauseText(switches: MigrationState['switches']): string {
 /** The maximum time between the end of a validation and the start of fencing. */
 export const maxValidationAgeMs = 60 * 60_000;
 
-/** The next action for an approved cutover: start now, wait, or validate again. */
 type CutoverAction =
   { readonly kind: 'now' } | { readonly kind: 'wait'; readonly ms: number } | { readonly kind: 'compare' };
 

@@ -8,21 +8,14 @@ import { type Mismatch, receiverOf, senderOf, type Validation } from './migratio
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './labels.js';
 
-/*
- * Renders the parts of the run status that are specific to a major upgrade. In the state, `destination` is
- * the target cluster and `authority` is the cluster that accepts writes.
- */
-
 type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;
 
-/** Returns a summary such as `phase observing, writes go to orders-18`. */
 export const migrationText = ({ phase, authority }: MigrationState, names: Names): string =>
   `phase ${phase}, writes go to ${names[authority]}`;
 
 export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
-/** Returns status lines for the phase and for each validation and cutover. */
 export function migrationDetails(state: MigrationRunState): ViewLine[] {
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
@@ -106,7 +99,7 @@ function cutoverText(
     : `${move}: completed at ${openedAt}${gap}`;
 }
 
-/** Returns a table of the nodes of both clusters. `roleBefore` holds the cluster to which a node belongs. */
+/** `roleBefore` holds the cluster to which a node belongs. */
 export const migrationNodeTable = ({ nodes, migration: { authority } }: MigrationRunState): ViewBlock => ({
   kind: 'table',
   head: ['node', 'cluster', 'version', ''],

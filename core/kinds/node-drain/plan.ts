@@ -27,13 +27,7 @@ interface DrainPlanInput extends PlanFacts {
 }
 
 /**
- * Plans taking one node out of service for external maintenance, with a switchover first if it is the
- * primary. The safety checks are those of a rolling upgrade. Returns the steps or the failed checks
- * (refusals).
- *
- * The drain is expressed as an upgrade request (`change`) so that those checks can be reused. In the plan,
- * `windows` lists the acknowledged risks, and `cutOff` the replication groups that an interrupted run left
- * stopped.
+ * The drain is expressed as an upgrade request, so that the safety checks of a rolling upgrade can be reused.
  */
 export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
   const { node } = drain;
@@ -61,9 +55,8 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
 }
 
 /**
- * Returns the promotion candidates for draining a primary, in-sync replicas first. Only replicas on the
- * lowest version qualify, because an older replica may be unable to replicate from a newer primary.
- * Special-purpose replicas, such as delayed ones, are never promoted.
+ * Lists in-sync replicas first. Only replicas on the lowest version qualify, because an older replica may be
+ * unable to replicate from a newer primary.
  */
 export function drainCandidates(
   group: GroupView,
@@ -100,11 +93,6 @@ const noSwitchover = ({ view }: PlanInput, node: NodeId): Refusal => ({
   remedy: `Switch over to another node manually, then drain ${node}.`,
 });
 
-/**
- * Lists the steps, each with its description (`effects`) and the health conditions (`gates`) that an upgrade
- * checks before a node stops and after it returns. A canary is a test write that must reach the node. `free`
- * means that a rollback needs only cleanup.
- */
 function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
   const { change, view } = input;
   const versions = group.nodes.flatMap((n) => valueOf(n.version) ?? []);

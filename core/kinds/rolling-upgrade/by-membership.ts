@@ -38,7 +38,6 @@ const pairsOf = (replacements: Readonly<Record<NodeId, NodeId>>): Pair[] =>
 type Input = Omit<MembershipPlanInput, 'upgrade'> & { readonly change: RollingUpgradeSpec };
 
 export interface MembershipPlanInput extends UpgradePlanInput {
-  /** The observed member list, and whether the data directory of each new node is empty. */
   readonly seen: MembersView;
   /** All nodes in the cluster file. `cluster` and `view` contain only the current members. */
   readonly declared: readonly NodeId[];
@@ -47,21 +46,14 @@ export interface MembershipPlanInput extends UpgradePlanInput {
 }
 
 /**
- * Plans a rolling upgrade with `strategy: by-membership`. For each pair of nodes, a new member (`fresh`)
- * joins on the target version and the old member is then removed. Returns the steps or the failed checks
- * (refusals). See R-ROLL 11 in test/RULES.md.
- *
- * The feature level is the cluster-wide version of behavior and formats, such as etcd's cluster version. It
- * rises automatically to the target's release series once the last old member is removed, so a step with
- * checks and an approval precedes that removal. Each step lists its health conditions (`gates`) and describes
- * its actions (`effects`). `re-roll` means that a rollback repeats the procedure in reverse.
+ * The feature level rises automatically once the last old member is removed, so a step with checks and an
+ * approval precedes that removal. See R-ROLL 11 in test/RULES.md.
  */
 export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInput): Plan {
   const input = { ...facts, change: upgrade };
   const { change, view, seen: members, declared } = input;
   const [group] = view.groups;
   const states = pairStates(pairsOf(change.replacements), members);
-  // A pair is complete when the new node is a voter (`joined`) and the old one is removed (`left`).
   const pending = states.filter((s) => !s.joined || !s.left);
   const planNode = (id: NodeId, to: string): PlanNode => {
     const node = findNode(view, id);
@@ -90,7 +82,6 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
       : preconditionRefusals(input, changes, [...steps, ...everyStep(input, states)])),
   ];
   const refusals = unsupported.length > 0 ? unsupported : failed;
-  // `windows` lists the acknowledged risks, and `understands` the feature levels that each version supports.
   const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });
   return completePlan('RollingUpgrade', input, plan, {
     target: change.to,
@@ -134,14 +125,10 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   ];
   const members = new Set([...group.nodes.map((n) => n.id), ...newMembers]);
   const staying = [...members].filter((id) => !pending.some((s) => s.old === id));
-  // If the spec sets `restart`, the remaining members are restarted at the end.
   return withRestarts(input, withApprovals(input, drafts), [withNodes(group, staying)]);
 }
 
-/**
- * Returns the step before the last old member is removed, which raises the feature level. The step is
- * reversible only if members on the older version can join during a downgrade.
- */
+/** The step is reversible only if members on the older version can join during a downgrade. */
 function levelRiseStep(input: Input, group: GroupView, old: NodeId): Draft {
   const draft = draftLevelRise(input, group, old);
   if (input.rules.levels?.joinsWhileDowngrading === true) return draft;
@@ -253,10 +240,6 @@ function downgradeRefusals({ change, rules }: Input, group: GroupView | undefine
   ];
 }
 
-/**
- * Checks that every member has a replacement or already runs the target version, and that no node is listed
- * twice.
- */
 function pairRefusals(
   { change, cluster, view, capabilities, declared }: Input,
   states: PairState[],
@@ -298,9 +281,6 @@ function pairRefusals(
   ];
 }
 
-/**
- * Checks that each new node has an empty data directory and that the target version is available on its host.
- */
 function targetRefusals({ change, artifacts, seen: members }: Input, states: PairState[]): Refusal[] {
   return states
     .filter((s) => !membersOf(members).includes(s.fresh))

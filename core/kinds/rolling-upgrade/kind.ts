@@ -7,12 +7,6 @@ import { describeUpgradeRollback } from './undo.js';
 const goalOf = ({ to, downgrade }: UpgradeRunState['spec']['upgrade']): string =>
   `${downgrade ? 'downgrade' : 'upgrade'} to ${to}`;
 
-/**
- * Describes rolling upgrades for plans, status output and reports. `document` is the key of the run's
- * settings in its spec, `start` returns the workflow's metadata, `aim` summarizes the current goal, and
- * `undo` previews a rollback. `stage` describes the upgrade as part of a pipeline, which is a sequence of
- * runs.
- */
 export const rollingUpgrade: RunKind<UpgradeRunState> = {
   title: 'rolling upgrade',
   workflow: workflowTypes.rollingUpgrade,

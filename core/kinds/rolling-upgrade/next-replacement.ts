@@ -6,8 +6,8 @@ import { type GroupId, type GroupView, type NodeId, valueOf } from '../../view.j
 import { type NextStep, initialLevelChange } from './next-step.js';
 
 /**
- * `switchover` transfers leadership, whereas `switch` changes the feature level (the cluster-wide version of
- * behavior and formats, such as etcd's cluster version). `stuck` means that no step is safe.
+ * `switchover` transfers leadership, whereas `switch` changes the feature level. `stuck` means that no step
+ * is safe.
  */
 export type NextReplacement =
   | { readonly kind: 'add'; readonly node: NodeId }
@@ -15,9 +15,8 @@ export type NextReplacement =
   | Extract<NextStep, { kind: 'switch' | 'switchover' | 'stuck' | 'complete' }>;
 
 /**
- * Selects the next step of an upgrade with `strategy: by-membership` from the observed member list. Members
- * are replaced one at a time, and each new member joins before the old one is removed. The leader is replaced
- * last, after a leadership transfer to a new member.
+ * Members are replaced one at a time, and each new member joins before the old one is removed. The leader is
+ * replaced last, after a leadership transfer to a new member.
  * @param input.level The feature level of the target version, if the system has feature levels.
  * @param input.cleared The groups that have passed the checks and approval for raising their feature level.
  */
@@ -72,15 +71,6 @@ export interface Pair {
   readonly fresh: NodeId;
 }
 
-/**
- * The progress of one replacement, according to the member list.
- *
- *   `joined`  `left`  remaining work for the pair
- *   false     false   Add the new node as a voter, then remove the old member.
- *   true      false   Remove the old member, after a leadership transfer if it is the leader.
- *   false     true    Add the new node.
- *   true      true    None.
- */
 export interface PairState extends Pair {
   /** Whether the new node is a voting member. */
   readonly joined: boolean;

@@ -7,10 +7,9 @@ import { valueOf } from '../../view.js';
 import { isSpecialReplica } from '../../gates/node-traits.js';
 
 /*
- * Selects the next step of an in-place rolling upgrade or its rollback. A node that the run has already taken
- * out of service is finished first. Then, group by group, the replicas are upgraded (`replace`), followed by
- * a switchover and the old primary. A `switch` step changes the feature level, such as etcd's cluster
- * version. It comes before the first node of a downgrade and before the last node of an upgrade.
+ * A node that the run has already taken out of service is finished first. Then, group by group, the replicas
+ * are upgraded, followed by a switchover and the old primary. A `switch` step comes before the first node of
+ * a downgrade and before the last node of an upgrade.
  */
 
 export type NextStep =
@@ -52,7 +51,6 @@ interface UpgradeSnapshot {
   /** The version that each node should run. In a rollback, this is its original version. */
   readonly targets: Readonly<Record<NodeId, string>>;
   readonly progress: readonly NodeProgress[];
-  /** The nodes that the operator has skipped. */
   readonly skipped: readonly NodeId[];
   /** The preferred promotion candidates. In a rollback, these are the original primaries. */
   readonly preferredPrimaries: readonly NodeId[];
@@ -63,8 +61,8 @@ interface UpgradeSnapshot {
 }
 
 /**
- * Returns the next safe step. The decision uses a fresh observation instead of the plan, so an unplanned
- * failover needs no special handling.
+ * The decision uses a fresh observation instead of the plan, so an unplanned failover needs no special
+ * handling.
  */
 export function nextStep(input: UpgradeSnapshot): NextStep {
   const { view, targets, level, cleared: approvedForLevelRise = [] } = input;
@@ -79,7 +77,6 @@ export function nextStep(input: UpgradeSnapshot): NextStep {
   return { kind: 'complete' };
 }
 
-/** Returns the step for a node that the run has already taken out of service, if there is one. */
 function resumeUnfinishedNode(input: UpgradeSnapshot): NextStep | undefined {
   const { view, targets, progress, skipped, level } = input;
   const node = progress.find((p) => outOfService.includes(p.status) && !skipped.includes(p.id));
@@ -124,7 +121,6 @@ export function initialLevelChange(group: GroupView, level: string | undefined):
   return above || everyNodeAbove(group, level) ? { ...step, how: 'lower' } : undefined;
 }
 
-/** Whether every node runs a version whose feature level is higher than `level`. */
 const everyNodeAbove = (group: GroupView, level: string): boolean =>
   group.nodes.every((n) => {
     const version = valueOf(n.version);
@@ -135,10 +131,7 @@ const everyNodeAbove = (group: GroupView, level: string): boolean =>
 const truncateToLevel = (version: string, level: string): string =>
   version.split('.').slice(0, level.split('.').length).join('.');
 
-/**
- * Returns the step ID. Canceling a downgrade has its own ID, so that its approval does not cover a later
- * level rise.
- */
+/** Canceling a downgrade has its own ID, so that its approval does not cover a later level rise. */
 export const switchStepId = (how: SwitchKind, group: GroupId): string =>
   how === 'cancel' ? `cancel/${group}` : `switch/${group}`;
 
@@ -200,7 +193,6 @@ function nextInGroup(group: GroupView, input: UpgradeSnapshot): NextStep | undef
   return { kind: 'switchover', group: group.id, from: first, candidates };
 }
 
-/** Lists the replicas that cannot be promoted, with their reasons, for an error message. */
 const describeIneligible = ({ nodes, primaries }: GroupView): string =>
   nodes
     .flatMap(({ id, aside: special }) =>

@@ -26,15 +26,7 @@ export interface UpgradePlanInput extends PlanFacts {
   readonly upgrade: RollingUpgradeSpec;
 }
 
-/**
- * Plans an in-place rolling upgrade and returns its steps or failed checks (refusals), with notes for the
- * operator. The function is pure, and plans with the same decisions have the same hash. See R-PLAN in
- * test/RULES.md.
- *
- * A refusal prevents the run, and a note does not. `routineNotes` are the notes shown only with `--verbose`.
- * The feature level is the cluster-wide version of behavior and formats, such as etcd's cluster version.
- * `levels` holds its planned change, and `understands` the levels that each version supports.
- */
+/** The function is pure, and plans with the same decisions have the same hash. See R-PLAN in test/RULES.md. */
 export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): Plan {
   const stopsLeader = observed.capabilities.upgradesStoppedLeader && !usesExternalUpdater(upgrade);
   const facts: PlanInput = {
@@ -60,8 +52,6 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
         ...irreversibleRefusals(input, changes),
         ...preconditionRefusals(input, changes, steps),
       ];
-  // A plan stores the groups that an earlier run left stopped as `cutOff`, and acknowledged risks as
-  // `windows`.
   const cutOff = interruptedGroups(input, refusals);
   const windows = applicableRisks(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });
@@ -94,7 +84,6 @@ const autoLevelRefusals = (input: PlanInput): Refusal[] =>
       )
     : [];
 
-/** Returns the information and warnings that do not block the run. */
 export function planNotes(
   input: PlanInput,
   changes: readonly PlanNode[],
@@ -188,7 +177,6 @@ function runningBadNotes({ change, rules }: PlanInput): string[] {
     : [];
 }
 
-/** Lists the steps during which each acknowledged risk applies. */
 function riskNotes(input: PlanInput, steps: readonly PlanStep[]): string[] {
   const stepsByRisk = new Map<string, string[]>();
   for (const { id, action } of steps) {
@@ -204,7 +192,6 @@ const slowNotes = ({ view }: PlanInput): string[] =>
     slow === undefined ? [] : [`${slow}; a call that exceeds this limit can block the run`],
   );
 
-/** Explains the treatment of special-purpose replicas (`aside`), such as delayed and cascading ones. */
 const specialReplicaNotes = ({ view }: PlanInput): string[] =>
   view.groups.flatMap(({ nodes, primaries }) =>
     nodes.flatMap(({ id, aside }) => {

@@ -28,15 +28,14 @@ import {
 import { upgradesInElection } from '../../plan/capabilities.js';
 
 /*
- * Builds the steps that the plan of a rolling upgrade shows: for each replication group its replicas, a
- * switchover and the old primary. At run time, `next-step.ts` selects the steps from fresh observations.
+ * These are the steps that the plan shows. At run time, `next-step.ts` selects the steps from fresh
+ * observations.
  *
- * If the system has a feature level (`rules.levels`), such as etcd's cluster version, that level rises once
- * every node runs the new release series. An upgrade therefore has a `switch` step for the level before the
- * last node, whereas a downgrade must lower the level before the first node.
+ * With `rules.levels`, the feature level rises once every node runs the new release series. An upgrade
+ * therefore has a `switch` step before the last node, whereas a downgrade must lower the level before the
+ * first node.
  */
 
-/** Returns the expected steps of a rolling upgrade, in order. */
 export function upgradeSteps(input: PlanInput): PlanStep[] {
   const steps = withApprovals(input, [
     draftPrepare(input),
@@ -69,7 +68,6 @@ const withUpgradeInElection = (steps: readonly PlanStep[], to: string): PlanStep
     };
   });
 
-/** Returns the steps that upgrade one replication group, with the primary last. */
 function groupSteps(input: PlanInput, group: GroupView): Draft[] {
   const order = replacementOrder(group, targetsOf(input, group));
   const level = series(input.change.to, input.rules);
@@ -149,10 +147,6 @@ export function draftInitialLevelChange(input: PlanInput, group: GroupView, how:
   };
 }
 
-/**
- * Returns the gates of a feature level change. `last` is the node whose upgrade raises the level, and the
- * capabilities determine whether the data is compared and backed up first.
- */
 const levelChangeGateNames = (
   input: PlanInput,
   group: GroupView,
@@ -172,10 +166,7 @@ const levelChangeGateNames = (
     ),
   );
 
-/**
- * Returns the step that drains a node, upgrades it in place and returns it to service. If `finalLevel` is
- * set, the whole group must reach that feature level afterward.
- */
+/** If `finalLevel` is set, the whole group must reach that feature level after this step. */
 function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLevel?: string): Draft {
   const { change, capabilities } = input;
   const isExternal = usesExternalUpdater(change);
@@ -194,7 +185,6 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
       versions: [to],
       since: input.view.observedAt,
       level: lowersLevel ? level : undefined,
-      // If a command sets the feature level, the level must be one that the target version supports.
       supportedLevels: supportedLevels(input, /* changed nodes */ []),
     },
     change,
@@ -212,8 +202,6 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
     effects: [
       ...riskEffects(input, node),
       drainEffect(input, node),
-      // With `handsOver`, even a replica can lead additional consensus groups, which it gives up when
-      // drained.
       ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
       isExternal
@@ -221,7 +209,6 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLeve
         : capabilities.templateNodes?.includes(node)
           ? `replaces the pod of ${node} with one that runs ${change.to}`
           : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
-      // With `attaches`, replicas do not find the primary automatically.
       ...(capabilities.attaches
         ? [
             capabilities.unseals

@@ -5,15 +5,10 @@ import type { NodeProgress, RunRecord } from '../../run/state.js';
 interface RollbackPreview {
   /** Descriptions of the rollback steps, in order. The list is empty if no node has changed. */
   readonly steps: readonly string[];
-  /** The first irreversible step, if any. */
   readonly pointOfNoReturn?: string;
 }
 
-/**
- * Predicts the rollback from the run state. The actual rollback selects its steps from fresh observations.
- * Each node has an original (`from`), a target (`to`) and a last observed `version`. Replicas are reverted
- * first, and the primary after a switchover.
- */
+/** Predicts the rollback from the run state. The actual rollback selects its steps from fresh observations. */
 export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' | 'plan'>): RollbackPreview {
   const changed = state.nodes.filter(
     (n) => n.from !== n.to && (n.version === n.to || isMidUpgrade(n.status)),
@@ -25,8 +20,8 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
       ? ` (the last switchover took ${Date.parse(last.promotedAt) - Date.parse(last.fencedAt)} ms)`
       : '';
   const { levels, pointOfNoReturn } = state.plan ?? {};
-  // The feature level, such as etcd's cluster version, has changed once every node runs the target version. A
-  // rollback must restore it before reverting any node.
+  // The feature level has changed once every node runs the target version. A rollback must restore it before
+  // reverting any node.
   const switched =
     levels !== undefined && levels.from !== levels.to && state.nodes.every((n) => n.version === n.to);
   const steps = [
@@ -70,7 +65,6 @@ export function hasUpgradedData(
   return nodes.some((n) => n.group === group && n.roleAfter === 'primary' && n.version === to);
 }
 
-/** Describes in one line what a rollback would do now. */
 export function describeUpgradeRollback(state: Parameters<typeof previewRollback>[0]): string {
   if (isPastNoReturn(state))
     return 'not possible, because the previous version cannot run on the upgraded data';

@@ -21,15 +21,6 @@ export const storageComparisons = (
 ): string[] =>
   gates.flatMap(({ name, node = '', observed }) => (name === 'storage-equal' ? [`${node} ${observed}`] : []));
 
-/**
- * Describes storage changes, which move each node's data to new storage, for plans, status output and
- * reports. The run tracks each node's old storage among its temporary changes (`borrowed`) until finalization
- * (`accept`). That storage is either `kept` up to date for a rollback, or `half removed` by an interrupted
- * deletion.
- *
- * `document` is the key of the run's settings in its spec, `start` returns the workflow's metadata, `aim`
- * summarizes the current goal, and `undo` previews a rollback.
- */
 export const storageChange: RunKind<StorageRunState> = {
   title: 'storage change',
   workflow: workflowTypes.storageChange,

@@ -4,9 +4,8 @@ import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '
 import type { StorageViews } from './run.js';
 
 /*
- * A storage change copies each node's data to new storage, such as another directory, and switches the node
- * to it (the cutover). The old storage keeps receiving changes, so that a rollback (`back`) can switch to it
- * again and delete the new one.
+ * After a node's cutover, its old storage keeps receiving changes, so that a rollback can switch to it again
+ * and delete the new one.
  *
  *   `serves`  `hasOther`  state of the node
  *   old       false       Not started, or rolled back.
@@ -26,7 +25,7 @@ export interface PendingNode {
 
 /**
  * Returns the remaining nodes in processing order: unreachable nodes, nodes with unfinished new storage,
- * nodes that need no cutover, ordinary replicas, special-purpose replicas (`aside`), and the primary.
+ * nodes that need no cutover, ordinary replicas, special-purpose replicas, and the primary.
  * @param changed The nodes that are known to use the new storage and keep the old storage up to date.
  */
 export function pendingStorageNodes(

@@ -38,36 +38,19 @@ export interface StoragePlanInput {
   readonly storages: StorageViews;
 }
 
-/**
- * Plans a storage change, which moves one node at a time to new storage, restarts every node, and finally
- * deletes the old storage. Returns the steps or the failed checks (refusals). See R-MIG 6 in test/RULES.md.
- *
- * A node's cutover is its switch to the new storage, such as another directory.
- *
- *   `serves`  `hasOther`  state of the node
- *   old       false       Not started, or rolled back.
- *   old       true        New storage exists, possibly incomplete, but is not in use.
- *   neither   any         The cutover was interrupted.
- *   new       true        Cut over. The old storage allows a rollback, unless `isOldPartial`.
- *   new       false       Finished. No old storage remains.
- *
- * The first three states still need a cutover (`cutsOver`), and all but the last are pending. A step's
- * rollback needs only cleanup (`free`), returns to the old storage (`cut-back`), or is impossible (`none`).
- */
+/** See R-MIG 6 in test/RULES.md. */
 export function planStorageChange(observed: StoragePlanInput): Plan {
   const { facts, storageChange, prospect, storages } = observed;
   const input = sameVersionInput(
     facts,
     storageChange,
     prospect?.obstacles ?? [],
-    // Ignore the blockers that the storage change itself resolves (`cures`).
     (o) => prospect?.cures.includes(o.code) !== true,
   );
   const nodes = planNodes(input).map((n) => {
     const storage = storages[n.id];
     return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? unknownLabel) : 'not affected' };
   });
-  // The empty list states that this run has not completed any node yet.
   const pending = pendingStorageNodes(input.view, storages, 'forward', /* changed nodes */ []);
   const isDone = pending.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
   const steps = buildSteps(input, observed, pending);

@@ -5,14 +5,6 @@ import { describeSwitchRollback } from './undo.js';
 
 const levelText = (level: string): string => `feature level ${level}`;
 
-/**
- * Describes a version switch, which changes the cluster's feature level with a command, for plans, status
- * output and reports. The feature level is the cluster-wide version of behavior and formats.
- *
- * `document` is the key of the run's settings in its spec, `start` returns the workflow's metadata, `aim`
- * summarizes the current goal, and `undo` previews a rollback. `stage` describes the switch as part of a
- * pipeline, which is a sequence of runs.
- */
 export const versionSwitch: RunKind<SwitchRunState> = {
   title: 'version switch',
   workflow: workflowTypes.versionSwitch,

@@ -22,17 +22,12 @@ import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
 import { planNotes } from '../rolling-upgrade/plan.js';
 import { healthyAtLevelGates, levelCommandGates } from '../../gates/level-change-gates.js';
 
-/** The ID of the step that changes the feature level. */
 export const commandStep = 'switch';
 
 export interface SwitchPlanInput extends PlanFacts {
   readonly versionSwitch: VersionSwitchSpec;
 }
 
-/**
- * Plans a version switch, which changes the feature level (the cluster-wide version of behavior and formats)
- * with one command and restarts no node. Returns the steps or the failed checks (refusals).
- */
 export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput): Plan {
   const { approval, burnIn } = versionSwitch;
   // Here `change.to` is a feature level. Every node keeps its software version.
@@ -40,8 +35,7 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
   const { view } = input;
   const { to } = versionSwitch;
   const from = currentLevel(view.groups, to);
-  // No node stops, so `false` omits the initial replication test, and the checks below receive an empty list
-  // of nodes to stop.
+  // No node stops, so `false` omits the initial replication test.
   const steps = withApprovals(input, [draftPrepare(input, false), command(input, from), finish(input)]);
   const unsupported = unsupportedRefusals(input);
   const isDone =
@@ -70,10 +64,6 @@ function currentLevel(groups: readonly GroupView[], to: string): string {
   return levels.find((level) => level !== to) ?? levels[0] ?? '';
 }
 
-/**
- * Returns the step that sends the command, with its health conditions (`gates`) and description (`effects`).
- * `re-roll` means that a rollback sends the opposite command.
- */
 function command(input: PlanInput, from: string): Draft {
   const { change, view, capabilities } = input;
   const { burnIn } = change.switch;

@@ -1,10 +1,6 @@
 import type { SwitchRunState } from '../../run/state.js';
 
-/*
- * Determines whether and how a version switch (a feature level change by command) can be rolled back. The
- * feature level is the cluster-wide version of behavior and formats. `switches` records the run's level
- * changes. The plan has a point of no return only if the system cannot lower the level.
- */
+/* The plan of a version switch has a point of no return only if the system cannot lower the level. */
 
 /**
  * Whether this run may have changed the feature level, or is rolling back a pipeline stage that did. A change
@@ -16,14 +12,13 @@ export const hasSwitched = ({ switches, plan, pipeline }: SwitchRunState): boole
 /** Whether the checks and approval were complete, after which the command may have been sent at any time. */
 const isCleared = ({ clearedAt }: SwitchRunState['switches'][number]): boolean => clearedAt !== undefined;
 
-/** Returns the reason that a rollback is impossible, or `undefined` if it is possible. */
 export function whyIrreversible(state: SwitchRunState): string | undefined {
   const { levels, pointOfNoReturn } = state.plan ?? {};
   if (pointOfNoReturn === undefined || !levels || !hasSwitched(state)) return undefined;
   return `${state.run.system} does not support lowering the feature level from ${levels.to} to ${levels.from}`;
 }
 
-/** Describes what a rollback would do now. See R-SAGA 6 in test/RULES.md. */
+/** See R-SAGA 6 in test/RULES.md. */
 export function describeSwitchRollback(state: SwitchRunState): string {
   const { levels, pointOfNoReturn } = state.plan ?? {};
   const reason = whyIrreversible(state);

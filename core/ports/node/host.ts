@@ -58,7 +58,6 @@ export interface NodeHost extends Required<NodePorts> {
   has(port: PortName): boolean;
 }
 
-/** Returns the host of a node. */
 export type HostLookup = (node: NodeSpec) => NodeHost;
 
 const portNames = [
@@ -77,13 +76,11 @@ const portNames = [
   'template',
 ] as const;
 
-/** The methods of every placeholder for a missing port throw an error. */
 const placeholders = new WeakSet<object>();
 
 /** Fills in the missing ports with placeholders, so that code need not test for a port that it has declared. */
 export function bindHost(node: NodeSpec, ports: NodePorts): NodeHost {
   const placeholder = (name: PortName): object => {
-    // Every property of the placeholder is a function that throws the error for the missing port.
     const port = new Proxy({}, { get: () => () => requirePorts(host, [name]) });
     placeholders.add(port);
     return port;

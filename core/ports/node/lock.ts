@@ -66,7 +66,6 @@ export const isLockConflict = (
   current.temporal !== requested.temporal ||
   (requested.workflowId !== undefined && ![requested.runId, requested.replaces].includes(current.runId));
 
-/** Returns the error message and remedy for a lock conflict. */
 export const describeHolder = (
   node: NodeId,
   { cluster, temporal, runId, workflowId, since }: Holder,

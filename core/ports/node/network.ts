@@ -11,7 +11,6 @@ export interface NodeNetwork {
   enableQuickack(request: QuickackRequest, ctx: EffectContext): Promise<QuickackResult>;
 }
 
-/** A request to disable delayed TCP acknowledgments temporarily. */
 export interface QuickackRequest {
   /** The routes are changed only if a process with this executable name runs on the host. */
   readonly program: string;

@@ -3,8 +3,8 @@ import type { EffectContext } from '../context.js';
 /** Manages timers on the host that undo a temporary change if no worker cancels them. */
 export interface NodeWatchdog {
   /**
-   * Arms a watchdog, which is a timer on the host. Unless the timer is canceled before it expires, it runs
-   * the given action as the node's operating system user. Calling this method again resets the timer.
+   * Arms a watchdog. Unless it is canceled before it expires, it runs the given action as the node's
+   * operating system user. Calling this method again resets the timer.
    *
    * @returns `false` if the watchdog's action is currently running.
    * @throws `HOST_UNKNOWN`.

@@ -8,9 +8,8 @@ import { queueNotification } from './messages.js';
 import { describeGoal, trainTarget, wordsOf } from '../operation.js';
 
 /*
- * Obtains an operator's approval for a wave of a release train. All clusters in the wave are planned first
- * and then approved together. An approval covers the hash of each cluster's plan, so a changed plan must be
- * approved again.
+ * All clusters in a wave are planned first and then approved together. An approval covers the hash of each
+ * cluster's plan, so a changed plan must be approved again.
  */
 
 const maxConcurrentPlans = 10;
@@ -21,7 +20,6 @@ const maxPlanAgeMs = 1_200_000;
 
 const planOf = (draft: Draft, cluster: string) => progressOf(draft, cluster).terms;
 
-/** The progress update that discards a cluster's plan. */
 export const noPlan = { terms: undefined };
 
 export function hasFreshPlan(draft: Draft, cluster: string): boolean {
@@ -96,7 +94,6 @@ function requestApproval(draft: Draft, { name: wave }: WaveSpec, clusters: reado
   queueNotification(draft, 'approval-wanted', hash, `is waiting: ${text}`, commands);
 }
 
-/** Stores the parts of a new plan that an operator approves. */
 export function recordPlan(
   draft: Draft,
   member: TrainCluster,

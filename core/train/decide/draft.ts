@@ -24,7 +24,6 @@ export interface Draft {
   /** The decision time in Unix milliseconds. `at` is the same time in ISO 8601 format. */
   readonly now: number;
   readonly at: string;
-  /** Hashes a text. */
   readonly digest: (text: string) => string;
   /** The new progress. Its `clusters` contains only the entries that changed. */
   readonly progress: TrainProgress;
@@ -65,7 +64,7 @@ export const progressOf = ({ progress, train }: Draft, cluster: string): Cluster
 export const currentStatus = (draft: Draft, cluster: string): ClusterStatus =>
   statusOf(draft.train, cluster, progressOf(draft, cluster));
 
-/** Updates a cluster's progress. An update that changes nothing is not recorded. */
+/** An update that changes nothing is not recorded. */
 export function updateCluster(draft: Draft, cluster: string, update: Partial<ClusterProgress>): void {
   const previous = progressOf(draft, cluster);
   const differs = (key: keyof ClusterProgress): boolean =>
@@ -96,7 +95,6 @@ export function logEvent({ progress, at }: Draft, text: string): void {
   progress.events = events.slice(dropped + 1);
 }
 
-/** Returns the maintenance windows and change freezes of the train and of the cluster. */
 export const calendarsOf = (
   { spec, fleet }: Pick<Train, 'spec' | 'fleet'>,
   { calendar }: TrainCluster,

@@ -9,8 +9,8 @@ import { createSlotFinder, medianRunMs } from './start-slots.js';
 import { runSettingsOf } from '../operation.js';
 
 /*
- * Estimates when a release train will finish, by simulating the upgrade (run) of each cluster, wave by wave,
- * with the concurrency limits, anti-affinity labels and maintenance windows.
+ * The forecast simulates the run of each cluster, wave by wave, with the concurrency limits, anti-affinity
+ * labels and maintenance windows.
  */
 
 /** Estimates the duration of a run before any has been measured: per node, the soak period and one minute, or five with a task. */
@@ -92,7 +92,6 @@ function firstToStart(
   return best;
 }
 
-/** Returns the cluster's `label=value` pairs for the given anti-affinity labels. */
 export const antiAffinityKeys = (
   { apart = [] }: TrainCluster,
   labels: readonly string[],

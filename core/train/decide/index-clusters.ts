@@ -24,7 +24,6 @@ export interface IndexedDraft extends Draft {
   readonly waves: ReadonlyMap<string, WaveIndex>;
 }
 
-/** Returns whether a run that this train did not start is in progress on the cluster. */
 export const hasUnrelatedRun = ({ busySince }: ClusterProgress): boolean => busySince !== undefined;
 
 export const emptyWave = (): WaveIndex => ({ members: [], pending: [], unfinished: 0 });

@@ -7,11 +7,6 @@ import type { IndexedDraft } from './index-clusters.js';
 import { queueNotification } from './messages.js';
 import { isPausedByTrain } from './sync-runs.js';
 
-/*
- * Finds the clusters and waits that a release train cannot resolve automatically, and notifies operators of
- * them.
- */
-
 /**
  * An unrelated run that lasts this long is reported as possibly stuck. For example, an aborted train may have
  * left it paused.
@@ -31,11 +26,9 @@ const isFailedOrBlocked = ({ status, waits }: ClusterProgress): boolean =>
 const unskippedClusters = (draft: IndexedDraft): string[] =>
   draft.activeOrTroubled.map(({ name }) => name).filter((name) => currentStatus(draft, name) !== 'skipped');
 
-/** Returns the clusters whose plan was refused, or whose run failed or awaits an operator after a failed step. */
 export const failedOrBlockedClusters = (draft: IndexedDraft): string[] =>
   unskippedClusters(draft).filter((name) => isFailedOrBlocked(progressOf(draft, name)));
 
-/** Returns suggested commands for the first failed or blocked cluster. */
 export function recoveryCommands(draft: IndexedDraft): string[] {
   const [cluster] = failedOrBlockedClusters(draft);
   if (cluster === undefined) return [];

@@ -16,13 +16,6 @@ import { updateProgress } from './update-progress.js';
 import { advanceWave } from './wave.js';
 import { wordsOf } from '../operation.js';
 
-/*
- * The entry point for the decisions of a release train, which upgrades many clusters in waves, with one run
- * (upgrade workflow) per cluster. A decision updates the progress of each cluster, halts the train if
- * necessary, pauses or resumes runs, advances the current wave, and delivers notifications. It returns the
- * new progress and the actions for the workflow to execute.
- */
-
 /** One observation of the runs listed by `runQueries` and of every metric. */
 export interface TrainObservation {
   readonly runs: Readonly<Record<string, RunObservation>>;
@@ -113,7 +106,6 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
   else updateForecast(draft);
 }
 
-/** Returns a wait for unreadable runs and for each failing or unavailable metric. */
 function startBlockers({ progress }: Draft, runs: TrainObservation['runs']): TrainWait[] {
   const waits: TrainWait[] = [];
   const block = (kind: TrainWait['kind'], cause: string) =>

@@ -3,10 +3,7 @@ import { storedProgress, type TrainSpan } from '../state.js';
 import { iso, progressOf } from './draft.js';
 import type { IndexedDraft } from './index-clusters.js';
 
-/*
- * Records the periods (spans) in which a release train or the upgrade (run) of one of its clusters waited.
- * The report draws its timeline from them.
- */
+/* The report draws its timeline from these spans. */
 
 /**
  * The limit on finished spans, applied separately to the train and to its runs. Six weeks contain about 30

@@ -2,11 +2,6 @@ import { type Openness, opennessAt } from '../../schedule/openings.js';
 import type { Train, TrainCluster } from '../state.js';
 import { calendarsOf } from './draft.js';
 
-/*
- * Finds the earliest time at which a release train can start a cluster's run, given the maintenance windows
- * and the expected duration of the run.
- */
-
 /**
  * An interval in which a run can start, in Unix milliseconds. `from` is infinite if there is none within a
  * year.
@@ -18,7 +13,6 @@ export interface StartSlot {
   readonly why?: string;
 }
 
-/** Returns the median of recent run durations, or `undefined` if no run has finished. */
 export const medianRunMs = (durations: readonly number[]): number | undefined =>
   durations.toSorted((a, b) => a - b)[Math.floor(durations.length / 2)];
 

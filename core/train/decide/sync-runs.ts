@@ -5,7 +5,6 @@ import { addAction, calendarsDigest, calendarsOf, logEvent, progressOf, updateCl
 import type { IndexedDraft } from './index-clusters.js';
 
 /*
- * Pauses, resumes and reschedules the upgrades in progress (runs) to match the state of their release train.
  * Each cluster stores what its run was last sent, and a request is added whenever that differs from what the
  * train needs.
  */

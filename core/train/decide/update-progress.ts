@@ -10,13 +10,10 @@ import { applySyncOutcome } from './sync-runs.js';
 import { wordsOf } from '../operation.js';
 
 /*
- * A release train upgrades many clusters, with one run (upgrade workflow) each. This module updates each
- * cluster's progress from the outcomes of earlier actions and the runs observed in Temporal. A cluster moves
- * from `pending` through `starting` and `running` to a result. An expired start request or an operator's
- * retry returns it to `pending`.
+ * A cluster moves from `pending` through `starting` and `running` to a result. An expired start request or an
+ * operator's retry returns it to `pending`.
  */
 
-/** Identifies the run to look up in Temporal for one cluster. */
 export interface RunQuery {
   readonly cluster: string;
   readonly attempt: number;
@@ -40,7 +37,6 @@ const maxFailedStarts = 3;
 /** The median of this many recent run durations predicts the duration of the next run. */
 const maxDurations = 15;
 
-/** Returns the runs that must be observed before the next decision. */
 export function runQueries(train: Train): RunQuery[] {
   const actions = [...train.underway, ...train.outcomes.map((o) => o.action)];
   // Exclude clusters with a start or plan in flight, because the observation could predate the outcome and
@@ -59,7 +55,6 @@ export function runQueries(train: Train): RunQuery[] {
   return queries.filter(({ cluster }) => !inFlight.has(cluster));
 }
 
-/** Applies action outcomes, observed runs and operator retries to the draft. */
 export function updateProgress(
   draft: Draft,
   runs: Readonly<Record<string, RunObservation>>,
@@ -200,10 +195,6 @@ const endings = {
   completed: 'the run completed',
 } as const;
 
-/**
- * Records a run's result, including its acknowledged and lost test writes and the longest gap between them.
- * `plan: 'done'` means that the run found nothing to change.
- */
 function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'ended' }>): void {
   const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
   const previous = progressOf(draft, cluster);

@@ -18,15 +18,7 @@ import { createSlotFinder, medianRunMs, type StartSlot } from './start-slots.js'
 import { startWithinMs } from './update-progress.js';
 import { wordsOf } from '../operation.js';
 
-/*
- * Starts the upgrades (runs) in the current wave of a release train, within the wave's concurrency limit, its
- * anti-affinity labels and the maintenance windows.
- */
-
-/**
- * Adds the next plan and start actions of an unfinished wave.
- * @param mayStart If false, nothing is planned or started, but the reasons for waiting are still recorded.
- */
+/** @param mayStart If false, nothing is planned or started, but the reasons for waiting are still recorded. */
 export function advanceWave(
   draft: IndexedDraft,
   wave: WaveSpec,
