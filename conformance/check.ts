@@ -1,12 +1,5 @@
 import type { Harness } from './harness.js';
 
-/*
- * Types and result constructors for the conformance checks. `rollgate adapter test` runs these checks against
- * a live cluster to verify that its adapter behaves as rollgate expects.
- *
- * An adapter is the code through which rollgate observes and controls a database or custom service.
- */
-
 /**
  * The outcome of a check. `holds` means passed, `not-offered` means that the adapter lacks the capability,
  * and `not-tried` means skipped. `seen` describes what the check observed.
@@ -20,7 +13,6 @@ export type Finding =
 export interface Check {
   /** A stable identifier for use in scripts. */
   readonly name: string;
-  /** The property that the check verifies. */
   readonly claim: string;
   /** Describes how the check disrupts the cluster. Omitted if clients are not affected. */
   readonly disruption?: string;

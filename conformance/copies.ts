@@ -5,11 +5,8 @@ import { comparesCopies } from '../core/plan/capabilities.js';
 import { type Check, fails, passes, skipped, unsupported } from './check.js';
 
 /*
- * Conformance checks for the adapter's optional `compare` and `backup` operations. Each check calls the
- * operation before and after a write, to detect a result that does not depend on the data.
- *
- * `rollgate adapter test` runs them against a live cluster. The adapter is the executable through which
- * rollgate controls the service.
+ * Each check calls its operation before and after a write, to detect a result that does not depend on the
+ * data.
  */
 
 export const copies: Check = {
@@ -26,7 +23,6 @@ export const copies: Check = {
     // Prevent an unhandled rejection. The promise is awaited in the `finally` block.
     writing.catch(() => undefined);
     try {
-      // The verdict is `pass` if all nodes return the same digest. `observed` describes the result.
       const first = await system.backup.compare(cluster, ctx);
       await harness.write();
       const second = first.verdict === 'pass' ? await system.backup.compare(cluster, ctx) : first;

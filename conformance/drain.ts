@@ -1,16 +1,11 @@
 import { findNode, nodesOf, type NodeView, valueOf } from '../core/index.js';
 import { type Check, fails, passes, unsupported, skipped } from './check.js';
 
-/** Returns the number of Raft groups or partitions that a node leads, if known. */
 const leaderCount = (node: NodeView | undefined): number | undefined => node?.leads && valueOf(node.leads);
 
 /**
- * The conformance check for systems in which each node leads some of the Raft groups or partitions. It drains
- * the node that leads the most, and waits until other nodes lead all of them.
- *
- * `rollgate adapter test` runs this check against a live cluster to validate the adapter, the executable
- * through which rollgate controls the service. `handOver` calls the adapter's `drain` operation, which also
- * keeps the node from being elected until `allow` is called. Undo actions run after the check.
+ * `handOver` calls the adapter's `drain` operation, which also keeps the node from being elected until
+ * `allow` is called.
  */
 export const drain: Check = {
   name: 'drain',

@@ -2,14 +2,6 @@ import { type EffectContext, nodesOf, type NodeView, valueOf } from '../core/ind
 import { compareVersions } from '../core/plan/version-path.js';
 import { type Check, fails, passes, unsupported, skipped } from './check.js';
 
-/**
- * The conformance check for feature levels. A feature level is the cluster-wide version of the protocol and
- * data format, which is changed separately from the installed software. The check switches to another level
- * that all nodes support, and then back.
- *
- * `rollgate adapter test` runs this check against a live cluster to validate the adapter, the executable
- * through which rollgate controls the service.
- */
 export const level: Check = {
   name: 'level',
   claim: 'all nodes change their feature level at the same log entry, in both directions',
@@ -26,8 +18,6 @@ export const level: Check = {
       return skipped('the adapter does not implement "lower", so a feature level change could not be undone');
     const { group } = await harness.waitHealthy();
     const original = group.featureLevel && valueOf(group.featureLevel.active);
-    // `understands` lists the levels that a node's version supports. `valueOf` is undefined for an unknown
-    // value.
     const supported = group.nodes.map((n) => (n.understands && valueOf(n.understands)) ?? []);
     const [other] = (supported[0] ?? []).filter(
       (l) => l !== original && supported.every((levels) => levels.includes(l)),
@@ -57,7 +47,7 @@ export const level: Check = {
           `Make "observe" report each node's active feature level in "level".`,
         );
       }
-      // `levelSince` is the log entry at which the level took effect. An adapter may omit it on all nodes.
+      // An adapter may omit `levelSince` on all nodes.
       const since = new Set(nodes.map((n) => n.levelSince && valueOf(n.levelSince)?.text));
       const [entry] = since;
       if (since.size > 1) {

@@ -25,15 +25,6 @@ import {
 import { poll, waitUntil } from '../util/poll.js';
 import { signalNode } from './signal-node.js';
 
-/*
- * The harness that `rollgate adapter test` passes to each conformance check. It observes the cluster, makes
- * test writes, injects faults, and keeps a stack of undo actions.
- *
- * The checks run against a live cluster to validate its adapter, the code through which rollgate controls the
- * service. The runner calls `undoAll` after each check. A group is one primary with its replicas. The `why…`
- * helpers return a problem, or undefined if there is none.
- */
-
 interface Timeouts {
   /** The limit for one observation, read or write, even if nodes are down. */
   readonly requestMs: number;
@@ -53,15 +44,11 @@ export interface HarnessOptions {
   readonly announce: (line: string) => void;
 }
 
-/**
- * The operations available to a check. Methods throw {@link PreconditionError} if the cluster is not in the
- * state that they need.
- */
+/** Methods throw {@link PreconditionError} if the cluster is not in the state that they need. */
 export interface Harness extends HarnessOptions {
   readonly ctx: EffectContext;
   /** The polling limits for a node to stop or recover. */
   readonly recovery: { readonly timeoutMs: number; readonly pollMs: number };
-  /** Returns the optional capabilities that the adapter supports for this cluster. */
   capabilities(): Promise<OfferedCapabilities>;
   /** Queries every node once. `ms` is the duration of the observation. */
   observe(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
@@ -81,18 +68,19 @@ export interface Harness extends HarnessOptions {
   restoreNode(node: NodeId, callCtx?: EffectContext): Promise<{ wasSecondPrimary: boolean }>;
   /** Throws if a killed node is running again, for example because systemd restarted it. */
   requireDown(node: NodeId): Promise<void>;
-  /** Registers an idempotent undo action. Call this before making the change. */
+  /**
+   * Registers an idempotent undo action, which runs after the current check. Call this before making the
+   * change.
+   */
   addUndo(description: string, run: (ctx: EffectContext) => Promise<unknown>): void;
   /** Writes to the given group (by default, the first), retrying until a write is acknowledged. */
   write(group?: GroupId): Promise<ProbeKey>;
-  /** Returns whether a client can read the write. */
   canRead(key: ProbeKey): Promise<boolean>;
 }
 
 export interface HealthyGroup {
   readonly group: GroupView;
   readonly primary: NodeId;
-  /** The leadership term, which increases with each new primary. */
   readonly epoch: number;
   /** Returns a replica that can be stopped without affecting clients, or throws if there is none. */
   requireSpareReplica(): NodeId;
@@ -159,8 +147,7 @@ export function createHarness(
     // A frozen process counts as running. SIGCONT has no effect on a process that is not frozen.
     if (state.kind === 'running') await signalNode(nodeHost, state.pid, 'CONT', callCtx);
     else await nodeHost.lifecycle.start(launch, callCtx);
-    // Attaching points a node at the primary. Only systems whose replicas do not find it automatically need
-    // this.
+    // Only systems whose replicas do not find the primary automatically need to attach them.
     if (!system.attach || (await readCapabilities(system, cluster, callCtx)).attaches !== true)
       return { wasSecondPrimary: false };
     const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
@@ -262,7 +249,6 @@ function healthyGroupIn(view: ClusterView, id: GroupId | undefined): Observed<He
   return known({ group, primary, epoch, requireSpareReplica: () => pickSpareReplica(group) });
 }
 
-/** Selects a replica whose `stop` verdict says that the group stays available without it. */
 function pickSpareReplica({ nodes }: GroupView): NodeId {
   const replicas = nodes.filter((n) => !whyNotReplica(n));
   const spare = replicas.findLast((n) => n.stop.verdict === 'pass');

@@ -11,13 +11,7 @@ import type { Harness } from './harness.js';
  */
 const rejoinPolls = 10;
 
-/**
- * The conformance check for membership changes. It also verifies that a removed node stays removed when it
- * restarts.
- *
- * `rollgate adapter test` runs the check against a live cluster, on a replica that the cluster can do
- * without.
- */
+/** Also verifies that a removed node stays removed when it restarts. */
 export const members: Check = {
   name: 'members',
   claim: 'a member can be removed and added back',
@@ -72,7 +66,7 @@ export const members: Check = {
   },
 };
 
-/** Adds the node as a learner, waits for it to catch up, and promotes it. Every step is idempotent. */
+/** Every step is idempotent. */
 async function join(harness: Harness, id: NodeId, ctx: EffectContext): Promise<void> {
   const { system, cluster } = harness;
   await system.membership?.addLearner(cluster, id, ctx);
@@ -85,7 +79,7 @@ function awaitCatchUp(harness: Harness, id: NodeId, ctx: EffectContext): Promise
   const { system, cluster } = harness;
   const isCaughtUp = async (): Promise<boolean> => {
     const node = findNode(await system.observe(cluster, ctx), id);
-    // Require a lag of 0. The empty string is the unit for a message that is not used here.
+    // The empty string is the unit for a message that is not used here.
     return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
   };
   // `harness.until` would throw after a cancellation, when this function runs as an undo action.

@@ -6,11 +6,7 @@ import { type Check, CheckFailure, fails, type Finding, passes, skipped } from '
 import type { Harness } from './harness.js';
 import { timeoutSignal } from '../util/timeout-signal.js';
 
-/*
- * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
- * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`. The harness restores the
- * node after each check, even one that returns early.
- */
+/* The harness restores the node after each of these checks, even one that returns early. */
 
 /** How many times a resumed node's report of zero lag is verified by reading a recent write from it. */
 const lagVerifications = 5;
@@ -70,7 +66,6 @@ export const frozenNode: Check = {
     await harness.freeze(id);
     const finding = await checkOutageReport(harness, id, 'frozen');
     if (finding.kind === 'fails') return finding;
-    /** Writes a token to the primary and returns those of the given nodes on which it can be read. */
     const writeCanary = async (token: string, on: readonly NodeId[], timeoutMs: number) => {
       const canary = { token, from: primary, on, timeoutMs, pollMs: timeouts.pollMs };
       return (await system.scratch.prove(cluster, canary, ctx)).seenOn;
@@ -104,7 +99,7 @@ export const frozenNode: Check = {
       // Write before each observation, so that the node always has something to catch up on.
       await writeCanary(token(verified), [], timeouts.requestMs);
       const node = findNode((await observe()).view, id);
-      // Keep polling until the node reports a lag of 0. The empty string is the unit for an unused message.
+      // The empty string is the unit for an unused message.
       if (!node || whyLagExceeds(node, 0, '')) return false;
       // The node reports no lag, so the token must be readable without waiting (a timeout of 0).
       if (!(await writeCanary(token(verified), [id], graceMs)).includes(id))

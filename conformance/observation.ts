@@ -5,15 +5,6 @@ import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '.
 import { obstacleRefusals } from '../core/plan/refusals.js';
 import { type Check, fails, passes, skipped } from './check.js';
 
-/*
- * Read-only conformance checks, which `rollgate adapter test` runs first. They verify that the adapter's
- * `observe` operation returns complete and consistent data.
- *
- * The adapter is the code through which rollgate controls the service. Each observed value is either `known`,
- * or `unknown` with a reason. `identity` is the cluster ID, `epoch` is the leadership term, and
- * `view.obstacles` lists the conditions that would block an upgrade.
- */
-
 const liveValuesRemedy =
   'Make "observe" return values read directly from the node, not cached or generated values.';
 

@@ -36,7 +36,6 @@ export function compareWithOriginal(
       `the cluster was not restored to its state before the test: ${differences}`,
       'In each group, keep the node that clients wrote to as the only primary, and configure the other nodes to replicate from it.',
     );
-  // `not-put-back` reports a difference that requires no action and does not fail the test.
   return differences === '' ? undefined : { kind: 'not-put-back', seen: differences };
 }
 

@@ -57,11 +57,6 @@ export interface RunChecksOptions extends HarnessOptions {
 }
 
 /**
- * Runs the conformance checks of `rollgate adapter test`. Locks all nodes, and runs each check followed by
- * its undo actions. Finally deletes the test data, releases the locks, and compares the cluster with its
- * original state.
- *
- * The checks validate an adapter, the code through which rollgate controls a service, against a live cluster.
  * A result is `blocked` if the cluster or an earlier failure kept the check from running.
  * @throws `DATA_HELD` if a run or another test has locked the cluster.
  * @throws The abort reason if `signal` is aborted.
@@ -138,13 +133,11 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
   return results;
 }
 
-/** Compares the cluster with its original state, allowing the nodes a short time to recover. */
 async function verifyRestored(
   { system, cluster, timeouts }: RunChecksOptions,
   before: ClusterView,
   ctx: EffectContext,
 ): Promise<Finding | undefined> {
-  // `kept` describes the test data that the adapter is unable to delete.
   const leftovers = await system.scratch.kept?.(cluster, ctx);
   const compare = async () => compareWithOriginal(before, await system.observe(cluster, ctx), leftovers);
   return poll(compare, (finding) => finding?.kind !== 'fails', {

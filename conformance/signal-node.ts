@@ -10,17 +10,14 @@ const script = `
   # Ignore processes that have exited in the meantime.
   kill -s "$1" $(family "$2") 2>/dev/null || true`;
 
-/**
- * Signals a process tree on a node's host. The conformance checks use this to freeze, resume and kill nodes.
- * @throws `HOST_UNKNOWN` if the signal cannot be sent.
- */
+/** @throws `HOST_UNKNOWN` if the signal cannot be sent. */
 export async function signalNode(
   host: NodeHost,
   pid: number,
   signal: 'KILL' | 'STOP' | 'CONT',
   ctx: EffectContext,
 ): Promise<void> {
-  // `rollgate` becomes the script's `$0`. `artifact` is the directory of the executable.
+  // `rollgate` becomes the script's `$0`.
   const args = ['-uc', script, 'rollgate', signal, String(pid)];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 10_000 };
   const { code, stderr } = await host.exec.run(tool, ctx);

@@ -4,14 +4,6 @@ import { waitUntil } from '../util/poll.js';
 import { type Check, fails, type Finding, passes, unsupported } from './check.js';
 import { type Harness, PreconditionError } from './harness.js';
 
-/**
- * The conformance check for storage changes. It exercises the system's storage facet (the optional interface
- * for replacing a node's storage engine) on one replica.
- *
- * `rollgate adapter test` runs the check against a live cluster. During a change, the node has an active and
- * an inactive engine. `another` suggests an engine to switch to, `inspect` runs the preflight checks, and
- * `look` reports which engine is active and whether an inactive one exists (`hasOther`).
- */
 export const storage: Check = {
   name: 'storage',
   claim: 'a node can switch to another storage engine and back, and both engines receive every write',
@@ -51,11 +43,7 @@ interface Change {
   readonly stopsNode: boolean;
 }
 
-/**
- * Exports the node's data, imports it into the new engine (`make`), starts dual writes (`feed`), cuts over,
- * restarts the node, and rolls back. Both engines are compared along the way. The node's identity and peer
- * protocols (`wire`) must not change.
- */
+/** The node's identity and peer protocols must not change. */
 async function switchAndRevert(change: Change): Promise<Finding> {
   const { harness, facet, target } = change;
   const { cluster, ctx } = harness;
@@ -168,10 +156,7 @@ function stop({ harness, target: { node } }: Change, ctx: EffectContext): Promis
   return host(nodeSpec(cluster, node)).lifecycle.stop(system.launch(cluster, node), recovery, ctx);
 }
 
-/**
- * Starts the node and waits until it responds.
- * @throws {@link PreconditionError} on timeout.
- */
+/** @throws {@link PreconditionError} if the node does not respond in time. */
 async function start({ harness, target }: Change, ctx: EffectContext): Promise<void> {
   const { cluster, system, recovery } = harness;
   await harness.restoreNode(target.node, ctx);
@@ -184,7 +169,7 @@ async function start({ harness, target }: Change, ctx: EffectContext): Promise<v
     );
 }
 
-/** Activates the engine `use`. The node is started afterward even if the cutover fails. */
+/** The node is started afterward even if the cutover fails. */
 async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {
   const { harness, facet, target, stopsNode } = change;
   try {
@@ -201,7 +186,7 @@ async function rollBack(change: Change, ctx: EffectContext): Promise<void> {
   const { cluster } = harness;
   // The check may have failed while the node was down. Without `stopsNode`, `look` needs a running node.
   if (!change.stopsNode) await start(change, ctx);
-  // `serves` is the active engine. The old engine must be brought up to date (`feed`) before it serves again.
+  // The old engine must be brought up to date before it serves again.
   const { serves } = await facet.look(cluster, target, ctx);
   if (serves === 'new') await facet.feed(cluster, target, ctx);
   if (serves !== 'old') await cutOver(change, 'old', ctx);

@@ -7,12 +7,6 @@ import { checkElection } from './election.js';
 import { whileWriting } from './write-load.js';
 import type { Harness, HealthyGroup } from './harness.js';
 
-/*
- * The conformance check for switchovers. For each replication group, it switches to a replica and back under
- * write load, with the same code that a run uses. After each switchover, it verifies that no acknowledged
- * write was lost, that the epoch (leadership term) increased, and that the replicas follow the new primary.
- */
-
 /** The test has no run document, so this value replaces `timeouts.switchover`. */
 const switchoverMs = 20_000;
 /**
@@ -70,8 +64,6 @@ async function switchAndRevert(harness: Harness, group: GroupId, groups: number)
     const to = i % 2 === 0 ? other : primary;
     const from = i === 0 ? before : await harness.waitHealthy(group);
     const { system, cluster, ctx } = harness;
-    // A `fence` system, such as PostgreSQL, stops the old primary before the promotion. `prepare` does the
-    // work that is possible beforehand, such as flushing data.
     if (system.switchover?.kind === 'fence')
       await system.switchover.prepare(cluster, from.primary, [to], ctx);
     const load = await whileWriting(harness, group, () => switchOver(harness, from, to));
@@ -99,9 +91,8 @@ async function switchAndRevert(harness: Harness, group: GroupId, groups: number)
 }
 
 /**
- * Brings the group to exactly one primary, without involving a connection pooler or load balancer. With
- * `move`, first attempts that switchover. In the result, `refused` explains a failed switchover, and
- * `waiting` explains why the group is not reconciled yet. The attempt is limited to 120 s.
+ * Brings the group to exactly one primary, without involving a proxy. With `move`, first attempts that
+ * switchover.
  */
 const reconcile = (
   { system, cluster }: Harness,
@@ -125,7 +116,7 @@ const reconcile = (
     120_000,
   );
 
-/** Performs one switchover and returns the new epoch. */
+/** Returns the new epoch. */
 async function switchOver(
   harness: Harness,
   { group, primary: from, epoch }: HealthyGroup,
@@ -157,7 +148,7 @@ async function requireIdempotent(
   );
 }
 
-/** Waits until all replicas follow the new primary, using the same health check as a run. */
+/** Uses the same health check as a run. */
 async function requireFollowers(harness: Harness, { group }: HealthyGroup, primary: NodeId): Promise<void> {
   let detached: { id: NodeId; reason: string }[] = [];
   const isFollowed = await harness.until(({ groups }) => {

@@ -3,13 +3,7 @@ import type { GroupId, ProbeClient } from '../core/index.js';
 import { sleep, waitUntil } from '../util/poll.js';
 import { type Harness, PreconditionError, writesUnacknowledged } from './harness.js';
 
-/*
- * Generates write load for the switchover conformance check, and counts the acknowledged writes that were
- * lost.
- */
-
 const writers = 4;
-/** The delay after a write that was not acknowledged. */
 const retryMs = 10;
 
 /** Writer IDs are never reused, and start high to avoid the IDs that other checks use. */
@@ -33,8 +27,6 @@ export async function whileWriting<T>(
   body: () => Promise<T>,
 ): Promise<LoadResult<T>> {
   const { system, cluster, ctx, timeouts } = harness;
-  // The probe provides clients that write uniquely keyed test records, and lists the stored keys
-  // (`readBack`).
   const { probe } = system;
   if (!probe) throw new PreconditionError(`${system.name} does not support the write probe`, '');
   // The acknowledged writes that have not been read back yet. Any that remain at the end are lost.

@@ -3,15 +3,6 @@ import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome }
 import { type Check, CheckFailure, fails, type Finding, passes } from './check.js';
 import { type Harness, PreconditionError } from './harness.js';
 
-/*
- * Conformance checks for the two kinds of test writes that a run relies on. `writes` covers canary writes,
- * which prove that replication works. `ledger` covers the write probe, which detects lost writes by reading
- * back everything that was acknowledged.
- *
- * `rollgate adapter test` runs them against a live cluster. `scratch` manages the temporary table or keys for
- * these writes, and a finding of kind `holds` means that a check passed.
- */
-
 const durabilityRemedy =
   'Acknowledge a write only after it is committed, and return "refused" only if the write can never take effect.';
 
@@ -44,7 +35,6 @@ async function checkGroupWrites(harness: Harness, group: GroupView): Promise<Fin
     const canary = { token: `${ctx.runId}-${from}`, from, on: nodes };
     try {
       const limits = { timeoutMs: timeouts.requestMs, pollMs: timeouts.pollMs };
-      // Write the token through `from` and wait for it on each node. `why` contains any read errors.
       const { seenOn, why } = await system.scratch.prove(cluster, { ...canary, ...limits }, ctx);
       const missing = nodes.filter((id) => !seenOn.includes(id));
       if (missing.length > 0 && noReplicaReads)
@@ -101,8 +91,7 @@ export const ledger: Check = {
     if (!probe) return { kind: 'not-offered', seen: `${system.name} does not support the write probe` };
     const outcomes: WriteOutcome['kind'][] = [];
     let reason = '';
-    // Make one write per node, each with a new client. Writer IDs start at 1, because the harness uses 0. A
-    // write is `acknowledged`, `refused` or `unknown`, and an unknown write may or may not be stored.
+    // Writer IDs start at 1, because the harness uses 0.
     for (const [writer, { group }] of cluster.nodes.entries()) {
       const client = probe.connect(cluster, { name: 'adapter-test', group });
       try {
@@ -110,8 +99,8 @@ export const ledger: Check = {
         const outcome = await client.write(key, timeouts.requestMs);
         if (outcome.kind !== 'acknowledged') reason = outcome.reason;
         outcomes.push(outcome.kind);
-        // Read in the same session, as the probe does, to exercise the adapter's session mode, in which one
-        // process handles many requests. The value that is read (test register 0) is irrelevant.
+        // Read in the same session, as the probe does, to exercise the adapter's session mode. The value is
+        // irrelevant.
         if (outcome.kind === 'acknowledged') await client.read(timeouts.requestMs, 0);
       } finally {
         await client.close();

@@ -12,13 +12,6 @@ import type { Discovered, DiscoverOptions } from './types.js';
 import { createScripts } from '../shell/scripts.js';
 import { detectBackup } from './backup.js';
 
-/*
- * Implements `rollgate discover`. The system's adapter reports the nodes of a running cluster. Each node's
- * host is then inspected for its service, packages and proxies, and the results form a cluster configuration.
- * Every `decide` property lists items for an operator to review, and `destination` is the target cluster of a
- * major upgrade.
- */
-
 export type { Discovered, DiscoverOptions };
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
@@ -129,7 +122,6 @@ function withRedirectableRouters(source: Discovered): Discovered {
   return { ...source, between: { ...source.between, routers } };
 }
 
-/** Adds a review item for each target node that has the same ID as a source node. */
 function flagDuplicateIds(destination: Discovered, source: Discovered): Discovered {
   const decide = destination.spec.nodes.map(({ id }, i) => [
     ...(destination.decide[i] ?? []),
@@ -184,7 +176,7 @@ function secretsOf(url: URL | string): SecretResolver {
   });
 }
 
-/** Completes the configuration with each node's host settings. A failed inspection becomes a review item. */
+/** A failed inspection becomes a review item. */
 async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions): Promise<Discovered> {
   const ctx = contextOf(options);
   const artifacts: Record<string, ArtifactSpec> = {};

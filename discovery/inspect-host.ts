@@ -4,7 +4,7 @@ import { discoverHost, type FoundHost } from '../hosts/installed/discover.js';
 import { type DetectedRouter, detectRouters } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
 
-/** Detects the host settings of a node and the proxies on its host. A failure becomes a review item. */
+/** A failure becomes a review item. */
 export async function inspectHost(
   machine: HostConnection,
   node: DiscoveredNode & { readonly to: string | undefined },

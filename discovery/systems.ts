@@ -18,15 +18,14 @@ interface DiscoverOptions {
   readonly findOwnAddress?: FindFixedAddress;
 }
 
-/** Returns the password in a URL or connection string, or an empty string if it has none. */
+/** Returns an empty string if the address has no password. */
 export const extractPassword = (address: URL | string): string =>
   typeof address === 'string'
     ? (requireConninfo(address).get('password') ?? '')
     : decodeURIComponent(address.password);
 
 /**
- * Detects the system from the address of one node, and queries that node for the cluster's members and
- * settings. This function is read-only.
+ * This function is read-only.
  * @throws USAGE if the URL scheme is not supported.
  */
 export async function discoverSystem(options: DiscoverOptions): Promise<DiscoveredCluster> {

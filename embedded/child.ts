@@ -3,12 +3,9 @@ import { once } from 'node:events';
 import { RollgateError } from '../core/index.js';
 import { logFile } from './state.js';
 
-/* Helpers for the supervisor's child processes. */
-
 export const isAlive = (child: ChildProcess): boolean =>
   child.pid !== undefined && child.exitCode === null && child.signalCode === null;
 
-/** Sends SIGTERM, then SIGKILL after `graceMs`, and waits for the process to exit. */
 export async function stopChild(child: ChildProcess, graceMs: number): Promise<void> {
   if (!isAlive(child)) return;
   const timer = setTimeout(() => child.kill('SIGKILL'), graceMs);

@@ -7,7 +7,6 @@ import { isTemporalConfigured } from '../temporal/connection.js';
 import { connectToSupervisor } from './protocol.js';
 import { createStateDirectory, type Environment, readState, stateDirectory } from './state.js';
 
-/** The command's environment and its means of talking to the operator. */
 export interface Terminal {
   readonly env: Environment;
   readonly signal: AbortSignal;
@@ -16,10 +15,7 @@ export interface Terminal {
   readonly ask?: (question: string) => Promise<string>;
 }
 
-/**
- * Decides whether a command uses the embedded service, and asks for consent if necessary.
- * @throws TEMPORAL_UNREACHABLE if no Temporal service is available and the embedded one may not be started.
- */
+/** @throws TEMPORAL_UNREACHABLE if no Temporal service is available and the embedded one may not be started. */
 export async function shouldUseEmbedded(
   flag: boolean,
   { env, log, ask }: Terminal,

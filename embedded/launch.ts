@@ -23,7 +23,6 @@ import { findTemporal } from './temporal-binary.js';
 
 const maxLogBytes = 10_000_000;
 
-/** Sends a request to the supervisor, and starts the supervisor first if it is not running. */
 export async function sendOrLaunch(
   directory: string,
   request: Request,

@@ -6,8 +6,6 @@ import { messageOf, RollgateError } from '../core/index.js';
 import { ignoring, writeDurably } from '../hosts/local/durable-file.js';
 import { tryParseJson } from '../util/json.js';
 
-/* The private directory of the embedded service, and the state that it needs to resume runs after a reboot. */
-
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** See https://specifications.freedesktop.org/basedir-spec/latest/, which ignores relative paths. */

@@ -18,10 +18,7 @@ import {
 } from './service.js';
 import { readState } from './state.js';
 
-/*
- * The entry point of the supervisor, which `launch.ts` starts in its own session in the state directory. It serves
- * commands on the socket, restarts crashed processes, and exits when it has been idle.
- */
+/* `launch.ts` starts the supervisor in its own session in the state directory. */
 
 const [binary = '', idleMs] = process.argv.slice(2);
 const directory = process.cwd();

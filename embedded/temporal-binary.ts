@@ -8,8 +8,6 @@ import { messageOf, RollgateError } from '../core/index.js';
 import { withFile } from '../hosts/local/durable-file.js';
 import { cacheDirectory, type Environment, stateDirectory } from './state.js';
 
-/* Finds the Temporal CLI, which contains the server, or downloads a release with a pinned checksum. */
-
 const run = promisify(execFile);
 
 const release = '1.7.0';

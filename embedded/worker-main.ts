@@ -6,8 +6,6 @@ import { toFailure } from './protocol.js';
 import type { WorkerMessage } from './workers.js';
 import { artifactsDirectory } from './state.js';
 
-/* The entry point of an embedded worker. It replies to each message from the supervisor (see `workers.ts`). */
-
 /** Secret resolvers, SSH clients and new probes read `process.env` on each use. */
 function adopt({ env, setup, directory }: WorkerMessage): void {
   for (const name of Object.keys(process.env)) if (!(name in env)) Reflect.deleteProperty(process.env, name);

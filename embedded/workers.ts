@@ -4,8 +4,6 @@ import { RollgateError } from '../core/index.js';
 import { isAlive, log, startError, startTimeoutMs, stopChild } from './child.js';
 import type { Caller, Failure } from './protocol.js';
 
-/* Manages the worker processes of one task queue. `worker-main.ts` is their entry point. */
-
 /** The second worker takes over a switchover if the first one crashes. */
 const workerCount = 2;
 

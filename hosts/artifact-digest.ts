@@ -5,11 +5,6 @@ import { join } from 'node:path';
 import { ifExists } from '../util/errors.js';
 import { isWithin } from './paths.js';
 
-/*
- * Computes the digest of an installation directory (an artifact). `rollgate digest` prints it, and hosts
- * compare it with `sha256` in the cluster file before they install a version.
- */
-
 type EntryKind = 'directory' | 'file' | 'executable' | 'link';
 
 interface Entry {

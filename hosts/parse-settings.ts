@@ -1,10 +1,7 @@
 import type { z } from 'zod';
 import { type NodeSpec, RollgateError } from '../core/index.js';
 
-/**
- * Validates a node's `host` settings against the schema of its host kind.
- * @throws SPEC_INVALID
- */
+/** @throws SPEC_INVALID */
 export function parseHostSettings<T>(schema: z.ZodType<T>, node: NodeSpec): T {
   const parsed = schema.safeParse(node.host);
   if (parsed.success) return parsed.data;

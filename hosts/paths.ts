@@ -1,9 +1,6 @@
 import { sep } from 'node:path';
 import { RollgateError } from '../core/index.js';
 
-/* Path checks and errors that the local and installed hosts share. */
-
-/** Creates the error for a path that rollgate cannot safely use. */
 export function pathRefused(node: string, problem: string, remedy: string): RollgateError {
   return new RollgateError('HOST_PATH_REFUSED', `node ${node}: ${problem}`, remedy);
 }
@@ -12,7 +9,7 @@ export function pathRefused(node: string, problem: string, remedy: string): Roll
 export const isNormalizedRelative = (path: string): boolean =>
   !path.includes('\0') && path.split('/').every((part) => !['', '.', '..'].includes(part));
 
-/** Returns true if `path` is `directory` or is below it. Both paths must already be resolved. */
+/** Both paths must already be resolved. A directory is within itself. */
 export const isWithin = (path: string, directory: string): boolean =>
   path === directory || path.startsWith(directory + sep);
 

@@ -1,7 +1,5 @@
 import { RollgateError } from '../core/index.js';
 
-/* Process identification and shutdown errors that the local and installed hosts share. */
-
 /** Identifies a running process, even if its process ID is reused later. */
 export interface ProcessIdentity {
   readonly pid: number;

@@ -7,15 +7,9 @@ import {
   type ToolRun,
 } from '../core/index.js';
 
-/* Checks on artifacts that all hosts share. An artifact is the directory or package set of one version. */
-
-/**
- * Whether a version can be installed: `ok`, `absent` (its directory does not exist), `missing` (unavailable
- * for the reason in `seen`), `differs` (wrong digest), `undeclared` (not in the cluster file) or `unknown`.
- */
 export type ArtifactState = ArtifactReport['state'];
 
-/** The state of a version that cannot be installed. The remedy has no final period. */
+/** The remedy has no final period. */
 export const unavailable = (problem: string, remedy: string): ArtifactState => ({
   kind: 'missing',
   seen: problem,
@@ -47,10 +41,7 @@ export async function checkRunnable(
   );
 }
 
-/**
- * Returns the artifact if it specifies an installation directory.
- * @throws ARTIFACT_ABSENT
- */
+/** @throws ARTIFACT_ABSENT */
 export function requireDirectory(
   node: string,
   version: string,
@@ -64,10 +55,7 @@ export function requireDirectory(
   );
 }
 
-/**
- * Throws unless the installation directory was verified successfully.
- * @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN
- */
+/** @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN */
 export function requireVerified(
   node: string,
   version: string,

@@ -6,21 +6,11 @@ import { sleepUnlessAborted } from '../util/poll.js';
 import { type ProbeLayout, readOptionalText } from './files.js';
 import type { Journal, RegisterValue } from './journal.js';
 
-/*
- * The request loop of a probe client, and the heartbeat file and clock of the probe process. The probe writes
- * to and reads from the cluster throughout a run, to measure downtime and detect lost writes (see
- * process.ts).
- */
-
-/**
- * The result of a request. After a read of a register (a key used to check linearizability), `saw` is the
- * value read.
- */
+/** After a read of a register, `saw` is the value read. */
 export type AttemptOutcome = WriteOutcome | { readonly kind: 'acknowledged'; readonly saw: RegisterValue };
 
 export interface ClientLoop {
   readonly name: string;
-  /** The client's append-only record of requests and outcomes, which also assigns the sequence numbers. */
   readonly journal: Journal;
   readonly now: () => number;
   /** The delay after each acknowledged request, in milliseconds. */
@@ -29,15 +19,10 @@ export interface ClientLoop {
   readonly stop: AbortSignal;
   readonly log: Logger;
   readonly connect: () => ProbeClient;
-  /**
-   * Sends one write or read. The outcome is `acknowledged`, `refused` (certainly not applied) or `unknown`.
-   */
   readonly attempt: (client: ProbeClient, seq: number) => Promise<AttemptOutcome>;
-  /** Called after each successful request. */
   readonly acknowledged: () => void;
 }
 
-/** The delay between failed attempts grows from 10 ms to 50 ms. */
 const minBackoffMs = 10;
 const maxBackoffMs = 50;
 /** A client that exceeds its own timeout by this much counts as stuck and is replaced. */
@@ -117,7 +102,6 @@ function closeQuietly(client: ProbeClient, { log, name }: ClientLoop): void {
  */
 export type Stage = 'opens' | 'works' | 'ended';
 
-/** The latest heartbeat of a session, which is one lifetime of the probe process. */
 export interface ProbeHeartbeat {
   readonly stage: Stage;
   /** The time in epoch milliseconds. */

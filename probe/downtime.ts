@@ -4,12 +4,6 @@ import type { Step } from './journal.js';
 import type { Tally } from './keys.js';
 import { createBuckets, createPauses, spanToGap, maxReportedGaps, lengthOf, type Span } from './pauses.js';
 
-/*
- * Measures the downtime that the probe's writers and readers experienced during a run. A session is one lifetime
- * of the probe process.
- */
-
-/** The probe's journals and the period that they cover. */
 export interface ProbeTimeline extends Journals {
   /**
    * Writer `w` used only `groups[w % groups.length]`, and reader `r` only `groups[r]`. If absent, all clients
@@ -32,9 +26,6 @@ const heartbeatToleranceMs = 500;
 
 type Wait = Span & { readonly client: number };
 
-/**
- * The downtime of one replication group. A gap is a period in which none of the group's clients succeeded.
- */
 export interface GroupStats {
   readonly group: GroupId | undefined;
   readonly writes: ReturnType<typeof createPauses>;

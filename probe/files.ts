@@ -8,12 +8,8 @@ import { ifExists } from '../util/errors.js';
 import type { Assignment } from './groups.js';
 import { isRecord } from '../core/api/parsed-input.js';
 
-/*
- * The files through which workers communicate with the probe, a separate process that writes to the cluster
- * throughout a run to measure downtime and detect lost writes.
- */
+/* The files through which workers communicate with the probe. */
 
-/** The paths of the probe's files for one run. */
 export interface ProbeLayout {
   readonly directory: string;
   readonly config: string;
@@ -26,7 +22,6 @@ export interface ProbeLayout {
   readonly stopped: string;
   /** The directory with a claim file and a heartbeat file for each start of the probe process. */
   readonly sessions: string;
-  /** Returns the path of a writer's journal, which records each of its requests and the outcome. */
   readonly writer: (writer: number) => string;
   /** Returns one journal path per replication group, or a single path if there are no groups. */
   readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
@@ -108,6 +103,5 @@ export async function readConfig(layout: ProbeLayout): Promise<ProbeConfig> {
   }
 }
 
-/** Returns the text of a file, or undefined if the file does not exist. */
 export const readOptionalText = (path: string): Promise<string | undefined> =>
   ifExists(readFile(path, 'utf8'));

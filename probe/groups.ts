@@ -1,15 +1,8 @@
 import { type ClusterSpec, type GroupId, groupsIn, type ProbeFacet } from '../core/index.js';
 
-/*
- * The write probe runs writers and readers against the cluster throughout a run, to measure downtime and
- * detect lost writes. Each client records its requests in a journal. In a sharded cluster, each client uses
- * one shard, so that downtime is measured per shard.
- */
+/* In a sharded cluster, each probe client uses one shard, so that downtime is measured per shard. */
 
-/**
- * Assigns the write probe's clients to replication groups (shards). It is stored with the journals, which
- * cannot be interpreted without it.
- */
+/** The assignment is stored with the journals, which cannot be interpreted without it. */
 export interface Assignment {
   readonly writers: number;
   /**
@@ -32,8 +25,7 @@ export function assignClients(
 }
 
 /**
- * Returns the register (a key used to check linearizability) for read number `seq`. Each reader cycles
- * through the registers that the writers of its group update.
+ * Each reader cycles through the registers that the writers of its group update.
  * @param registers The number of registers, which must be a multiple of `readers`.
  */
 export const registerForRead = (reader: number, seq: number, readers: number, registers: number): number =>

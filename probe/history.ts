@@ -4,13 +4,8 @@ import type { Step } from './journal.js';
 import type { StepBatches } from './keys.js';
 
 /*
- * Converts the journals of the write probe into the input for a linearizability check. A register is a key
- * that probe clients overwrite and read concurrently.
- *
- * The probe is a process that sends test requests throughout a run. Each of its clients journals two steps
- * per request: an `intent` before sending it, and then the outcome. `seq` numbers the client's requests, and
- * an `end` step marks a clean stop. `saw` is the value that a read returned, or `-` for an unwritten
- * register.
+ * Converts the journals into the input for a linearizability check. A register is a key that probe clients
+ * overwrite and read concurrently.
  */
 
 /** A write or read of one register. `call` and `return` are times in microseconds on a common clock. */
@@ -114,9 +109,8 @@ async function* readAttempts(batches: StepBatches): AsyncGenerator<Attempt> {
 const sessionGapMs = 1;
 
 /**
- * Creates a common clock for all sessions (lifetimes of the probe process). The wall clock may have been set
- * back between sessions. Because a session starts only after the previous process has exited, its times are
- * shifted to preserve that order.
+ * Creates a common clock for all sessions. The wall clock may have been set back between sessions. Because a
+ * session starts only after the previous process has exited, its times are shifted to preserve that order.
  */
 export function createSessionClock() {
   const offsets = new Map<number, number>();

@@ -23,10 +23,7 @@ export type JournalEntry =
 
 export type AttemptKind = 'intent' | 'acknowledged' | 'refused' | 'unknown';
 
-/**
- * The value read from a register (a key used to check linearizability): `writer:seq`, or `-` if this run has
- * not written to the register.
- */
+/** `writer:seq`, or `-` if this run has not written to the register. */
 export type RegisterValue = `${number}:${number}` | '-';
 
 const letters = { intent: 'i', acknowledged: 'a', refused: 'r', unknown: 'u' } as const;
@@ -154,7 +151,6 @@ function readTail(path: string, file: number): { next: number; torn: boolean } {
   );
 }
 
-/** A journal entry together with the session that wrote it. */
 export interface Step {
   readonly kind: AttemptKind | 'end';
   readonly session: number;

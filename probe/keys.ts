@@ -1,15 +1,6 @@
 import { type ProbeKey, RollgateError } from '../core/index.js';
 import type { AttemptKind, Step } from './journal.js';
 
-/*
- * Data structures with which ledger.ts evaluates the write probe's journals in little memory: a table of
- * write outcomes, and a chronological merge of the journals.
- *
- * The probe inserts a unique key (run, writer, sequence number) with each test write. A writer's journal has
- * an `intent` step before each write, followed by `acknowledged`, `refused` or `unknown`. An intent without
- * an outcome counts as unknown. A session is one lifetime of the probe process.
- */
-
 /** Stores the outcome of each write in one byte, so ten million writes take 10 MB. */
 export interface KeyTable {
   record(writer: number, seq: number, kind: AttemptKind): void;

@@ -11,12 +11,6 @@ import { trackDowntime, formatWait, type GroupStats, type ProbeTimeline, statsFo
 import { createKeyTable, mergeJournals, type KeyTable } from './keys.js';
 import { spanToGap } from './pauses.js';
 
-/*
- * Evaluates the journals of the probe, the process that writes to and reads from the cluster throughout a
- * run. The result is the write ledger, which lists lost writes and the downtime that clients experienced.
- */
-
-/** The probe's journals, and access to the keys that the cluster contains. */
 export interface ProbeRecord extends ProbeTimeline {
   readonly runId: string;
   /**
@@ -24,7 +18,7 @@ export interface ProbeRecord extends ProbeTimeline {
    * acknowledgment in them.
    */
   readonly readBack: () => AsyncIterable<ProbeKey>;
-  /** Absent if the system's probe has no registers (keys used to check linearizability). */
+  /** Absent if the system's probe has no registers. */
   readonly history?: {
     readonly registers: number;
     readonly check: (history: History) => Promise<Linearizability>;

@@ -4,11 +4,8 @@ import { createSecretResolver } from '../registry/secrets.js';
 import { runProbe, stopSignal } from './process.js';
 
 /*
- * The entry point of the write probe (see process.ts), which runner.ts starts as a detached process.
- *
- * The probe writes to and reads from the cluster throughout a run, to measure downtime and detect lost
- * writes. It runs outside the Temporal worker so that it survives a worker crash. The arguments are the
- * configuration file that the worker wrote, and plugin modules that add adapters for other database systems.
+ * runner.ts starts this module as a detached process. The arguments are the configuration file and plugin
+ * modules.
  */
 
 const [config, ...modules] = process.argv.slice(2);

@@ -1,10 +1,5 @@
 import type { Gap, ProbeBucket } from '../core/index.js';
 
-/*
- * Accumulators with which ledger.ts derives downtime and a throughput timeline from the write probe's
- * journals.
- */
-
 export interface Span {
   /** Both times are in epoch milliseconds. */
   readonly from: number;
@@ -38,8 +33,8 @@ export function createLongest() {
 
 /**
  * Tracks the gaps between acknowledgments across a group of clients. Measurement starts at the first request
- * of a session (one lifetime of the probe process). An unfinished gap counts until the probe was last known
- * to be alive, so an outage that outlasts the probe is reported, but time without a probe is not.
+ * of a session. An unfinished gap counts until the probe was last known to be alive, so an outage that
+ * outlasts the probe is reported, but time without a probe is not.
  */
 export function createPauses() {
   const longest = createLongest();
@@ -51,7 +46,6 @@ export function createPauses() {
   };
   return {
     longest: longest.spans,
-    /** Starts the measurement unless it is already running. */
     attempted(time: number): void {
       since ??= time;
     },

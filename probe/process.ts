@@ -27,9 +27,8 @@ import { type Journal, openJournal, type RegisterValue } from './journal.js';
 import { claimSession } from './sessions.js';
 
 /*
- * The probe is a process that writes to and reads from the cluster throughout a run, and journals every
- * request. It is independent of the worker, so it keeps measuring downtime if the worker crashes. Each
- * lifetime of the process is a session, which claims the journals, runs the clients and writes heartbeats.
+ * The probe is independent of the worker, so it keeps measuring downtime if the worker crashes. Each lifetime
+ * of the process is a session, which claims the journals, runs the clients and writes heartbeats.
  */
 
 interface ProbeProcess {
@@ -97,8 +96,6 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   }
   /** The indexes of the groups that have not acknowledged a write in this session. */
   const pendingGroups = new Set(readerJournals.keys());
-  // The stage changes from `opens` to `works` when every group has acknowledged a write. The worker waits for
-  // that.
   let stage: Stage = 'opens';
   const heartbeat = openHeartbeat(layout, session);
   heartbeat.write(stage, now());
@@ -211,10 +208,7 @@ async function requireJournals(layout: ProbeLayout, session: number, writers: nu
   }
 }
 
-/**
- * Returns a signal that SIGTERM or SIGINT aborts. SIGHUP is ignored so that the probe survives a closed
- * terminal.
- */
+/** SIGHUP is ignored so that the probe survives a closed terminal. */
 export function stopSignal(): AbortSignal {
   const controller = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => controller.abort());

@@ -9,8 +9,7 @@ import type { ProbeRecord } from './ledger.js';
 import { latestSession, sessionNumbers } from './sessions.js';
 
 /**
- * Collects the journals and heartbeats that the write probe has recorded so far, as input for ledger.ts. The
- * probe may still be running.
+ * The probe may still be running.
  * @throws PROBE_FAILED if a file is missing or unreadable.
  */
 export async function readRecord(

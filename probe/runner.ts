@@ -33,14 +33,8 @@ import { latestSession, type Session } from './sessions.js';
 import { stalledGroups, tryWrites } from './stalls.js';
 
 /*
- * Controls the probe from the worker. The probe is a detached process that writes to the cluster throughout a
- * run to measure downtime and detect lost writes. Its state is in files, so any worker on the same host can
- * adopt it, stop it or evaluate its journals.
- *
- * A session is one lifetime of that process. Its `state` is `alive`, `gone`, or `elsewhere` (running on
- * another host). The stage in its heartbeat file (`beat`) is `opens` until every replication group (shard)
- * has acknowledged a write, then `works`, and `ended` after a clean stop. `ledger` compares the journals,
- * which record every request, with the keys in the cluster.
+ * The probe's state is in files, so any worker on the same host can adopt it, stop it or evaluate its
+ * journals.
  */
 
 export interface ProbeRunnerDependencies {
@@ -49,7 +43,6 @@ export interface ProbeRunnerDependencies {
   readonly directory: string;
   /** The path of the built `probe/main.js`. */
   readonly entry: string;
-  /** The plugin modules that the probe process loads. */
   readonly plugins?: readonly string[];
   /** Returns the time in epoch milliseconds. It defaults to the wall clock. */
   readonly now?: () => number;
@@ -65,7 +58,6 @@ const pollMs = 50;
 /** A stopping probe is killed if it exceeds the timeout of its last write by this much. */
 const stopGraceMs = 5000;
 
-/** Implements {@link ProbeRunner} on the worker's host. */
 export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
   const now = deps.now ?? Date.now;
   const checkHistory = deps.history ?? createHistoryChecker();
@@ -118,7 +110,7 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
   };
 }
 
-/** The heartbeat details of a previous activity attempt. `place` is the probe's host and directory. */
+/** The heartbeat details of a previous activity attempt. */
 interface HeartbeatDetails {
   readonly place: ProbeLocation;
 }
@@ -294,7 +286,6 @@ async function launchProbe(
 
 const shownLines = 5;
 
-/** Returns the end of the probe's log for an error message. */
 async function readLogTail(layout: ProbeLayout): Promise<string> {
   const text = (await readOptionalText(layout.log)) ?? '';
   return text.trimEnd().split('\n').slice(-shownLines).join('\n');

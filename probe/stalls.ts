@@ -9,15 +9,6 @@ import { assignClients } from './groups.js';
 import { parseLine } from './journal.js';
 import { latestSession } from './sessions.js';
 
-/*
- * Detects replication groups that do not accept writes: during a run from the write probe's journals, and at
- * its end with a final test write.
- *
- * A replication group is a shard, or the whole cluster (`undefined`). The probe is a process whose writers
- * send test writes continuously, and journal an `intent` before each write and the outcome after it. A
- * session is one lifetime of that process, and `beat` is its latest heartbeat.
- */
-
 /** Holds about 30 seconds of rejected writes at the probe's retry rate. */
 const tailBytes = 32 * 1024;
 const retryMs = 200;

@@ -4,13 +4,7 @@ import { kindNamed } from '../core/kinds/registry.js';
 import { stepName } from '../core/plan/step-name.js';
 import type { Summary } from './summary-schema.js';
 
-/*
- * Formatting helpers and labels that the text and HTML reports share. Times are ISO 8601 strings in UTC.
- *
- * The probe is a test client that writes throughout a run, and a gap is an interval without a successful
- * request. A feature level is the cluster-wide version, such as etcd's cluster version, and `switches` are
- * its changes.
- */
+/* Times are ISO 8601 strings in UTC. */
 
 /** Formats a time as `2026-11-21 03:52:11`. */
 export const formatTime = (iso: string): string => iso.slice(0, 19).replace('T', ' ');
@@ -44,7 +38,6 @@ export type Period = Pick<Summary['run'], 'startedAt' | 'endedAt'>;
 export const formatGap = (ms: number | null, step: string | null, group?: string): string =>
   ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
 
-/** Names the step and the node of a failure, if they are known. */
 export const failureLocation = ({ step, node }: NonNullable<Summary['failure']>): string =>
   [step && stepName(step), node].filter((part) => part !== undefined).join(', ');
 
@@ -76,7 +69,6 @@ export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
  * `3.6.16, convert etcd-1 to a cluster` or `feature level 1 → 2`.
  */
 export function formatGoal(summary: Summary): string {
-  // `migration` is set for a major upgrade, and `seed` for the conversion of a standalone node to a cluster.
   const { seed, run, direction, migration } = summary;
   if (migration) {
     const versions = (['source', 'destination'] as const).map((side) => versionsOn(side, summary));
@@ -95,7 +87,6 @@ export function formatGoal(summary: Summary): string {
   return from.length === 0 ? summary.run.target : `${from.join(', ')} → ${summary.run.target}`;
 }
 
-/** Lists the versions in the source or target cluster of a major upgrade. */
 const versionsOn = (side: Side, { nodes }: Summary): string =>
   [...new Set(nodes.filter((n) => n.roleBefore === side).map((n) => n.from))].join(', ');
 
@@ -115,7 +106,6 @@ export function formatLinearizability(
   }
 }
 
-/** Explains why a run has no write probe results. */
 export function whyNotMeasured(measurement: Summary['measurement']): string {
   switch (measurement) {
     case 'measured':
@@ -129,7 +119,6 @@ export function whyNotMeasured(measurement: Summary['measurement']): string {
   }
 }
 
-/** Labels for the methods by which a version switch changes the cluster's feature level. */
 export const switchMethodLabels: Readonly<Record<Summary['switches'][number]['how'], string>> = {
   'by-last-node': 'raised automatically by upgrading the last node',
   'by-command': 'changed by command',

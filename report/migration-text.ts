@@ -5,13 +5,6 @@ import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from '
 import { summarizeValidation } from './summarize-writes.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
-/*
- * Text for the reports of a major upgrade, partly shared with the HTML report. In the summary (`migration`),
- * `cuts` are validations (row comparisons of both clusters), `switches` are cutovers and rollbacks,
- * `authority` is the cluster that accepts writes, and `destination` is the target cluster.
- */
-
-/** Describes the current state of a major upgrade and the duration of each phase. */
 export function migrationLines({ migration, run, asOf }: Summary): string[] {
   if (!migration) return [];
   const { phase, authority, copy, standby } = migration;
@@ -75,7 +68,6 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
   ];
 }
 
-/** Describes each validation and the differences that it found. */
 export const validationLines = ({ migration }: Summary): string[] =>
   (migration?.cuts ?? []).flatMap(validationText);
 
@@ -95,7 +87,6 @@ const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
   ]),
 ];
 
-/** Describes each cutover and rollback, and how long it paused writes. */
 export function cutoverLines({ migration }: Summary): string[] {
   if (!migration) return [];
   return migration.switches.flatMap((s) => [
@@ -108,7 +99,6 @@ export function cutoverLines({ migration }: Summary): string[] {
   ]);
 }
 
-/** Describes one validation, including the differing rows and columns, in the format of the text report. */
 export const describeValidation = (validation: Validation): string =>
   validationText(summarizeValidation(validation)).join('\n');
 

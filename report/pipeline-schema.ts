@@ -3,10 +3,7 @@ import type { StageRunState } from '../core/index.js';
 import { runKinds } from '../core/kinds/registry.js';
 import { Count, type DeepReadonly, Ms, Summary, Time } from './summary-schema.js';
 
-/*
- * The schema of `summary.json` for a pipeline, which is a sequence of runs called stages. A chapter is the
- * summary of one executed stage or of its rollback.
- */
+/* A chapter is the summary of one executed stage of a pipeline, or of its rollback. */
 
 const Outcome = Summary.shape.run.shape.outcome;
 
@@ -33,10 +30,6 @@ const Stage = z.strictObject({
     .describe('The run IDs of the stage and, if the stage was rolled back later, of its rollback.'),
 });
 
-/**
- * The totals of the probe, a test client that writes throughout each stage. `unknown` counts writes without a
- * response, and `resurrected` counts writes that were rejected but are present.
- */
 const Writes = z.strictObject({
   acknowledged: Count,
   lost: Count.describe(

@@ -7,13 +7,12 @@ import { bold, chip, lostCount, type Row, textTable } from './table.js';
 import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
 
 /*
- * The text report of a pipeline (a sequence of runs called stages), and the parts that it shares with the
- * HTML report. A chapter is the report of one executed stage or of its rollback, printed as "Part N".
- * Stages are numbered in planned order and chapters in execution order, so a stage that completed and was
- * later rolled back has two chapters. `summary.json` refers to a chapter by its run ID.
+ * A chapter is printed as "Part N". Stages are numbered in planned order and chapters in execution order, so
+ * a stage that completed and was later rolled back has two chapters. `summary.json` refers to a chapter by
+ * its run ID.
  */
 
-/** The columns of the text table. The untitled column contains the stage number. */
+/** The untitled column contains the stage number. */
 const stageColumns = [
   '',
   'Stage',
@@ -26,7 +25,6 @@ const stageColumns = [
   'Longest gap',
 ];
 
-/** Renders a pipeline's `summary.txt`: an overview, then the full run report of each chapter. */
 export function renderPipelineText(pipeline: PipelineSummary): string {
   const rows = stageRows(pipeline);
   const head = [
@@ -68,7 +66,6 @@ export const chapterAnchor = (number: number): string => `chapter-${number}`;
  */
 export const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
 
-/** Describes the stage table of the text and HTML reports. */
 export const stageTable = (stages: readonly StageRow[]): Row[] =>
   stages.map(({ stageNumber, name, kind, to, outcome, chapter }) => {
     const summary = chapter?.summary;
@@ -103,7 +100,6 @@ const waitingLines = ({ name, chapter }: StageRow): string[] => {
   return [`for approval of ${step} in stage ${name} until ${formatTime(waiting.expiresAt)} UTC`];
 };
 
-/** Describes the results of the write probe, a test client that writes throughout each stage. */
 function totals(pipeline: PipelineSummary): string[] {
   const { writes } = pipeline;
   const missing = unmeasuredLines(pipeline);
@@ -115,7 +111,7 @@ function totals(pipeline: PipelineSummary): string[] {
   ];
 }
 
-/** Renders the chapter of a row under a title. Returns no lines if the stage has not started. */
+/** Returns no lines if the stage has not started. */
 function chapterText(row: StageRow, { stages, chapters }: PipelineSummary): string[] {
   const { stageNumber, name, kind, chapter } = row;
   if (!chapter) return [];
@@ -155,7 +151,7 @@ export function stageRows(pipeline: PipelineSummary): StageRow[] {
   return [...started, ...unstarted];
 }
 
-/** Returns the row for a chapter. `number` is the chapter number, starting at 1. */
+/** `number` is the chapter number, starting at 1. */
 function chapterRow({ stages }: PipelineSummary, summary: Summary, number: number): StageRow {
   const { id, outcome, name, target } = summary.run;
   const index = stages.findIndex((s) => s.chapters.includes(id));
@@ -173,7 +169,6 @@ function chapterRow({ stages }: PipelineSummary, summary: Summary, number: numbe
   };
 }
 
-/** Describes what the rollback of a completed stage restores. */
 function rollbackTarget({ run, nodes, switches }: Summary): string {
   if (run.kind === 'ClusterGrowth') return 'the previous membership';
   return nodes.every((n) => n.from === n.to)
@@ -181,11 +176,9 @@ function rollbackTarget({ run, nodes, switches }: Summary): string {
     : [...new Set(nodes.map((n) => n.from))].join(', ');
 }
 
-/** Returns the display name of the chapter with the given run ID. */
 export const nameOfChapter = (pipeline: PipelineSummary, id: string): string =>
   stageRows(pipeline).find((r) => r.chapter?.summary.run.id === id)?.name ?? id;
 
-/** Explains what happens to earlier stages if a stage does not complete. */
 export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary): string {
   const rule =
     onFailure === 'stay'
@@ -200,7 +193,6 @@ export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary)
 export const formatStages = ({ stages }: PipelineSummary): string =>
   `${stages.filter((s) => s.outcome === 'completed').length} of ${counted(stages.length, 'stage')} completed`;
 
-/** Explains why the pipeline has no write totals, or which periods the totals omit. */
 export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   const { unmeasured, writes } = pipeline;
   const name = (runId: string): string => nameOfChapter(pipeline, runId);

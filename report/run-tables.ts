@@ -3,7 +3,6 @@ import { nodesByShard, shardsOf } from './shards.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 import { bold, chip, lostCount, type Row } from './table.js';
 
-/** Describes the node table of the text and HTML reports. */
 export function nodeTable(summary: Summary): Row[] {
   const { migration, direction, asOf } = summary;
   if (migration) return majorUpgradeNodeTable(summary.nodes, migration);
@@ -19,10 +18,7 @@ export function nodeTable(summary: Summary): Row[] {
   }));
 }
 
-/**
- * Lists the nodes of both clusters of a major upgrade. Here, `roleBefore` is `source` or `destination`,
- * `authority` is the one that accepts writes, and the phase `accepted` means that the upgrade was finalized.
- */
+/** Here, `roleBefore` is `source` or `destination`. */
 const majorUpgradeNodeTable = (nodes: Summary['nodes'], migration: MigrationSummary): Row[] =>
   nodes.map((node) => ({
     Node: bold(node.id),
@@ -35,10 +31,7 @@ const majorUpgradeNodeTable = (nodes: Summary['nodes'], migration: MigrationSumm
         : migration.phase === 'accepted' && chip('', 'retired'),
   }));
 
-/**
- * Describes the results of the probe (a test client) per shard. A gap is an interval without a successful
- * request. The table is empty if shards were not probed separately.
- */
+/** The table is empty if shards were not probed separately. */
 export const shardTable = ({ writes }: Summary): Row[] =>
   (writes?.groups ?? []).map((shard) => {
     const gap = formatGap(shard.longestGapMs, shard.longestGapDuring);
@@ -58,11 +51,9 @@ export const shardTable = ({ writes }: Summary): Row[] =>
 function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
   if (node.from === node.to) return node.to;
   if (direction === 'forward') return `${node.from} → ${node.to}`;
-  // `swappedAt` is set once the run has changed the node's software.
   return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
 }
 
-/** Formats the notes that follow a node's status. */
 const formatRemarks = ({
   reason,
   storage,

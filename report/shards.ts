@@ -1,10 +1,5 @@
 import type { Summary } from './summary-schema.js';
 
-/*
- * Report helpers for clusters that may have several shards (replication groups). A write gap is an interval
- * in which none of the probe's test writes was acknowledged.
- */
-
 export type WriteGap = NonNullable<Summary['writes']>['gaps'][number];
 
 /** Returns the shard IDs, or an empty list if the report should not mention shards. */
@@ -13,7 +8,6 @@ export function shardsOf({ nodes, migration }: Summary): string[] {
   return groups.length > 1 && !migration ? groups : [];
 }
 
-/** Returns the nodes sorted by shard. */
 export function nodesByShard(summary: Summary): Summary['nodes'] {
   const shards = shardsOf(summary);
   return summary.nodes.toSorted((a, b) => shards.indexOf(a.group) - shards.indexOf(b.group));

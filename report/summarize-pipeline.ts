@@ -13,21 +13,11 @@ import { longest } from './summarize-writes.js';
 import { summarize } from './summarize.js';
 import type { Summary } from './summary-schema.js';
 
-/*
- * A pipeline is a sequence of runs called stages. Each stage has its own probe, a test client whose writes
- * are verified when the stage ends. A stage's `measurement` is `pending` until then, and `off` or `missing`
- * if it will never have results.
- */
-
 /** The state of a run that is one stage of a pipeline. It includes the states of the earlier stages. */
 export type StageState = RunState & { readonly pipeline: PipelineState };
 
 export const isStage = (state: RunState): state is StageState => state.pipeline !== undefined;
 
-/**
- * Builds a pipeline's `summary.json` from the state of its current or last stage. Each executed stage or
- * rollback becomes one chapter.
- */
 export function summarizePipeline(state: StageState): PipelineSummary {
   const { pipeline } = state;
   const states = chaptersOf(state);
@@ -78,11 +68,10 @@ export function summarizePipeline(state: StageState): PipelineSummary {
  */
 const tookNoStep = ({ steps, run }: Summary): boolean => steps.length === 0 && run.outcome !== 'running';
 
-/** Adds up the write probe results of the chapters. Returns `undefined` if none has results. */
+/** Returns `undefined` if no chapter has probe results. */
 function totalWrites(chapters: readonly Summary[]): PipelineSummary['writes'] {
   const measured = chapters.flatMap(({ run, writes }) => (writes ? [{ chapter: run.id, writes }] : []));
   if (measured.length === 0) return undefined;
-  // `unknown` writes received no response, and `resurrected` writes were rejected but are present.
   const sum = (field: 'acknowledged' | 'lost' | 'unknown' | 'resurrected'): number =>
     measured.reduce((n, { writes }) => n + writes[field], 0);
   const gaps = measured.flatMap(({ chapter, writes }) => {

@@ -15,13 +15,6 @@ import { checkedIndexes, lostSide } from '../core/kinds/major-upgrade/state.js';
 import { betweenSteps, msBetween, type Span } from './format.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
-/*
- * Builds the parts of `summary.json` that depend on the write probe, a test client that writes throughout a
- * run. The probe's ledger holds its totals, per-second buckets and longest gaps (intervals without an
- * acknowledged write). This module attributes those gaps to steps, switchovers and cutovers.
- */
-
-/** Returns whether the run has probe results, or the reason that it has none. */
 export function measurementOf(state: RunState): Summary['measurement'] {
   const { writes, spec, status } = state;
   if (writes) return 'measured';
@@ -42,12 +35,7 @@ function neverProbed(state: RunState): boolean {
   return direction === 'back' || plan?.steps.every((s) => s.action.kind !== 'prepare') === true;
 }
 
-/**
- * Adds the overlapping step to each gap of the ledger, for the whole run and for each shard (`groups`).
- * `longestWait` is the slowest single write, and `unobserved` lists the periods in which the probe was
- * stopped.
- * @param asOf The latest time in the run's state.
- */
+/** @param asOf The latest time in the run's state. */
 export function summarizeWrites(
   writes: WriteLedger,
   { steps }: RunState,
@@ -159,10 +147,7 @@ function gapDuring(
   return overlapping.length === 0 ? undefined : Math.max(...overlapping.map((b) => b.longestGapMs));
 }
 
-/**
- * Summarizes a major upgrade, including its validations (`cuts`) and its cutovers and rollbacks (`switches`).
- * Returns `undefined` for other runs.
- */
+/** Returns `undefined` unless the run is a major upgrade. */
 export function summarizeMigration(state: RunState, asOf: string): MigrationSummary | undefined {
   if (!('migration' in state)) return undefined;
   const { migration, spec } = state;

@@ -16,14 +16,12 @@ import { unverifiedIn } from '../core/safety/unverified.js';
 import { backupCoverage } from '../core/run/backup-coverage.js';
 
 /**
- * Builds `summary.json` from the state of a finished or running run. The text and HTML reports are rendered
- * from the result. Records with the same shape in the state and the summary are passed through;
- * `summary-schema.ts` documents their fields.
+ * The text and HTML reports are rendered from the result. Records with the same shape in the state and the
+ * summary are passed through.
  */
 export function summarize(state: RunState): Summary {
   const { run, plan } = state;
   const asOf = latestTime(state);
-  // These are version switches (feature level changes), not switchovers (changes of primary).
   const switches = state.switches.map((s) => ({
     ...s,
     from: s.from === '' ? 'unknown' : s.from,
@@ -65,7 +63,6 @@ export function summarize(state: RunState): Summary {
     nodes: state.nodes.map((n) => ({ ...n, roleAfter: roleAfter(n, state) })),
     switchovers: state.switchovers.map((s) => ({
       ...s,
-      // `means` records the methods that the plan selected.
       how: plan?.means?.switchover,
       fencePosition: s.fencePosition?.text,
       candidatePosition: s.candidatePosition?.text,
@@ -78,7 +75,6 @@ export function summarize(state: RunState): Summary {
     migration: summarizeMigration(state, asOf),
     writePause: 'inPlace' in state ? writePauseOf(state) : undefined,
     gates: state.gates,
-    // These results come from the probe, a test client that writes throughout the run.
     measurement: measurementOf(state),
     writes: state.writes && summarizeWrites(state.writes, state, asOf),
     stall: stallOf(state),
@@ -87,8 +83,6 @@ export function summarize(state: RunState): Summary {
     windowWaits: state.waits,
     starter: state.starter,
     decisions: state.decisions.map((decision) => ({ ...decision, verified: decision.verified === true })),
-    // `borrowed` lists the temporary overrides still in effect, and `leftUndone` the undo actions that
-    // failed.
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
     followUps: state.followUps,
@@ -115,9 +109,6 @@ type FormationFields =
   | 'expansion'
   | 'membership';
 
-/**
- * Returns the fields of a formation or growth, which can convert a standalone node (the seed) to a cluster.
- */
 function summarizeFormation(state: RunState): Partial<Pick<Summary, FormationFields>> {
   if (state.kind === 'ClusterGrowth') {
     const { seed, membership, spec } = state;
@@ -174,7 +165,6 @@ function roleAfter(node: NodeProgress, state: RunState): string {
   return mode !== undefined && mode !== 'cluster' ? mode : (node.roleAfter ?? 'unknown');
 }
 
-/** Returns the latest timestamp in the state. */
 function latestTime(state: RunState): string {
   const times = [
     state.run.startedAt,
@@ -189,7 +179,6 @@ function latestTime(state: RunState): string {
   return times.reduce((a, b) => (Date.parse(b) > Date.parse(a) ? b : a));
 }
 
-/** Returns the condition that is currently blocking writes, if any. */
 function stallOf(state: RunState): Summary['stall'] {
   const stall = state.stall ?? state.probeStall;
   if (!stall) return undefined;

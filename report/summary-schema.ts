@@ -3,11 +3,9 @@ import { migrationPhases, reverseAsynchronous } from '../core/index.js';
 import { nodeStatuses } from '../core/run/state.js';
 
 /*
- * The schema of `summary.json`, the machine-readable report of a run. Fields may be added to version 1, but
- * are never changed or removed. A value that could not be determined is omitted or `null`, never 0.
- *
- * The probe is a test client that reads and writes throughout the run. A `group` is a shard, and `during`
- * fields name a step. A feature level is the cluster-wide version, such as etcd's cluster version.
+ * The schema of `summary.json`. Fields may be added to version 1, but are never changed or removed. A value
+ * that could not be determined is omitted or `null`, never 0. A `group` is a shard, and `during` fields name
+ * a step.
  */
 
 /** A time in ISO 8601 format, in UTC. */
@@ -15,14 +13,11 @@ export const Time = z.iso.datetime();
 
 export const Count = z.int().min(0);
 
-/** A duration in milliseconds. */
 export const Ms = z.number().min(0);
 
 const Takeover = z.strictObject({ silent: z.string(), by: z.string() });
 
-/**
- * A change of the cluster's feature level, with its preconditions and result. See R-SWITCH in test/RULES.md.
- */
+/** See R-SWITCH in test/RULES.md. */
 const VersionSwitch = z.strictObject({
   group: z.string(),
   from: z
@@ -128,7 +123,6 @@ const formationFields = {
     .describe('The snapshot of the standalone node from which the first cluster member was restored.'),
 };
 
-/** A row that differs between the source and target clusters. */
 const Difference = z.strictObject({
   table: z.string(),
   kind: z
@@ -150,7 +144,6 @@ const Difference = z.strictObject({
   ),
 });
 
-/** A comparison of the source and target clusters at one replication position. */
 const Validation = z.strictObject({
   name: z.string(),
   position: z
@@ -177,7 +170,6 @@ const Validation = z.strictObject({
   differences: z.array(Difference).describe('The rows that differ, up to the configured limit per table.'),
 });
 
-/** A cutover to the target cluster, or a rollback to the source. */
 const Cutover = z.strictObject({
   direction: z.enum(['forward', 'back']),
   result: z
@@ -215,7 +207,7 @@ const LossWindow = z.strictObject({
   lost: Count.optional().describe('The number of lost probe writes. Omitted if not measured.'),
 });
 
-/** The details of a major upgrade. See R-MIG. */
+/** See R-MIG. */
 const Migration = z.strictObject({
   phase: z.enum(migrationPhases),
   authority: z.enum(['source', 'destination']).describe('The cluster that accepts client writes.'),
@@ -283,7 +275,7 @@ const Migration = z.strictObject({
   ),
 });
 
-/** The result of a gate (a health condition). `hold` means that the condition is not met. */
+/** `hold` means that the gate's condition is not met. */
 const Verdict = z.enum(['pass', 'hold', 'unknown']);
 /**
  * How a step is rolled back: by cleanup only (`free`), by repeating it with the previous version (`re-roll`),
@@ -305,10 +297,7 @@ const Run = z.strictObject({
   outcome: z.enum(['completed', 'rolled-back', 'aborted', 'failed', 'running']),
 });
 
-/**
- * The kind `done` means that nothing needs to change. `refusals` are failed checks, and `acceptAs` is the
- * name with which `--accept` acknowledges one.
- */
+/** The kind `done` means that nothing needs to change. */
 const Plan = z.strictObject({
   hash: z.string().describe('The plan hash. An approval is valid only for this hash.'),
   kind: z.enum(['possible', 'done', 'refused']),
@@ -448,7 +437,7 @@ const ShardId = z
 
 const Gap = z.strictObject({ ms: Ms, from: Time, to: Time, during: z.string(), group: ShardId });
 
-/** The probe results of one replication group. See R-OWN 3. */
+/** See R-OWN 3. */
 const GroupWrites = z.strictObject({
   id: z.string(),
   writers: Count,
@@ -699,5 +688,4 @@ export const Summary = z.strictObject({
 export type Summary = DeepReadonly<z.infer<typeof Summary>>;
 export type MigrationSummary = NonNullable<Summary['migration']>;
 
-/** Makes a type read-only at every level. */
 export type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;

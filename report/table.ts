@@ -37,7 +37,7 @@ export const chip = (color: string, text: string, note?: string): StyledText => 
 export const lostCount = (lost: number): Cell =>
   lost > 0 ? { text: formatCount(lost), tag: 'b', classes: 'bad' } : lost;
 
-/** Renders a table as text. To fit a terminal, it includes only the columns in `titles`. */
+/** To fit a terminal, the table includes only the columns in `titles`. */
 export function textTable(rows: readonly Row[], titles: readonly string[]): string[] {
   const [first] = rows;
   if (!first) return [];

@@ -50,11 +50,7 @@ export function labeled(label: string, lines: readonly string[]): string[] {
   return lines.map((line, i) => `${(i === 0 ? label : '').padEnd(labelWidth)}${line}`);
 }
 
-/**
- * Renders `summary.txt`, the plain-text report of a run, for a width of about 100 columns. Sections without
- * content are omitted. Figures about writes come from the probe, a test client that writes throughout the
- * run.
- */
+/** Renders `summary.txt` for a width of about 100 columns. */
 export function renderText(summary: Summary): string {
   const evidence = describeEvidence(summary).map(([scope, statement]) => `${scope}: ${statement}`);
   const switchovers = summary.switchovers.flatMap((s) => switchoverLines(s, summary));
@@ -172,7 +168,6 @@ function heading(summary: Summary): string[] {
   ];
 }
 
-/** Describes the failure that stopped the run, or the cause of an automatic rollback. */
 function failureLines(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
   if (!failed) return [];
   const location = failureLocation(failed);
@@ -237,10 +232,6 @@ const backupLines = ({ backups }: Summary): string[] =>
     `  sha256 ${b.sha256}`,
   ]);
 
-/**
- * Describes the progress of converting a standalone node (the seed) to a cluster, and the snapshot used for
- * it.
- */
 function formationLines(summary: Summary): string[] {
   const { seed, mode, checkpoint, checkpoints = [], snapshot, keptStandalone, stages, expansion } = summary;
   if (seed === undefined) return [];
@@ -262,9 +253,6 @@ function formationLines(summary: Summary): string[] {
   ];
 }
 
-/**
- * Describes the status and preconditions of each version switch (a change of the cluster's feature level).
- */
 function versionSwitchLines(summary: Summary): string[] {
   return summary.switches.flatMap((s) => [
     `${formatLevels(s, summary)}  ${levelStatus(s, summary)}`,

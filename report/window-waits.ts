@@ -2,10 +2,6 @@ import { stepName } from '../core/plan/step-name.js';
 import { formatElapsed, formatTime } from './format.js';
 import type { Summary } from './summary-schema.js';
 
-/**
- * Describes, for the text and HTML reports, each period in which a step waited for a maintenance window or
- * for a change freeze to end.
- */
 export const windowLines = ({ windowWaits = [], waitingForWindow, asOf, measurement }: Summary): string[] => [
   ...(waitingForWindow ? [waitingForWindow.text] : []),
   ...windowWaits.map(({ step, why, from, to = asOf, rested: probeStopped }) => {

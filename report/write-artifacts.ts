@@ -60,7 +60,6 @@ async function writeFiles(
   return { directory: target, files };
 }
 
-/** Returns the contents of the report files, keyed by file name. */
 function renderFiles(state: RunState): Readonly<Record<string, string>> {
   if (isStage(state)) {
     const pipeline = summarizePipeline(state);

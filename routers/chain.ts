@@ -11,9 +11,6 @@ import { combineStates } from './combine-states.js';
  */
 export function chainRouters(routers: readonly Router[]): Router {
   const innermostFirst = routers.toReversed();
-  // `hold` pauses clients, `prolong` extends the pause, and `release` directs clients to the primary and
-  // resumes them. `prepareRelease` does the preliminary work and returns a function that completes the
-  // release.
   const pausable = routers.filter((r) => r.hold);
   const preparing = routers.filter((r) => r.prepareRelease);
   const releaseInOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
@@ -43,7 +40,7 @@ export function chainRouters(routers: readonly Router[]): Router {
       combineStates(await Promise.all(routers.map((r) => r.state(cluster, node, ctx)))),
     obstacles: async (cluster, ...input) =>
       (await Promise.all(routers.map(async (r) => (await r.obstacles?.(cluster, ...input)) ?? []))).flat(),
-    // The chain has an optional method only if one of its proxies does. `waiting` lists the paused clients.
+    // The chain has an optional method only if one of its proxies does.
     ...(routers.some((r) => r.waiting) && {
       waiting: async (cluster, ctx) =>
         (await Promise.all(routers.map(async (r) => (await r.waiting?.(cluster, ctx)) ?? []))).flat(),

@@ -29,10 +29,7 @@ export interface DetectedRouter {
   readonly owner: string;
 }
 
-/**
- * Detects the PgBouncer and HAProxy instances on the host of a node, for `rollgate discover` and for
- * preflight checks. This function is read-only.
- */
+/** This function is read-only. */
 export async function detectRouters(
   machine: HostConnection,
   node: NodeId,
@@ -71,7 +68,7 @@ export async function detectRouters(
 /** Returns true for a loopback address or a Unix socket directory. */
 export const isLocalHost = (host: string): boolean => /^(\/|localhost$|127\.|::1$)/.test(host);
 
-/** Derives routing settings from pgbouncer.ini. See https://www.pgbouncer.org/config.html. */
+/** See https://www.pgbouncer.org/config.html. */
 function parsePgbouncerConfig(
   lines: readonly string[],
   node: NodeId,
@@ -110,7 +107,7 @@ function findReadPorts(lines: readonly string[]): number[] {
     .flatMap((section) => [...section.matchAll(/^bind\s+\S*:(\d+)/gm)].map(([, port]) => Number(port)));
 }
 
-/** Derives routing settings from haproxy.cfg. See https://docs.haproxy.org/3.0/configuration.html. */
+/** See https://docs.haproxy.org/3.0/configuration.html. */
 function parseHaproxyConfig(lines: readonly string[]): Record<string, unknown> {
   const sockets = lines.filter((line) => /^stats\s+socket\s+\//.test(line));
   const admin = sockets.filter((line) => /\slevel\s+admin\b/.test(line));

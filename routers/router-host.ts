@@ -4,11 +4,6 @@ import { cancelWatchdog, armWatchdog } from '../shell/watchdog.js';
 import type { RunScript } from '../shell/scripts.js';
 import type { ScriptResult } from '../shell/shell.js';
 
-/*
- * Script execution, watchdogs and errors that all routers share. A router controls a proxy, which is a
- * connection pooler or a load balancer.
- */
-
 /** The host of a proxy. Every method throws ROUTER_UNREACHABLE if the host returns no result. */
 interface RouterHost {
   readonly run: RunScript;
@@ -61,10 +56,7 @@ export const pauseFailed = (router: string, reason: string, remedy: string): Rol
     `The primary has not changed. ${remedy}`,
   );
 
-/**
- * Returns the trimmed output of a script.
- * @throws ROUTER_REFUSED if the script failed.
- */
+/** @throws ROUTER_REFUSED if the script failed. */
 function requireOutput(router: string, { code, stdout, stderr }: ScriptResult): string {
   const output = stdout.toString('utf8').trim();
   if (code === 0) return output;

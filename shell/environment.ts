@@ -1,7 +1,6 @@
 /** Child processes inherit only these variables, because the others may contain the worker's secrets. */
 const inherited = ['PATH', 'LANG', 'LC_ALL', 'TZ'];
 
-/** Returns a minimal environment for a child process of the worker, with `overrides` added. */
 export function environment(overrides: Readonly<Record<string, string>>): Record<string, string> {
   const variables = Object.entries(process.env).filter(([name]) => inherited.includes(name));
   return { ...(Object.fromEntries(variables) as Record<string, string>), ...overrides };

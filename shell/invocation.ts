@@ -1,7 +1,6 @@
 import { environment } from './environment.js';
 import type { HostConnection } from './settings.js';
 
-/** A command for the worker to spawn. */
 export interface Invocation {
   readonly program: string;
   readonly args: readonly string[];

@@ -21,7 +21,6 @@ export type RunScript = (
   timeoutMs?: number,
 ) => Promise<ScriptResult>;
 
-/** Runs scripts on one host. */
 export interface Scripts {
   /** Runs scripts as `user`. The SSH user needs sudo permission unless it is root or that user. */
   as(user: string): RunScript;
@@ -46,7 +45,6 @@ export interface ScriptRun {
 const traced = tracingChannel<unknown, ScriptRun>(scriptChannel);
 
 const defaultTimeoutMs = 20_000;
-/** An idle shell is closed after this time. */
 const idleMs = 60_000;
 /**
  * The limits for each host. More shells may be open than busy, so that scripts of two users do not keep closing
@@ -66,7 +64,6 @@ interface IdleShell {
   readonly timer: NodeJS.Timeout;
 }
 
-/** The shells of one host, and the callers that are waiting for one. */
 interface Pool {
   busy: number;
   idle: readonly IdleShell[];

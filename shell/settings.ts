@@ -1,8 +1,6 @@
 import { isAbsolute, resolve } from 'node:path';
 import { z } from 'zod';
 
-/* The parts of the cluster file schema that host and routing settings share. */
-
 /** rollgate may replace the files at a configured path, so the path must be unambiguous. */
 export const AbsolutePath = z
   .string()

@@ -3,11 +3,6 @@ import { loadScript } from './load-script.js';
 import type { RunScript } from './scripts.js';
 import type { ScriptResult } from './shell.js';
 
-/*
- * A watchdog is a detached timer process on a host. It runs an action, such as resuming paused clients,
- * unless a worker cancels it in time. A temporary change is therefore undone even if every worker fails.
- */
-
 type ScriptContext = Parameters<RunScript>[2];
 
 const actionRunningCode = 45;

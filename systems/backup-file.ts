@@ -64,7 +64,7 @@ const BackupRecord = z.strictObject({
   content: z.string(),
 });
 
-/** Reads a JSON file. Returns undefined if the file is missing, malformed or does not match the schema. */
+/** Returns undefined if the file is missing, malformed or does not match the schema. */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   const text = await ifExists(readFile(path, 'utf8'));
   return text === undefined ? undefined : schema.safeParse(tryParseJson(text)).data;

@@ -2,9 +2,9 @@ import type { ClusterSpec, EffectContext, HostLookup } from '../core/index.js';
 import { isSuperseded } from './failures.js';
 
 /**
- * Presents the activity's fencing token (`EffectContext.token`) to every host before a cluster-wide change.
- * The service does not check fencing tokens itself. Without this check, a stalled worker could request an
- * outdated change after the run has moved on or rolled back.
+ * Presents the fencing token to every host before a cluster-wide change. The service does not check fencing
+ * tokens itself. Without this check, a stalled worker could request an outdated change after the run has
+ * moved on or rolled back.
  * @throws EFFECT_OVERTAKEN if a host has received a newer token, or the first error if all claims fail.
  */
 export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: EffectContext): Promise<void> {

@@ -7,13 +7,10 @@ import {
   unknown,
 } from '../core/index.js';
 
-/* Helpers with which systems classify failed requests to a database server or adapter. */
-
 /** Whether a request got no usable response. The server may still have executed it. */
 export const isUnreachable = (error: unknown): boolean =>
   error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
 
-/** Whether a newer attempt has superseded this activity's fencing token, so that the activity must stop. */
 export const isSuperseded = (error: unknown): boolean =>
   error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN';
 

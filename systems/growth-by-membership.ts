@@ -58,10 +58,6 @@ const pollMs = 100;
  *
  * A node that is rebuilt is first removed from the member list (`retire`). If it kept its identity without
  * its data, the cluster would rely on it for acknowledged writes that it no longer has.
- *
- * `retire` also stops the node and renames its data directory with `suffix`, returning the new path as
- * `kept`. In a `GrowthRequest`, `members` keep their data, `rebuild` lists the nodes to recreate in order,
- * and `add` lists the new nodes.
  */
 export function growthByMembership(deps: Dependencies): GrowthFacet {
   const { membership, host, launch, startBlocker } = deps;
@@ -184,7 +180,6 @@ async function moveDataAside(
   }
 }
 
-/** Runs the preflight checks for a growth plan and describes the effects of its steps. */
 async function inspect(
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -206,7 +201,6 @@ async function inspect(
   };
   let state: ClusterState;
   try {
-    // `add` lists the new nodes, and `begun` the nodes that have already started to join.
     const nodes = cluster.nodes.filter(({ id }) => !request.add.includes(id) || request.begun.includes(id));
     state = await readState(deps, { ...cluster, nodes }, ctx);
   } catch (error) {

@@ -2,9 +2,7 @@ import { z } from 'zod';
 
 const File = z.string().optional();
 
-/**
- * The schema fields that systems share for TLS connections to a server. The paths refer to the worker host.
- */
+/** The paths refer to the worker host. */
 export const tlsFiles = {
   ca: File.describe('Path of the file containing the trusted CA certificates.'),
   cert: File.describe('Path of the client certificate file.'),

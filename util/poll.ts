@@ -1,10 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { nextPollDelay } from '../core/poll-delay.js';
 
-/*
- * Sleeping and polling with cancellation and heartbeats. These helpers use real timers, so workflow code
- * cannot use them.
- */
+/* These helpers use real timers, so workflow code cannot use them. */
 
 export interface PollOptions<T = unknown> {
   /** The pause between two checks. */
@@ -17,16 +14,13 @@ export interface PollOptions<T = unknown> {
   readonly details?: (last: T) => unknown;
 }
 
-/**
- * The cancellation signal and heartbeat function of a Temporal activity, as in `EffectContext`. Pass only `{
- * signal }` to poll without heartbeats.
- */
+/** Pass only `{ signal }` to poll without heartbeats. */
 export interface PollContext {
   readonly signal?: AbortSignal;
   heartbeat?(details?: unknown): void;
 }
 
-/** Waits for `ms` milliseconds. Rejects with an `AbortError` if `signal` is aborted. */
+/** Rejects with an `AbortError` if `signal` is aborted. */
 export const sleep = (ms: number, signal?: AbortSignal): Promise<void> => delay(ms, undefined, { signal });
 
 /** Like {@link sleep}, but returns false instead of rejecting if `signal` is aborted. */
@@ -53,7 +47,7 @@ export async function poll<T>(
   }
 }
 
-/** Polls until `condition` is true. Returns false if the timeout expires first. */
+/** Returns false if the timeout expires first. */
 export const waitUntil = (
   condition: () => boolean | Promise<boolean>,
   options: PollOptions,

@@ -31,7 +31,6 @@ export async function signText(text: string, keyFile: string): Promise<string> {
   );
 }
 
-/** Removes the comment from a public key. */
 export const bareKey = (key: string): string => key.split(' ', 2).join(' ');
 
 /** Returns the public key that signed `text`, without its comment, or undefined if none of `keys` did. */

@@ -10,7 +10,6 @@ export interface Questions {
   tell(message: string): void;
 }
 
-/** The options of `rollgate init`, which its help describes. */
 export interface SetupOptions {
   readonly to: string;
   readonly name?: string;
@@ -48,7 +47,6 @@ export const answerTo = async (
   fallback?: string,
 ): Promise<string> => options.answer?.[key] ?? questions.text(question, `--answer ${key}=VALUE`, fallback);
 
-/** Splits an answer at commas and spaces. The answer `none` is the empty list. */
 export const splitList = (answer: string): string[] =>
   answer === 'none' ? [] : answer.split(/[\s,]+/).filter(Boolean);
 

@@ -30,7 +30,6 @@ interface Draft {
 /** Returns the path at which the caller will store a password. */
 type StorePassword = (cluster: DiscoveredCluster, account: string, password: string) => string;
 
-/** Discovers a cluster, inspects its hosts, and asks the operator for everything that cannot be detected. */
 export async function draftCluster(
   setup: SetupContext,
   hosts: SetupHosts,
@@ -124,7 +123,7 @@ async function inspect(
   return discoverHost(machine, { ...node, to }, ctx, () => scripts);
 }
 
-/** Discovers the nodes. A PostgreSQL address leads to the Patroni REST API if Patroni manages the server. */
+/** A PostgreSQL address leads to the Patroni REST API if Patroni manages the server. */
 async function findCluster(
   setup: SetupContext,
   hosts: SetupHosts,
@@ -167,7 +166,6 @@ async function findCluster(
   );
 }
 
-/** Returns the `sentinel` setting with its credentials, if the Sentinels require them. */
 async function askSentinelLogin(
   { options, questions, env }: SetupContext,
   cluster: DiscoveredCluster,
@@ -188,7 +186,6 @@ async function askSentinelLogin(
   };
 }
 
-/** Returns the `patroni` setting with the credentials of the REST API, if it requires them. */
 async function askPatroniLogin(
   { options, questions, env }: SetupContext,
   cluster: DiscoveredCluster,

@@ -19,7 +19,6 @@ export interface SetupHost {
   readonly scripts: ReturnType<ScriptsForHost>;
 }
 
-/** Connects to hosts, and prompts for unknown host keys and the sudo password. */
 export class SetupHosts {
   readonly #hosts = new Map<string, SetupHost>();
   readonly #scripts = createScripts();

@@ -1,5 +1,3 @@
-/* The steps of `rollgate init` that connect to the database or its hosts. */
-
 export type { Questions, SetupContext, SetupOptions } from './context.js';
 export { draftCluster } from './draft.js';
 export { findExtensionPackages } from './extension-packages.js';

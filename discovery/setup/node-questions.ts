@@ -89,7 +89,6 @@ async function namedAfterHosts(
   return named;
 }
 
-/** Asks for the host settings that could not be detected. */
 export async function completeHost(
   setup: SetupContext,
   id: string,

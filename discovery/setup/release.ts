@@ -13,8 +13,8 @@ interface Release {
 }
 
 /**
- * Chooses the target release. Standalone binaries have no repository that lists their releases, so the operator
- * names one: by its version, or by an archive URL or a directory whose name contains the version.
+ * Standalone binaries have no repository that lists their releases, so the operator names one: by its
+ * version, or by an archive URL or a directory whose name contains the version.
  */
 export async function chooseRelease(
   { options, questions }: SetupContext,

@@ -11,10 +11,8 @@ import { externalClients, hostPart } from '../index.js';
 import { answerTo, type SetupContext, splitList } from './context.js';
 import type { SetupHosts } from './hosts.js';
 
-/** A proxy process and the name of its host. */
 type ProxyProcess = DetectedRouter & { readonly host: string };
 
-/** Asks which hosts run proxies, and derives the `routing` entries from the configuration of those proxies. */
 export async function chooseRouting(
   setup: SetupContext,
   hosts: SetupHosts,

@@ -15,7 +15,6 @@ import { enablingGlobal } from './ticket.js';
  * can be used once. docs/security.md lists the limits.
  */
 
-/** The settings with which clients and workers sign and verify requests. */
 export interface RequestAuth {
   /** Returns the codecs for a client or worker, which include the user's own. */
   payloadCodecs(userCodecs?: readonly PayloadCodec[]): PayloadCodec[];

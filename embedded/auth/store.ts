@@ -11,7 +11,7 @@ export interface AuthStore {
   claim(ticketId: string, holder: string): Promise<boolean>;
 }
 
-/** Opens the store, and creates it on first use. Several processes can do so concurrently. */
+/** Several processes can create and open the store concurrently. */
 export async function openAuthStore(directory: string): Promise<AuthStore> {
   const tickets = join(directory, 'tickets');
   await mkdir(tickets, { recursive: true, mode: 0o700 });

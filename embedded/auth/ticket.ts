@@ -1,4 +1,4 @@
-/* Defines the tickets that bind signed arguments to one use. This module also runs in the workflow sandbox. */
+/* This module also runs in the workflow sandbox. */
 
 /** States that the ticket with this ID started the run with this ID. */
 export type StartClaim = readonly [ticketId: string, runId: string];

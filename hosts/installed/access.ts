@@ -16,10 +16,6 @@ import type { InstalledHostSettings, PackageSettings } from './settings.js';
  * Defines the commands that a run executes as root, and generates the sudoers rules that permit exactly those
  * commands. The client imports this module for `rollgate host-access`, so it must not load the host
  * implementation.
- *
- * An artifact is the entry for one version in the cluster file: exact `packages`, or a directory (`path`).
- * The `package` setting selects the installer: `apt`, `dnf`, `directory` (switches a symbolic link) or `file`
- * (replaces standalone binaries, optionally downloaded from the URL in `from`).
  */
 
 /**
@@ -65,7 +61,6 @@ export const addPackagesCommand = (packages: readonly string[]): readonly string
   ...packages,
 ];
 
-/** Downloads packages without installing them. */
 export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
   ...noninteractive,
   'apt-get',
@@ -170,7 +165,6 @@ export function rootCommands(
   return commands;
 }
 
-/** Returns one sudoers rule for each distinct command. */
 export function rootRules(login: string, commands: readonly RootCommand[]): string[] {
   // Escape twice: first for sudo's wildcard matching, and then for the sudoers syntax.
   const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
@@ -180,7 +174,7 @@ export function rootRules(login: string, commands: readonly RootCommand[]): stri
   );
 }
 
-/** Generates the sudoers file for the SSH user `login`. See https://www.sudo.ws/docs/man/sudoers.man/. */
+/** See https://www.sudo.ws/docs/man/sudoers.man/. */
 export function sudoers(
   login: string,
   settings: Pick<InstalledHostSettings, 'service' | 'package' | 'user'>,

@@ -8,12 +8,6 @@ import type { InstalledNode } from './node.js';
 import { requireStopped } from './service/process.js';
 import { requireSuccess, unknownHost } from './errors.js';
 
-/*
- * Measures, creates and renames the data directory on an installed host (the `NodeData` interface).
- *
- * A run moves old data aside instead of deleting it when it rebuilds or re-adds a node.
- */
-
 const planMoveScript = loadScript(import.meta.url, './plan-move-aside.sh');
 const moveScript = loadScript(import.meta.url, './move-aside.sh');
 const measureScript = loadScript(import.meta.url, './data-facts.sh');
@@ -24,7 +18,7 @@ const targetExistsCode = 46;
 const stateDirEntry = ({ dataDir, record }: InstalledNode): string =>
   record?.startsWith(`${dataDir}/`) ? (record.slice(dataDir.length + 1).split('/')[0] ?? '') : '';
 
-/** Creates the data directory with mode 0700, as database servers require. */
+/** Database servers require mode 0700. */
 export function makeDataDirectory(host: InstalledNode): Promise<void> {
   const path = host.dataDir;
   const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && record_change; }';

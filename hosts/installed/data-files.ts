@@ -13,19 +13,13 @@ import { requireSuccess, unknownHost } from './errors.js';
 import type { Script } from './service/service.js';
 
 /*
- * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
- * the owner of the data. Each change to the data first checks the fencing token (`EffectContext.token`) under
- * a lock.
- *
- * The token increases with each operation, so a stalled worker cannot make a change after another has taken
- * over. The state files are `token` (the latest token), `holder` (the lock that excludes other runs), `mode`
- * (the node's progress in joining a cluster) and `journal` (one line for each change).
+ * The scripts run as the owner of the data. Each change to the data first checks the fencing token under a
+ * lock.
  */
 
 const absentCode = 44;
 const noDirectoryCode = 43;
 
-/** Returns the paths of the state files, which are in `host.record` or else next to the data directory. */
 export function statePaths({
   dataDir,
   record,
@@ -76,7 +70,6 @@ export async function runFenced(host: InstalledNode, script: Script, timeoutMs: 
   return requireLatest(host, await host.asLogin(fencedWrapper, args, timeoutMs));
 }
 
-/** Describes each journal action for error messages. */
 const actionText: Record<CommonAction, string> = {
   'make-data': 'create the data directory',
   'move-data-aside': 'move the data directory',
@@ -88,7 +81,6 @@ const actionText: Record<CommonAction, string> = {
 };
 
 interface Change extends JournalEntry<CommonAction> {
-  /** The errors to throw for specific exit codes. */
   readonly errorsByExitCode?: Readonly<Record<number, RollgateError>>;
 }
 
@@ -110,7 +102,6 @@ export async function applyChange(
   requireSuccess(host, actionText[entry.action], requireLatest(host, result));
 }
 
-/** Stores this operation's fencing token, so that older operations can no longer change the node. */
 export async function claimNode(host: InstalledNode): Promise<void> {
   const result = await host.asOwner(claimScript, claimArguments(host));
   requireSuccess(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
@@ -185,7 +176,7 @@ async function readLockFile(host: InstalledNode): Promise<string | undefined> {
   return requireSuccess(host, "read rollgate's lock file (.rollgate-run)", result).stdout.toString('utf8');
 }
 
-/** Provides the run lock's file operations. `swap` is a compare-and-swap in which '' means no file. */
+/** The script of `swap` uses '' to mean no file. */
 export function lockFileOf(host: InstalledNode): LockFile {
   const { holder, token } = statePaths(host);
   return {

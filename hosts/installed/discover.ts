@@ -13,9 +13,7 @@ import { defaultReleaseDir } from './package/file-commands.js';
 import { extractVersion } from './package/installer.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
-/**
- * The detected host settings and versions of a node. `decide` lists the items that an operator must review.
- */
+/** `decide` lists the items that an operator must review. */
 export interface FoundHost {
   readonly host: Partial<InstalledHostSettings>;
   readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
@@ -45,8 +43,8 @@ const isExactVersion = (to: string | undefined): to is string => to !== undefine
 type HostFacts = (key: string) => string[];
 
 /**
- * Detects the service, installer and data directory of a running node for `rollgate discover`. Placeholders
- * stand in for these settings while the host is queried. This function is read-only.
+ * Placeholders stand in for the service, installer and data directory while the host is queried. This
+ * function is read-only.
  * @throws HOST_UNKNOWN if the host cannot be queried.
  */
 export async function discoverHost(
@@ -94,7 +92,6 @@ export async function discoverHost(
   };
 }
 
-/** Inspects the server process and, if it is running, its data directory and installation. */
 async function collectFacts(host: InstalledNode, { process, to }: DiscoveredNode): Promise<HostFacts> {
   const { program: binary, file: openFile, dataDir = '', dataDirBy: optionAndVariable = ['', ''] } = process;
   const processArgs = [String(process.pid ?? ''), binary, String(process.supervised === true)];
@@ -112,7 +109,6 @@ async function collectFacts(host: InstalledNode, { process, to }: DiscoveredNode
   return (key) => taggedValues(output, key).filter(Boolean);
 }
 
-/** Chooses the installer from the origin of the server binary. `releases` is the URL template of the upstream archives. */
 function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): PackageSettings | undefined {
   const [link, deb, rpm, path] = ['version-link', 'deb', 'rpm', 'standalone-binary'].map(
     (key) => facts(key)[0],
@@ -126,7 +122,6 @@ function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): Pac
   return { kind: 'file', path, ...(from !== undefined && { from }) };
 }
 
-/** Lists the findings about the server process that an operator must review. */
 function reviewItems(facts: HostFacts, process: DiscoveredProcess): string[] {
   const items: string[] = [];
   if (facts('matching-pid').length > 1) {

@@ -6,8 +6,6 @@ import { ConnectionLost } from '../../shell/shell.js';
 import type { InstalledNode } from './node.js';
 import { taggedValues } from '../../shell/output.js';
 
-/* Detects nodes that are addressed through a virtual (floating) IP, for preflight checks and discovery. */
-
 const listAddresses = loadScript(import.meta.url, './list-addresses.sh');
 
 interface FloatingAddress {
@@ -77,9 +75,7 @@ function isRoleAlias(name: string, targets: readonly string[], hostnames: readon
   );
 }
 
-/**
- * Reports a floating address. It leaves the host when the primary stops, so the fence could not be verified.
- */
+/** A floating address leaves the host when the primary stops, so the fence could not be verified. */
 export async function floatingObstacles(
   { node, asLogin }: InstalledNode,
   address: string,

@@ -57,10 +57,8 @@ async function retryOnce<T>(query: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Creates the `installed` host kind, which manages an existing installation through shell scripts, without an
- * agent. The connection (`shell/`), the service manager (`service/`) and the installer (`package/`) are
- * configured independently. The fencing token, the journal, the run lock and the list of stopped timers are
- * stored next to the node's data.
+ * Manages an existing installation through shell scripts, without an agent. The connection (`shell/`), the
+ * service manager (`service/`) and the installer (`package/`) are configured independently.
  */
 export function createInstalledHost({
   scratch = join(tmpdir(), `rollgate-copies-${userInfo().username}`),
@@ -68,12 +66,9 @@ export function createInstalledHost({
   const bindNode = createNodeBinder();
 
   return (node) => {
-    // `bind` returns the node's settings and script runners for one operation. In the methods below, `launch`
-    // describes the server process, and an artifact is the packages or directory of one version.
     const bind = (ctx: EffectContext): InstalledNode => bindNode(node, ctx);
     return bindHost(node, {
       lifecycle: {
-        // The server starts with its service's command line, not with the arguments in `launch`.
         usesServiceConfig: true,
         async status(launch, ctx) {
           try {
@@ -87,7 +82,6 @@ export function createInstalledHost({
         async stop(launch, options, ctx) {
           const host = bind(ctx);
           await stopNode(host, launch, options);
-          // `wholly` also stops a supervisor, such as Patroni, that outlives the server.
           if (options.wholly) await stopService(host, options.timeoutMs);
         },
         nextStart: (ctx) => retryOnce(() => readNextStart(bind(ctx))),
@@ -155,8 +149,6 @@ export function createInstalledHost({
         },
       },
       lock: {
-        // `claim` stores the operation's fencing token, which blocks changes by older operations. The other
-        // methods manage the run lock, which excludes other runs.
         claim: (ctx) => claimNode(bind(ctx)),
         holder: (ctx) => retryOnce(() => readLockHolder(lockFileOf(bind(ctx)))),
         async acquire(holder, ctx, options) {
@@ -188,12 +180,10 @@ export function createInstalledHost({
         inspect: (ctx, below) => inspectDataDirectory(bind(ctx), below),
         create: (ctx) => makeDataDirectory(bind(ctx)),
         moveAside: (suffix, launch, ctx, stays) => moveDataAside(bind(ctx), { suffix, stays }, launch),
-        // The mode file records the node's progress in forming or joining a cluster.
         readMode: (ctx) => retryOnce(() => readMode(bind(ctx))),
         writeMode: (record, ctx) => changeMode(bind(ctx), record),
       },
       exec: { run: (tool, ctx) => runTool(bind(ctx), tool) },
-      // A watchdog is a timer on the host that undoes a temporary change unless a worker cancels it.
       watchdog: {
         arm: (watchdog, ctx) => withWatchdog(bind(ctx), (run) => armWatchdog(run, watchdog, ctx)),
         cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => cancelWatchdog(run, name, ctx)),
@@ -201,7 +191,6 @@ export function createInstalledHost({
       network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
       majors: createMajors(node, bind),
       tasks: createTasks(bind),
-      // A scratch node is a temporary node on the worker, in which this node's backup is verified.
       scratch: {
         node: (name) => scratchNode(scratch, node, name),
         fetchBinaries: (version, artifact, copy, ctx) => fetchBinaries(bind(ctx), version, artifact, copy),
@@ -231,7 +220,6 @@ async function watchdogObstacles(host: InstalledNode, { supervisor }: LaunchSpec
   ];
 }
 
-/** Reports a watchdog that could not be armed or canceled as HOST_UNKNOWN. */
 async function withWatchdog<T>(host: InstalledNode, body: (run: RunScript) => Promise<T>): Promise<T> {
   try {
     return await body((script, args) => host.asOwner(script, args));

@@ -6,8 +6,6 @@ import { applyFileChange, statePaths } from './data-files.js';
 import type { InstalledNode } from './node.js';
 import { requireSuccess } from './errors.js';
 
-/* Stores the mode file on an installed host. It records a node's progress in forming or joining a cluster. */
-
 const readScript = loadScript(import.meta.url, './read-mode.sh');
 const absentCode = 44;
 const unreadableCode = 45;

@@ -20,7 +20,6 @@ type Query = (action: string, ...script: Parameters<Run>) => Promise<string>;
 export interface InstalledNode extends InstalledHostSettings {
   readonly node: string;
   readonly ctx: EffectContext;
-  /** The scripts that control the node's service. */
   readonly manager: Service;
   /** Runs as the SSH user. The script can call `as_root` and `as_owner` to run one command as another user. */
   readonly asLogin: Run;
@@ -43,8 +42,6 @@ export function createNodeBinder(
       (run: RunScript): Run =>
       async (script, args, timeoutMs) => {
         try {
-          // `onPinnedHost` prepends a check that this is still the host on which the run started, and
-          // `asWrongHost` recognizes a failure of that check.
           return await run(onPinnedHost(node, script, ctx), args, ctx, timeoutMs);
         } catch (error) {
           ctx.signal.throwIfAborted();

@@ -8,9 +8,6 @@ import type { InstalledNode } from './node.js';
 import type { RootCommand } from './root-command.js';
 import { ruleFor, parseSudoRules } from './sudo-rules.js';
 
-/* Checks in advance that the SSH user can run the required commands through sudo without a password. */
-
-/** The maximum number of missing commands that a message lists. */
 const maxListed = 3;
 
 const checkScript = loadScript(import.meta.url, './check-permissions.sh');
@@ -104,7 +101,6 @@ function stateDirRemedy({ user, dataDir, record }: InstalledNode): string {
 
 export const quoteCommand = (command: readonly string[]): string => command.map(quoted).join(' ');
 
-/** Formats a command for a message, quoting only the words that need it in a shell. */
 const forDisplay = (command: readonly string[]): string =>
   command.map((word) => (/^[\w@%+=:,./-][\w@%+=:,./~-]*$/.test(word) ? word : quoted(word))).join(' ');
 

@@ -32,7 +32,7 @@ const recordTimers = loadScript(import.meta.url, './record-timers.sh');
 const startTimers = loadScript(import.meta.url, './start-timers.sh');
 
 /**
- * Stops the timers for unattended upgrades. This function is idempotent.
+ * This function is idempotent.
  * @throws HOST_UNKNOWN
  */
 export async function stopUpgradeTimers(host: InstalledNode): Promise<void> {

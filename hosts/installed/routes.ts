@@ -29,7 +29,7 @@ export async function enableQuickack(
   if (addresses.length === 0) return 'not-needed';
   // An armed watchdog keeps its original arguments, so each set of addresses needs its own name.
   const name = `routes-${sha256Hex(addresses.join()).slice(0, 8)}`;
-  // The watchdog is a detached timer on the host. It is never canceled, and fires after `forMs`.
+  // The watchdog is never canceled, and fires after `forMs`.
   const watchdog = { name, afterMs: forMs, script: restoreScript, args: addresses };
   if (!(await armWatchdog((script, args) => host.asLogin(script, args), watchdog, host.ctx)))
     throw unknownHost(

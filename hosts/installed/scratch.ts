@@ -14,9 +14,9 @@ import { extractVersion } from './package/installer.js';
 import { requireSuccess } from './errors.js';
 
 /*
- * Provides temporary (scratch) nodes on the worker, in which a remote node's backup is verified without
- * loading that node. A remote host must not be able to make the worker run arbitrary code, so binaries must
- * either match a declared digest or already be installed on the worker.
+ * Scratch nodes are on the worker, so that a remote node's backup is verified without loading that node. A
+ * remote host must not be able to make the worker run arbitrary code, so binaries must either match a
+ * declared digest or already be installed on the worker.
  */
 
 export function scratchNode(directory: string, node: NodeSpec, name: string): NodeSpec {
@@ -45,7 +45,7 @@ export async function fetchBinaries(
   return { path: request.directory, sha256: await digestDirectory(request.directory) };
 }
 
-/** Downloads binaries from the host. The digest verifies the listing, and the listing verifies each file. */
+/** The digest verifies the listing, and the listing verifies each file. */
 async function downloadBinaries(
   host: InstalledNode,
   version: string,

@@ -77,9 +77,8 @@ const isInServiceUnit = ({ manager }: InstalledNode, { unit }: ProcessInfo): boo
   unit.replace(/\.service$/, '') === manager.name.replace(/\.service$/, '');
 
 /**
- * Returns true while the service is starting. Debian's `pg_ctlcluster` exits seconds after the server accepts
- * connections, and systemd reports no main process until then. See
- * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html.
+ * Debian's `pg_ctlcluster` exits seconds after the server accepts connections, and systemd reports no main
+ * process until then. See https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html.
  */
 export const isStarting = (host: InstalledNode): Promise<boolean> => succeeds(host, host.manager.isStarting);
 

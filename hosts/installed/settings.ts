@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { AbsolutePath, Command, HostConnection, UserName, NameArgument } from '../../shell/settings.js';
 
-/** The schema of `host.service`, which starts and stops the server. */
 const ServiceSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('systemd').describe('Manage the server with a systemd unit.'),
@@ -18,7 +17,6 @@ const ServiceSettings = z.discriminatedUnion('kind', [
 ]);
 export type ServiceSettings = z.infer<typeof ServiceSettings>;
 
-/** The schema of `host.package`, which installs versions. */
 const PackageSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('apt').describe('Install Debian packages with apt.'),
@@ -67,7 +65,6 @@ const PackageSettings = z.discriminatedUnion('kind', [
 ]);
 export type PackageSettings = z.infer<typeof PackageSettings>;
 
-/** The schema of a node's `host` settings for kind `installed` in the cluster file. */
 export const InstalledHostSettings = z.strictObject({
   kind: z
     .literal('installed')

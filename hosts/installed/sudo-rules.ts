@@ -3,7 +3,7 @@
  * predict a password prompt. See https://www.sudo.ws/docs/man/sudo.man/.
  */
 
-/** A sudoers rule of the SSH user. A `password` of `as usual` means that sudo's default applies. */
+/** A `password` of `as usual` means that sudo's default applies. */
 export interface SudoRule {
   /** The users as which the command can run, for example `ALL, !root`. */
   readonly users: string;

@@ -4,16 +4,12 @@ import { loadScript } from '../../shell/load-script.js';
 import type { InstalledNode } from './node.js';
 import { locateRelease } from './package/file.js';
 
-/* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` interface). */
-
 const tryBinary = loadScript(import.meta.url, './try-binary.sh');
 const runScript = loadScript(import.meta.url, './run-tool.sh');
 
 /** Runs a tool as the owner of the data. The host enforces the timeout, so it applies even if the connection is lost. */
 export async function runTool(host: InstalledNode, tool: ToolRun): Promise<ToolResult> {
   const { artifact, executable, args, timeoutMs, input = '', env = {} } = tool;
-  // `artifact` is the installation directory, or '' if `executable` is a path on the host. If a run has not
-  // staged that directory yet, `locateRelease` returns the current location of its binaries.
   const binary = artifact === '' ? executable : `${await locateRelease(host, artifact)}/${executable}`;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const seconds = String(Math.ceil(timeoutMs / 1000));

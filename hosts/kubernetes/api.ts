@@ -34,7 +34,6 @@ async function loadConfig(): Promise<KubeConfig> {
   return config;
 }
 
-/** Returns a function that binds the API to a cancellation signal. */
 export function createApi(): (signal: AbortSignal) => Api {
   let config: KubeConfig | undefined;
   return (signal) =>

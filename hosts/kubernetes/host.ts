@@ -26,7 +26,6 @@ import {
   whyOutdated,
 } from './template.js';
 
-/** Creates the host kind `kubernetes`, whose nodes are the pods of a StatefulSet. */
 export function createKubernetesHost(): HostLookup {
   const apiFor = createApi();
   return (node) => {

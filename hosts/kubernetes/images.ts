@@ -1,4 +1,4 @@
-/* Converts between versions and image references. `images` is the setting `host.images`. */
+/* `images` is the setting `host.images`. */
 
 type Images = Readonly<Record<string, string>>;
 

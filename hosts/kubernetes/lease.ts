@@ -61,7 +61,7 @@ async function readLease(node: PodNode): Promise<{ lease: V1Lease | undefined; s
   }
 }
 
-/** Reads the state. `run` is empty unless the calling run has the lock. */
+/** `run` is empty unless the calling run has the lock. */
 export async function readState(node: PodNode): Promise<State & { run: RunRecord }> {
   const { state } = await readLease(node);
   return { ...state, run: (state.holder?.runId === node.ctx.runId && state.run) || {} };

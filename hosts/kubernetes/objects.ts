@@ -9,8 +9,6 @@ import { type EffectContext, RollgateError } from '../../core/index.js';
 import type { Api } from './api.js';
 import type { KubernetesHostSettings } from './settings.js';
 
-/* Reads a StatefulSet and its pods. */
-
 export interface SetReference {
   readonly api: Api;
   readonly settings: Pick<KubernetesHostSettings, 'namespace' | 'statefulSet' | 'container'>;
@@ -105,7 +103,6 @@ export const findFailedContainer = ({ status, object }: Pod): V1ContainerStatus 
     /BackOff|Err|Invalid/.test(container?.state?.waiting?.reason ?? ''),
   );
 
-/** Describes the state of a pod that is not running, for an error message. */
 export function describePod(pod: Pod | undefined): string {
   if (!pod) return 'the pod does not exist';
   if (pod.isTerminating) return 'the pod is terminating';

@@ -8,7 +8,6 @@ export const ObjectName = z
     'a Kubernetes name of lowercase letters, digits and hyphens',
   );
 
-/** The schema of a node's `host` settings for kind `kubernetes` in the cluster file. */
 export const KubernetesHostSettings = z.strictObject({
   kind: z
     .literal('kubernetes')

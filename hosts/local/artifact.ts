@@ -10,11 +10,6 @@ import { guardedOps } from './guarded-ops.js';
 import type { Layout, LocalNode } from './layout.js';
 import { requireStopped } from './running-process.js';
 
-/*
- * Verifies and installs versions on a local host. The link `current` points to `versions/<version>`, which in
- * turn points to the installation directory (the artifact).
- */
-
 type Digest = (path: string, onProgress: () => void) => Promise<string>;
 
 /**
@@ -41,7 +36,6 @@ export function createCachedDigest(): Digest {
   };
 }
 
-/** Compares the digest of an installation directory with the declared digest. */
 export async function inspectArtifact(
   artifact: ArtifactSpec | undefined,
   onProgress: () => void,

@@ -61,7 +61,7 @@ export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpe
   }
   from.ctx.signal.throwIfAborted();
   const bytes = await stageCopy(from, to, launch);
-  // Copying takes time. `claim` throws if a newer operation has superseded this one in the meantime.
+  // Copying takes time, so a newer operation may have superseded this one.
   await guardedOps(to, to.ctx).claim();
   await commitCopy(to);
   await appendToJournal(to, { action: 'copy-data', detail: { from: from.dataDir, bytes } });
@@ -123,7 +123,6 @@ async function commitCopy(to: LocalNode): Promise<void> {
   await removeTree(to.replaced);
 }
 
-/** Rejects data directories of which one contains the other. */
 async function requireDisjoint(from: LocalNode, to: LocalNode): Promise<void> {
   const source = await realpath(from.dataDir);
   const target =
@@ -218,12 +217,11 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
       `Move ${to.dataDir} elsewhere first.`,
     );
   }
-  // An earlier attempt completed the move. `adopted` is the renamed source that `moveByCopy` may have left.
+  // An earlier attempt completed the move, but `moveByCopy` may have left the renamed source.
   if (isAtTarget) {
     await removeTree(from.adopted);
     return;
   }
-  // Neither node may have a running server that rollgate started.
   await requireNoneRecorded(from, 'move the data directory to another node');
   await requireNoneRecorded(to, "take over another node's data directory");
   if (!isAtSource && !(await pathExists(from.adopted))) {

@@ -12,15 +12,7 @@ import type { LocalNode } from './layout.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';
 
-/*
- * Measures, creates and renames the data directory of a local node (the `NodeData` interface).
- *
- * `scratchOf` is set for a temporary node, whose directory is created on first use, and is the directory of
- * the node that it belongs to. `guardedOps` makes a change only if no newer operation has superseded this
- * one.
- */
-
-/** Returns the size and free disk space of the directory, or undefined if it does not exist. */
+/** Returns undefined if the directory does not exist. */
 export async function inspectDataDirectory(
   local: LocalNode,
   subdirectory = '',
@@ -36,7 +28,7 @@ export async function inspectDataDirectory(
   return { path, bytes, freeBytes: disk.bavail * disk.bsize, empty: entries.length === 0 };
 }
 
-/** Sums the file sizes in a tree. Files that a running server removes in the meantime are skipped. */
+/** Files that a running server removes in the meantime are skipped. */
 async function treeSize(directory: string, signal: AbortSignal): Promise<number> {
   signal.throwIfAborted();
   let bytes = 0;
@@ -48,9 +40,7 @@ async function treeSize(directory: string, signal: AbortSignal): Promise<number>
   return bytes;
 }
 
-/**
- * Creates the data directory with mode 0700, as database servers require. Existing data is left unchanged.
- */
+/** Database servers require mode 0700. Existing data is left unchanged. */
 export async function makeDataDirectory(local: LocalNode): Promise<void> {
   const path = local.dataDir;
   const owner = await resolveOwner(local);
@@ -90,7 +80,6 @@ export async function moveDataAside(local: LocalNode, suffix: string, launch: La
   if (await pathExists(target)) throw targetExistsError(local, target);
   await guardedOps(local, local.ctx).move(local.dataDir, target);
   await flushDirectory(dirname(target));
-  // Verify the move before recording it.
   await lstat(target);
   await appendToJournal(local, { action: 'move-data-aside', detail: { to: target } });
   return target;

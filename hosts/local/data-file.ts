@@ -11,8 +11,8 @@ import type { Layout, LocalNode } from './layout.js';
 import type { ProcessOwner } from './run-as.js';
 
 /*
- * Reads and writes files in the data directory of a local node (the `NodeFiles` interface). The worker may run as
- * root while the server's user controls the directory, so paths are checked for symbolic links.
+ * The worker may run as root while the server's user controls the data directory, so paths are checked for
+ * symbolic links.
  */
 
 /**

@@ -3,9 +3,6 @@ import { type FileHandle, lstat, mkdir, open, rename, rm, symlink } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { errorCode } from '../../util/errors.js';
 
-/* File system helpers for the local host, including atomic replacements that survive a power failure. */
-
-/** Passes a file to `use` once it is open, and closes it afterwards. */
 export async function withFile<T>(
   opening: Promise<FileHandle>,
   use: (file: FileHandle) => Promise<T>,
@@ -61,19 +58,17 @@ export async function linkDurably(target: string, path: string, move: Move): Pro
   await flushDirectory(dirname(path));
 }
 
-/** Creates a directory if it is missing. The parent directory must exist. */
+/** The parent directory must exist. */
 export async function ensureDirectory(path: string): Promise<void> {
   if (await succeedsUnless('EEXIST', mkdir(path, { mode: 0o755 }))) await flushDirectory(dirname(path));
 }
 
-/** Returns the result of an operation, or undefined if it fails with one of the given error codes. */
 export const ignoring = <T>(codes: readonly string[], operation: Promise<T>): Promise<T | undefined> =>
   operation.catch((error: unknown) => {
     if (codes.includes(errorCode(error) ?? '')) return undefined;
     throw error;
   });
 
-/** Returns true if an operation succeeds, and false if it fails with the given error code. */
 export async function succeedsUnless(code: string, operation: Promise<unknown>): Promise<boolean> {
   const succeeded = operation.then(() => true);
   return (await ignoring([code], succeeded)) ?? false;

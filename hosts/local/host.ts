@@ -35,9 +35,7 @@ interface LocalHostDeps {
 }
 
 /**
- * Creates the `local` host kind, which runs servers on the worker's host. Servers are detached, so they
- * outlive the worker, and any later worker can find them. Each node's directory contains the installed
- * version (`current`), the server log (`log/node.log`) and a journal of changes (`rollgate/journal.ndjson`).
+ * Servers are detached, so they outlive the worker, and any later worker can find them.
  *
  * In addition to the errors of its interface, a method throws HOST_UNKNOWN if a system call fails.
  */
@@ -47,8 +45,6 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   const cachedDigest = createCachedDigest();
 
   return (node) => {
-    // `layout` has the node's paths. In the methods below, `launch` describes the server process, and an
-    // artifact is the installation directory of one version.
     const layout = layoutOf(node);
     const bind = (ctx: EffectContext, paths = layout): LocalNode => ({ ...paths, ctx, now });
     return bindHost(node, {
@@ -78,8 +74,6 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
           onReadyHost(bind(ctx), (local) => installVersion(local, version, artifact, launch, cachedDigest)),
       },
       lock: {
-        // `claim` stores the operation's fencing token, which blocks changes by older operations. The other
-        // methods manage the run lock, which excludes other runs.
         claim: (ctx) => onHost(bind(ctx), (local) => guardedOps(local, ctx).claim()),
         holder: (ctx) => onHost(bind(ctx), () => readLockHolder(lockFileOf(layout))),
         acquire: (holder, ctx) => onHost(bind(ctx), () => acquireLock(lockFileOf(layout), holder)),
@@ -96,13 +90,12 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
         create: (ctx) => onReadyHost(bind(ctx), makeDataDirectory),
         moveAside: (suffix, launch, ctx) =>
           onHost(bind(ctx), (local) => moveDataAside(local, suffix, launch)),
-        // The mode file records the node's progress in forming or joining a cluster.
         readMode: (ctx) => onHost(bind(ctx), readMode),
         writeMode: (record, ctx) => onReadyHost(bind(ctx), (local) => changeMode(local, record)),
       },
       exec: { run: (tool, ctx) => onReadyHost(bind(ctx), (local) => runTool(local, tool)) },
       tasks: createLocalTasks(layout),
-      // A scratch node works on a temporary copy of the data. Its binaries are already on this host.
+      // The binaries of a scratch node are already on this host.
       scratch: {
         node: (name) => scratchNode(node, name),
         fetchBinaries: (version, artifact) =>

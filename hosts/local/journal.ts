@@ -12,8 +12,6 @@ import {
 import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
-/* Stores the journal of changes to a local node. `records/journal.ts` defines the format. */
-
 /**
  * Appends and flushes one entry. Operations that change nothing write no entry. Except for a stop, the entry
  * follows the change, so a crash in between loses the entry.
@@ -35,7 +33,7 @@ export async function readJournal(layout: Layout): Promise<JournalLine[]> {
   return parseJournal((await ifExists(readFile(layout.journal, 'utf8'))) ?? '');
 }
 
-/** Returns true if rollgate stopped the server and nothing has started it since. */
+/** Returns false if anything has started the server since. */
 export async function wasStoppedByRollgate(layout: Layout, { startFile }: LaunchSpec): Promise<boolean> {
   const stoppedAt = lastStopTime(await readJournal(layout));
   if (stoppedAt === undefined) return false;

@@ -46,15 +46,11 @@ export interface LocalNode extends Layout {
   readonly now: () => Date;
 }
 
-/** The name of rollgate's state directory within a node's directory. */
 export const stateDirName = 'rollgate';
 /** Matches the name of a scratch node's directory within the state directory. */
 export const scratchName = /^scratch-[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
-/**
- * Derives the paths from a node's settings.
- * @throws SPEC_INVALID if they are not valid for a local host.
- */
+/** @throws SPEC_INVALID if the node's settings are not valid for a local host. */
 export function layoutOf(node: NodeSpec): Layout {
   const settings = parseHostSettings(LocalHostSettings, node);
   // `resolve` removes a trailing slash, so that appending a suffix names a sibling.

@@ -7,13 +7,7 @@ import { flushDirectory, succeedsUnless, writeDurably } from './durable-file.js'
 import { replaceIfUnchanged } from './guarded-ops.js';
 import { type Layout, unknownState } from './layout.js';
 
-/**
- * Implements the file operations of the run lock (see `records/run-lock.ts`) for a local node. A new lock is
- * created as a hard link, which fails atomically if another run has created the file first.
- *
- * The lock file (`layout.holder`) names the run that is working on the node. `swap` is a compare-and-swap
- * that returns false if the content is not `expected`. In both arguments, `undefined` means no file.
- */
+/** A new lock is created as a hard link, which fails atomically if another run has created the file first. */
 export const lockFileOf = (layout: Layout): LockFile => ({
   node: layout.node,
   path: layout.holder,

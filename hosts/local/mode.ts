@@ -7,8 +7,6 @@ import { applyFileChange } from './data-file.js';
 import { openNoFollow, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
-/* Stores the mode file of a local node, which records its progress in forming or joining a cluster. */
-
 /**
  * Returns undefined if there is no mode file, which means that the node is standalone.
  * @throws FORMAT_UNKNOWN if the file exists but cannot be read or parsed.
@@ -38,10 +36,7 @@ export async function changeMode(local: LocalNode, record: ModeRecord | undefine
   if (change) await applyFileChange(local, local.mode, change, { mode: 0o644 });
 }
 
-/**
- * Rejects a node whose data a run is still preparing.
- * @throws HOST_PREPARING, FORMAT_UNKNOWN
- */
+/** @throws HOST_PREPARING, FORMAT_UNKNOWN */
 export async function requireNotPreparing(layout: Layout): Promise<void> {
   requireStartable(layout, await readMode(layout));
 }

@@ -7,8 +7,6 @@ import type { Layout } from './layout.js';
 import { maySignal } from './process-facts.js';
 import { locateProcess } from './running-process.js';
 
-/* The read-only preflight checks of the local host. */
-
 /** This is enough disk space for a server to start and for rollgate's state files. */
 const minFreeBytes = 32 * 1024 * 1024;
 
@@ -18,7 +16,6 @@ interface PathProblem {
   readonly remedy: string;
 }
 
-/** Checks the type, permissions and free disk space of the paths that a run writes to. */
 export async function pathObstacles(layout: Layout): Promise<Obstacle[]> {
   const { directory, dataDir, versions, record, log, journal, token, holder } = layout;
   const directories = [directory, dirname(dataDir), dataDir, versions, record, dirname(log)];

@@ -9,7 +9,6 @@ import { ignoring } from './durable-file.js';
 
 const run = promisify(execFile);
 
-/** The operating system's information about a running process on the worker's host. */
 export interface ProcessFacts extends ProcessIdentity {
   /** The possible names of the executable, including the script that an interpreter runs. */
   readonly programs: readonly string[];

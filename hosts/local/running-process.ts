@@ -9,9 +9,7 @@ import type { GuardedOps } from './guarded-ops.js';
 import { type Layout, unknownState } from './layout.js';
 import { inspectProcess, type ProcessFacts } from './process-facts.js';
 
-/* Determines whether the server of a local node is running, and as which process. */
-
-/** The stored record of a server or tool that rollgate started. `token` encodes the process's start time. */
+/** The stored record of a server or tool that rollgate started. */
 export type PidRecord = Pick<ProcessFacts, 'pid' | 'token'>;
 
 /** The tolerance for start times, which the kernel reports relative to a boot time in whole seconds. */

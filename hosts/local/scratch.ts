@@ -20,10 +20,7 @@ import { requireNoTools } from './tool.js';
 
 /*
  * A scratch node is a temporary node in which rollgate works on a copy of another node's data, for example to
- * verify a backup. Its directory is `rollgate/scratch-<name>` within the directory of that node.
- *
- * `scratchOf` is the directory of that original node, and is undefined for ordinary nodes. `record` is a
- * node's `rollgate` state directory.
+ * verify a backup.
  */
 
 /** The limit of the `Name` schema for node IDs. */
@@ -107,7 +104,6 @@ export async function removeScratch(local: LocalNode): Promise<void> {
   await requireRealDirectory(local, scratchOf, stateDir);
   if (exists) {
     await requireRealDirectory(local, scratchOf, directory);
-    // No server or tool that rollgate started may still be using the directory.
     await requireNoneRecorded(local, `remove ${directory}`);
     await requireNoTools([local.tools, join(stateDir, 'tools')], local);
     local.ctx.signal.throwIfAborted();

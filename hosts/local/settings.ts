@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { AbsolutePath, UserName } from '../../shell/settings.js';
 
-/** The schema of a node's `host` settings for kind `local` in the cluster file. */
 export const LocalHostSettings = z.strictObject({
   kind: z
     .literal('local')

@@ -18,12 +18,9 @@ import { resolveOwner, type ProcessOwner } from './run-as.js';
 import { findServer, locateProcess, recordProcess } from './running-process.js';
 
 /*
- * Starts the server of a local node. A wrapper (`start.sh`) is spawned and waits while its process ID is
- * recorded. Only then does it execute the server, so a worker crash cannot leave an unrecorded server
- * running.
- *
- * The node's mode file says `preparing` while a run builds its data directory, and the server must not start
- * then. The wrapper also checks the fencing token, and exits if a newer operation has superseded this one.
+ * A wrapper (`start.sh`) is spawned and waits while its process ID is recorded. Only then does it execute the
+ * server, so a worker crash cannot leave an unrecorded server running. The wrapper also checks the fencing
+ * token.
  */
 
 const startScript = loadScript(import.meta.url, './start.sh');
@@ -70,7 +67,6 @@ async function watchStartup(
   launched: Launched,
   withinMs: number,
 ): Promise<string | undefined> {
-  // `readyMark` is text that the server writes to its PID file once it accepts clients.
   if (pidFile === undefined || readyMark === undefined) return launched.endedWithin(withinMs);
   for (const deadline = performance.now() + withinMs; performance.now() < deadline;) {
     const exitReason = await launched.endedWithin(readyPollMs);

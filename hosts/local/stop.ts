@@ -7,10 +7,7 @@ import { type LocalNode, unknownState } from './layout.js';
 import { inspectProcess, type ProcessFacts } from './process-facts.js';
 import { findServer } from './running-process.js';
 
-/**
- * Signals the server of a local node to shut down, and waits until it exits or `options.enough` returns true.
- * The server is never killed. The call fails if something else has restarted the server.
- */
+/** The server is never killed. The call fails if something else has restarted the server. */
 export async function stopNode(local: LocalNode, launch: LaunchSpec, options: StopOptions): Promise<void> {
   const deadline = performance.now() + options.timeoutMs;
   const target = await findServer(local, launch);
@@ -21,7 +18,6 @@ export async function stopNode(local: LocalNode, launch: LaunchSpec, options: St
   await guarded.claim();
   await journalOnce(local, target, launch);
   await guarded.signal(target, launch.stopSignal);
-  // This `token` encodes the start time of the process, which reveals a reused process ID.
   const { pid, token } = target;
   const details = () => ({ node: local.node, waitingFor: 'stop', pid });
   const [facts, isEnough] = await poll(

@@ -16,8 +16,6 @@ import { inspectProcess } from './process-facts.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import type { PidRecord } from './running-process.js';
 
-/* Runs tools, such as `pg_controldata` or `etcdutl`, for a local node (the `NodeExec` interface). */
-
 /** The limit for each output stream. Further output is discarded. */
 const maxOutputBytes = 1024 * 1024;
 
@@ -189,10 +187,7 @@ async function recordTool(local: LocalNode, pid: number, binary: string): Promis
   return path;
 }
 
-/**
- * Waits for previously started tools to exit.
- * @throws HOST_UNKNOWN on a timeout.
- */
+/** @throws HOST_UNKNOWN on a timeout. */
 async function waitForTools(local: LocalNode, timeoutMs: number): Promise<void> {
   const details = ([tool]: ToolRecord[]) => ({ node: local.node, waitingFor: tool?.program, pid: tool?.pid });
   const [running] = await poll(
@@ -219,7 +214,6 @@ async function runningTools(directory: string): Promise<ToolRecord[]> {
     const text = await ifExists(readFile(join(directory, name), 'utf8'));
     if (text === undefined) continue;
     const record = JSON.parse(text) as ToolRecord;
-    // The token encodes the start time, which reveals a reused process ID.
     if ((await inspectProcess(record.pid))?.token === record.token) running.push(record);
     else await rm(join(directory, name), { force: true });
   }

@@ -1,15 +1,14 @@
 import { type EffectContext, RollgateError } from '../../core/index.js';
 
 /*
- * Each operation has an increasing fencing token, and the latest token is stored next to the node's data. Changes are
- * made by a short-lived script that first compares the two tokens under a lock (`fencing-token.sh`). A worker that was
- * suspended and resumes after another worker has taken over therefore changes nothing.
+ * The latest fencing token is stored next to the node's data. Changes are made by a short-lived script that
+ * first compares it with the operation's token under a lock (`fencing-token.sh`).
  */
 
 /** The exit code of a script whose token is older than the stored token. */
 export const supersededExitCode = 75;
 
-/** Formats the token as a script argument. The argument is empty if the operation has no token. */
+/** The argument is empty if the operation has no token. */
 export const tokenArgument = ({ token }: EffectContext): string => String(token ?? '');
 
 /** @throws EFFECT_OVERTAKEN if the exit code of a script shows that a newer operation has started. */

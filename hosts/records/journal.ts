@@ -9,13 +9,11 @@ import { tryParseJson } from '../../util/json.js';
 export type CommonAction = 'start' | 'stop' | 'write' | 'remove' | 'mode' | 'make-data' | 'move-data-aside';
 type Action = CommonAction | 'install' | 'copy-data' | 'adopt-data' | 'remove-scratch';
 
-/** A change that rollgate makes to a node. */
 export interface JournalEntry<A extends Action = Action> {
   readonly action: A;
   readonly detail: Readonly<Record<string, string | number | null>>;
 }
 
-/** One line of a node's journal. */
 export interface JournalLine extends JournalEntry {
   /** The worker's time, in ISO 8601 format. */
   readonly at: string;

@@ -33,10 +33,7 @@ interface ModeLocation extends DataDirectory {
   readonly mode: string;
 }
 
-/**
- * Parses the content of a mode file.
- * @throws FORMAT_UNKNOWN
- */
+/** @throws FORMAT_UNKNOWN */
 export function parseMode(location: ModeLocation, text: string): ModeRecord {
   try {
     return ModeFile.parse(JSON.parse(text));

@@ -44,7 +44,6 @@ export const readLockHolder = async (file: LockFile): Promise<Holder | undefined
   parseHolder(file, await file.read());
 
 /**
- * Locks the node for a run. {@link isLockConflict} decides whether an existing lock conflicts or is taken over.
  * This function is idempotent.
  * @throws DATA_HELD if the existing lock conflicts.
  */
@@ -52,8 +51,6 @@ export async function acquireLock(file: LockFile, wanted: Holder): Promise<void>
   for (;;) {
     const text = await file.read();
     const holder = parseHolder(file, text);
-    // A lock of another cluster or Temporal server always conflicts. Otherwise, a workflow takes over only
-    // the lock of the ended run that it names in `wanted.replaces`.
     if (holder && isLockConflict(holder, wanted)) {
       const { message, remedy } = describeHolder(file.node, holder, wanted);
       throw new RollgateError('DATA_HELD', message, `${remedy} The lock file is ${file.path}.`);

@@ -21,7 +21,6 @@ const findCommand = loadScript(import.meta.url, './find-command.sh');
 /** Returns the runner argument of `start-job.sh`. It provides `as_root` and `as_owner` to the job. */
 export const jobRunner = (owner: string): string => `owner=${quoted(owner)}\n${sudoHelpers}\n${runner}`;
 
-/** Returns the script and arguments of the job that runs a task's command. */
 export const commandJob = (task: TaskSpec, node: string): string[] => [
   { login: '"$@"', owner: 'as_owner "$@"', root: 'as_root "$@"' }[task.runAs],
   ...taskCommand(task, node),

@@ -7,10 +7,7 @@ import type { Summary } from '../summary-schema.js';
 import { bold, chip, code } from '../table.js';
 import { caption, type Content, element, html, list, type Markup, section, table } from './markup.js';
 
-/*
- * The tabular sections of a run's HTML report: nodes, shards, gates, plan, temporary changes and backups. A
- * section that returns `false` or `undefined` is omitted from the page.
- */
+/* A section that returns `false` or `undefined` is omitted from the page. */
 
 export const nodesSection = (summary: Summary): Content =>
   summary.nodes.length > 0 && section('Nodes', table(nodeTable(summary), ['Status']));
@@ -37,7 +34,6 @@ export function gatesSection({ gates }: Summary): Content {
   return rows.length > 0 && section('Gates', caption(explanation), table(rows, ['Observed', 'Required']));
 }
 
-/** Describes how a step is rolled back, keyed by its stored `reversibility` value. */
 const rollbackMethods = {
   free: 'cleanup only',
   're-roll': 'reverse the step',
@@ -55,7 +51,7 @@ export function planSection({ plan, steps, migration }: Summary): Markup | undef
       (s) => s.id === id || (/^\/\d+$/.test(s.id.slice(id.length)) && s.id.startsWith(id)),
     );
     const last = attempts.at(-1);
-    // Finalizing a major upgrade (`accept`) is part of the observation step and has no record of its own.
+    // Finalizing a major upgrade is part of the observation step and has no record of its own.
     if (id === 'accept' && migration?.phase === 'accepted') return 'done';
     if (!last) return '';
     return `${last.result ?? 'in progress'}${attempts.length > 1 ? `, ${attempts.length} attempts` : ''}`;
@@ -78,9 +74,6 @@ export function planSection({ plan, steps, migration }: Summary): Markup | undef
   );
 }
 
-/**
- * Lists the temporary overrides still in effect (`borrowed`) and the undo actions that failed (`leftUndone`).
- */
 export function overridesSection({ borrowed, leftUndone, run }: Summary): Markup {
   const isCleanedUp = run.outcome !== 'running' && leftUndone.length === 0;
   const emptyText = isCleanedUp

@@ -6,16 +6,6 @@ import { bold, code } from '../table.js';
 import { type Content, details, html, list, type Markup, section, table } from './markup.js';
 import { formatSender, requestsOf } from '../requests.js';
 
-/*
- * The closing sections of a run's HTML report: operator requests, the event log, and notes on what the
- * measurements do and do not prove.
- *
- * The measurements (`writes`) come from the probe, a test client that writes throughout the run. In the
- * summary, `decisions` are operator requests, `faults` were injected by a demo or test, `windows` are
- * acknowledged risks, `groups` are shards, and `migration` is set for a major upgrade.
- */
-
-/** Renders all events of the run in a collapsed table. */
 export function logSection({ timeline }: Summary): Markup | undefined {
   if (timeline.length === 0) return undefined;
   const rows = timeline.map((event) => ({

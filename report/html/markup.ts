@@ -3,11 +3,6 @@ import { formatCount, formatMs } from '../../core/format.js';
 import { formatTime } from '../format.js';
 import type { Cell, StyledText } from '../table.js';
 
-/*
- * A minimal HTML template system that escapes values by default, and the generic components from which the
- * reports are built.
- */
-
 /** HTML that is already escaped. Only this module can create it. */
 class Markup {
   readonly #source: string;
@@ -33,7 +28,6 @@ export function html(strings: TemplateStringsArray, ...values: readonly Content[
   );
 }
 
-/** Reads one of the bundled style sheets for inlining into a page. */
 export const styleSheet = (name: string): Markup =>
   new Markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
 

@@ -18,13 +18,6 @@ import type { MigrationSummary, Summary } from '../summary-schema.js';
 import { bold, chip, code } from '../table.js';
 import { caption, card, type Content, facts, html, list, type Markup, section, table } from './markup.js';
 
-/*
- * The sections of the HTML report that are specific to major upgrades and to cluster formation. In the
- * summary of a major upgrade (`migration`), `cuts` are validations, `switches` are cutovers and rollbacks,
- * and `authority` is the cluster that accepts writes.
- */
-
-/** Renders the evidence, phases, validations, cutovers and data differences of a major upgrade. */
 export function migrationSection(summary: Summary): Content {
   const { migration, run, asOf } = summary;
   if (!migration) return undefined;
@@ -129,9 +122,6 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
   return card(validation.name, result, list(counts), table(lines, ['Row', 'Source value', 'Target value']));
 }
 
-/**
- * Renders the progress of converting a standalone node (the seed) to a cluster, and the snapshot used for it.
- */
 export function formationSection(summary: Summary): Markup | undefined {
   const {
     seed,

@@ -20,12 +20,6 @@ import { callout, type Content, html, type Markup, ms, time } from './markup.js'
 import { describeWritePause } from '../../core/kinds/in-place-upgrade/kind.js';
 import { describeCoverage } from '../../core/run/backup-coverage.js';
 
-/*
- * The top of a run's HTML report: the heading, alarms, notices and tiles with key figures. The pipeline and
- * release train reports reuse some of these parts. Figures about writes come from the probe, a test client
- * that writes throughout the run.
- */
-
 export const outcomeLabels: Readonly<Record<Summary['run']['outcome'], string>> = {
   completed: 'Completed',
   'rolled-back': 'Rolled back',
@@ -41,7 +35,6 @@ export const heading = (summary: Summary): Markup =>
     ${statusLines(summary)}
   </header>`;
 
-/** Renders the run's outcome or current phase, its period, its ID and its plan hash. */
 export function statusLines(summary: Summary): Markup {
   const { run, asOf } = summary;
   return html`<p class="outcome o-${run.outcome}">
@@ -54,7 +47,6 @@ export function statusLines(summary: Summary): Markup {
     </p>`;
 }
 
-/** Renders the start and end times, or the start and the last update while in progress. */
 export const periodText = (run: Period, asOf: string): Markup =>
   run.endedAt === undefined
     ? html`Started ${time(run.startedAt)}, last updated ${time(asOf)} UTC`
@@ -89,7 +81,6 @@ export const keyFigures = (tiles: Content, label = 'Key figures'): Markup =>
 export const durationTile = ({ startedAt, endedAt }: Period, asOf: string, finalNote = ''): Markup =>
   tile('Duration', formatElapsed(startedAt, endedAt ?? asOf), endedAt === undefined ? 'so far' : finalNote);
 
-/** Shows the number of lost writes. If there are any, the tile refers to the alarm at the top of the page. */
 export const lostTile = (lost: number, note: string): Markup =>
   tile('Lost writes', formatCount(lost), lost === 0 ? note : 'see above', lost === 0 ? 'good' : 'bad');
 
@@ -113,10 +104,6 @@ function probeTiles(writes: NonNullable<Summary['writes']>): Content {
   ];
 }
 
-/**
- * Renders the totals of a major upgrade's row comparisons (`cuts`) and the longest write gap of its cutovers
- * and rollbacks (`switches`).
- */
 function migrationTiles(
   { cuts, switches }: MigrationSummary,
   longestGapMs: number | null | undefined,
@@ -143,7 +130,7 @@ function migrationTiles(
   ];
 }
 
-/** Renders one key figure. `tone` is the CSS class `good` or `bad`, or empty. */
+/** `tone` is the CSS class `good` or `bad`, or empty. */
 export function tile(name: string, value: string, note: string, tone = ''): Markup {
   return html`<div class="tile ${tone}">
     <p class="name">${name}</p>
@@ -219,7 +206,6 @@ export function causeBox({ cause }: Summary): Markup | undefined {
   </section>`;
 }
 
-/** Tells the approver how a step can be rolled back, keyed by the step's reversibility. */
 const rollbackNotes: Readonly<Partial<Record<string, string>>> = {
   'take-out': 'This step can be rolled back by removing the node from the cluster.',
   'cut-back':
@@ -228,10 +214,7 @@ const rollbackNotes: Readonly<Partial<Record<string, string>>> = {
   none: 'This step cannot be rolled back.',
 };
 
-/**
- * Shows the pending approval, if any.
- * @param stage A link to the waiting stage, for use at the top of a pipeline report.
- */
+/** @param stage A link to the waiting stage, for use at the top of a pipeline report. */
 export function waitingBox({ waiting, plan }: Summary, stage?: Markup): Markup | undefined {
   if (!waiting) return undefined;
   // A repeated step gets a numeric suffix, as in `cutover/2`.

@@ -33,18 +33,11 @@ import { page } from './page.js';
 import { runSections } from './run.js';
 import { rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
 
-/*
- * The HTML report of a pipeline, which is a sequence of runs called stages. A chapter is the report of one
- * executed stage or of its rollback.
- */
-
-/** The ID of the stage table, to which each chapter links. */
 const stagesAnchor = 'stages';
 
 /** With more chapters than this, the successful ones are collapsed, except for the last chapter. */
 const maxExpanded = 4;
 
-/** Renders the report of one stage or rollback, if it has started. */
 function chapterSection(row: StageRow, states: readonly RunState[], stageCount: number): Content {
   const { stageNumber, name, kind, to, isRollback, chapter } = row;
   const state = chapter && states[chapter.number - 1];
@@ -63,7 +56,6 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
   </article>`;
 }
 
-/** Returns true if a run completed with no failed undo actions and no temporary overrides in effect. */
 const completedCleanly = ({ run, leftUndone, borrowed }: Summary): boolean =>
   run.outcome === 'completed' && leftUndone.length === 0 && borrowed.length === 0;
 
@@ -88,7 +80,6 @@ function pipelineHeading(pipeline: PipelineSummary): Markup {
   </header>`;
 }
 
-/** Renders an alarm for the chapters that lost writes or violated linearizability. */
 function pipelineAlarm(rows: readonly StageRow[]): Markup | undefined {
   const alarms = rows.flatMap((row) => {
     const writes = row.chapter?.summary.writes;
@@ -128,7 +119,6 @@ function pipelineFigures(pipeline: PipelineSummary): Markup {
   return keyFigures([tiles, durationTile(run, asOf, 'all stages')], 'Key figures of the pipeline');
 }
 
-/** Explains what the pipeline totals include and omit. */
 function pipelineLimits(pipeline: PipelineSummary): Markup {
   const { writes } = pipeline;
   return html`<section class="limits">
@@ -144,11 +134,9 @@ function pipelineLimits(pipeline: PipelineSummary): Markup {
   </section>`;
 }
 
-/** Renders a stage's name, as a link to its chapter if it has started. */
 const linkTo = ({ name, chapter }: StageRow): Markup =>
   chapter ? html`<a href="#${chapterAnchor(chapter.number)}">${name}</a>` : html`${name}`;
 
-/** Renders the overview chart and table of the stages, followed by their failures. */
 function stagesSection(pipeline: PipelineSummary, rows: readonly StageRow[]): Markup {
   const failures = rows.map((row) => {
     // After a successful automatic rollback, only `cause` records the failure that triggered it.
@@ -162,7 +150,6 @@ function stagesSection(pipeline: PipelineSummary, rows: readonly StageRow[]): Ma
   </section>`;
 }
 
-/** Draws each stage and rollback in proportion to its duration. */
 function stagesChart({ run, asOf }: PipelineSummary, rows: readonly StageRow[]): Content {
   const x = stripScale(run.startedAt, run.endedAt ?? asOf);
   const bars = rows.map(({ name, outcome, chapter }) => {
@@ -180,7 +167,6 @@ function stagesChart({ run, asOf }: PipelineSummary, rows: readonly StageRow[]):
   ];
 }
 
-/** Renders a pipeline's `report.html`: an overview, then the full run report of each chapter. */
 export function renderPipelineHtml(pipeline: PipelineSummary, state: StageState): string {
   const rows = stageRows(pipeline);
   const states = chaptersOf(state);

@@ -30,10 +30,7 @@ import { page } from './page.js';
 import { switchesSection, switchoversSection, writesSection } from './switchovers.js';
 import { timelineSection } from './timeline/timeline.js';
 
-/**
- * Renders all sections of a run's report below the heading. The markup has no element IDs, so a pipeline
- * report can include several runs.
- */
+/** The markup has no element IDs, so a pipeline report can include several runs. */
 export const runSections = (summary: Summary, state: RunState): Markup =>
   html`${stallAlarm(summary)} ${lossAlarm(summary)} ${violationAlarm(summary)} ${failureBox(summary)}
   ${causeBox(summary)} ${waitingBox(summary)} ${windowsBox(summary)}
@@ -45,8 +42,8 @@ export const runSections = (summary: Summary, state: RunState): Markup =>
   ${eventsSection(summary)} ${logSection(summary)} ${guaranteesSection(summary)}`;
 
 /**
- * Renders a run's `report.html`. `state` supplies the chart data that the summary omits: replication lag
- * samples and write counts per second.
+ * `state` supplies the chart data that the summary omits: replication lag samples and write counts per
+ * second.
  */
 export const renderHtml = (summary: Summary, state: RunState): string =>
   page(

@@ -2,10 +2,7 @@ import { scaleLinear } from 'd3-scale';
 import { type Content, element, html, type Markup } from './markup.js';
 import type { Span } from '../format.js';
 
-/*
- * SVG primitives for the charts in the HTML reports. Coordinates are in viewBox units, and colors come from
- * CSS classes.
- */
+/* Coordinates are in viewBox units, and colors come from CSS classes. */
 
 /** Maps an ISO 8601 time to an x coordinate. */
 export type TimeToX = (iso: string) => number;
@@ -55,7 +52,6 @@ export const verticalLine = (x: number, y1: number, y2: number, classes?: string
 export const marker = (shape: string, x: number, y: number): Markup =>
   html`<path transform="translate(${px(x)} ${y})" d="${shape}" />`;
 
-/** Draws a bar with as much of its label as fits. */
 export function labeledBar(classes: string, box: Box, label: string, title: string): Markup {
   const text = fitLabel(label, box.width);
   const center = box.x + box.width / 2;
@@ -76,7 +72,6 @@ export function stripChart(classes: string, label: string, height: number, bars:
   return element('svg', { class: classes, ...viewport, role: 'img', 'aria-label': label }, bars);
 }
 
-/** A legend entry for a color. */
 export const swatch = (classes: string, label: Content): Markup => html`<i class="${classes}"></i>${label}`;
 
 const legendBox = html`<rect x="-6.5" y="-5.5" width="13" height="11" rx="2" />`;

@@ -18,12 +18,6 @@ import { chip, code, type StyledText } from '../table.js';
 import { card, type Content, facts, html, list, type Markup, ms, section, table } from './markup.js';
 import { extent, rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
 
-/*
- * The sections of a run's HTML report on switchovers (changes of primary), version switches (changes of the
- * cluster's feature level) and write probe results. A write gap is an interval in which no test write was
- * acknowledged.
- */
-
 const methods: Readonly<Record<string, string>> = {
   transfer: 'leadership transfer (no node was stopped)',
   election: 'election (the previous leader was stopped)',
@@ -31,8 +25,6 @@ const methods: Readonly<Record<string, string>> = {
 
 export function switchoversSection(summary: Summary): Content {
   const cards = summary.switchovers.map((s) => {
-    // Fencing means that rollgate stopped the old primary before the promotion. `takeover` is set if a backup
-    // worker continued the switchover for one that stopped responding.
     const isFenced = wasFenced(s);
     const values = {
       Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
@@ -49,7 +41,6 @@ export function switchoversSection(summary: Summary): Content {
   return cards.length > 0 && section(plural(cards.length, 'Switchover'), cards);
 }
 
-/** Draws the phases of a switchover to scale, with the write gap below them. */
 function switchoverChart(s: Summary['switchovers'][number], summary: Summary): Content {
   const end = s.endedAt ?? summary.asOf;
   const x = stripScale(s.startedAt, end);
@@ -85,13 +76,11 @@ function switchoverChart(s: Summary['switchovers'][number], summary: Summary): C
   return [stripChart('switchover-chart', label, 44, bars), list(legend, 'legend')];
 }
 
-/** `clearedAt` is when the preconditions were met, and `at` is when all nodes reported the new level. */
 function switchStatus({ at, clearedAt }: Summary['switches'][number]): StyledText {
   if (at !== undefined) return chip('w-reached', 'done');
   return clearedAt === undefined ? chip('', 'preconditions not met') : chip('w-cleared', 'preconditions met');
 }
 
-/** Shows the status and the preconditions of each version switch. */
 export function switchesSection(summary: Summary): Content {
   const cards = summary.switches.map((s) => {
     const overview = facts({

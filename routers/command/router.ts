@@ -11,13 +11,6 @@ import { loadScript } from '../../shell/load-script.js';
 import type { RunScript, ScriptsForHost } from '../../shell/scripts.js';
 import type { CommandRoutingSettings } from './settings.js';
 
-/*
- * Controls client traffic through custom commands. `drain` and `restore` take a node out of service and
- * return it, and `obstacles` is the preflight check. Around a switchover, `hold` pauses writes, `prolong`
- * extends the pause, and `release` resumes writes on the given primary. A watchdog is a detached timer on the
- * commands' host.
- */
-
 const states: readonly string[] = ['routed', 'drained', 'not-managed'] satisfies RoutingState[];
 
 /**

@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { Duration } from '../../core/spec.js';
 import { Command, HostConnection } from '../../shell/settings.js';
 
-/** The schema of a `routing` entry of kind `command` in the cluster file. */
 export const CommandRoutingSettings = z
   .strictObject({
     kind: z

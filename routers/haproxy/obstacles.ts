@@ -5,21 +5,12 @@ import type { ClusterSpec, Obstacle } from '../../core/index.js';
 import type { NodeServer } from './match-servers.js';
 import { HaproxySettings } from './settings.js';
 
-/*
- * The preflight checks for HAProxy. In the settings, `writes` names the backends whose health check selects
- * the primary, and `backends` limits those in which nodes are drained. A server's `node` is the cluster node
- * that it was matched to.
- */
-
 /**
  * Two servers can both appear to be the primary for this long, after a failover or before the first checks.
  */
 const convergenceSeconds = 60;
 
-/**
- * Lists the problems in HAProxy that would prevent a run from draining nodes and redirecting writes.
- * @param denied HAProxy's error responses to trial `set server` commands.
- */
+/** @param denied HAProxy's error responses to trial `set server` commands. */
 export function haproxyObstacles(
   router: string,
   settings: HaproxySettings,

@@ -44,8 +44,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsForHost: Scripts
   const name = `HAProxy at ${settings.socket}${machine.kind === 'ssh' ? ` on ${machine.destination}` : ''}`;
   const host = routerHost(name, run);
 
-  // With `watchdogName`, the commands are sent only while the watchdog of that name is armed. A watchdog is a
-  // timer on the HAProxy host that undoes a temporary change even if every worker fails.
+  // With `watchdogName`, the commands are sent only while the watchdog of that name is armed.
   const send = (commands: readonly string[], ctx: EffectContext, watchdogName?: string): Promise<string> => {
     const script = watchdogName === undefined ? sendScript : guardedSendScript;
     const args = [settings.socket, commands.join(';'), watchdogName ?? ''];
@@ -120,8 +119,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsForHost: Scripts
 
     async restore(cluster, node, ctx) {
       const startedAt = performance.now();
-      // There is nothing to wait for unless the node has, or had, a server in a drainable backend. A
-      // `falling` server is still up although its last check failed.
+      // There is nothing to wait for unless the node has, or had, a server in a drainable backend.
       let isExpected = false;
       const tryRestore = async (): Promise<boolean> => {
         const { forNode, orphaned } = drainableServers(settings, await readServers(cluster, ctx));

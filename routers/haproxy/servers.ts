@@ -1,4 +1,3 @@
-/** The runtime state of one server in an HAProxy backend. */
 export interface Server {
   readonly backend: string;
   readonly name: string;

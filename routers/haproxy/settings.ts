@@ -4,7 +4,6 @@ import { AbsolutePath, HostConnection, UserName } from '../../shell/settings.js'
 /** See https://docs.haproxy.org/2.6/configuration.html#4 for the permitted characters. */
 const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backend or server name');
 
-/** The schema of a `routing` entry of kind `haproxy` in the cluster file. */
 export const HaproxySettings = z.strictObject({
   kind: z.literal('haproxy').describe('Control HAProxy through its runtime API.'),
   machine: HostConnection.default({ kind: 'local' }).describe(

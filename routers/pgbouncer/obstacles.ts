@@ -3,12 +3,8 @@ import type { Obstacle } from '../../core/index.js';
 import type { PgbouncerSettings } from './settings.js';
 
 /*
- * The preflight checks for PgBouncer. An entry is a line of its [databases] section. `routing.beside` is set
- * if the instance serves only one node, in which case its entries are never redirected.
- *
  * For a switchover, a run pauses the entries in `routing.writes`, and edits those whose address is exactly
- * that of a node. Any other address is assumed to be a load balancer. An operator can acknowledge a failed
- * check that has an `acceptAs` name.
+ * that of a node. Any other address is assumed to be a load balancer.
  */
 
 interface InspectionOptions {
@@ -23,7 +19,6 @@ interface InspectionOptions {
 /** The parsed output of `inspect.sh`, and what the checks compare it with. */
 interface Inspection extends InspectionOptions {
   readonly settings: PgbouncerSettings;
-  /** The addresses of the nodes. */
   readonly nodes: readonly string[];
   readonly config: ReadonlyMap<string, string>;
   /** Maps other addresses of a node to its address in `nodes`. */
@@ -34,7 +29,7 @@ interface Inspection extends InspectionOptions {
   add(code: Code, message: string, remedy: string, acceptAs?: RiskName): void;
 }
 
-/** Lists what would prevent a run from pausing and redirecting clients, given the output of `inspect.sh`. */
+/** `output` is the output of `inspect.sh`. */
 export function pgbouncerObstacles(
   router: string,
   settings: PgbouncerSettings,

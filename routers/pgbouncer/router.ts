@@ -52,7 +52,6 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
   const name = `PgBouncer at ${settings.sockets.join(', ')}${location}`;
   const host = routerHost(name, scriptsForHost(settings.machine).as(settings.user));
   const addressOf = ({ id, address }: NodeSpec): string => settings.nodes[id] ?? address;
-  /** Returns the address of the node in `routing.beside`, if any. */
   const colocatedAddress = (cluster: ClusterSpec): string | undefined =>
     cluster.nodes.filter((node) => node.id === colocatedNodeId).map(addressOf)[0];
   const commonArgs = (cluster: ClusterSpec): string[] =>

@@ -21,8 +21,7 @@ export const scripts = {
 
 /**
  * Returns true on a node that rejects client writes because it is a replica or is fenced. During a major
- * upgrade, both clusters have a primary. On the fenced one, the role of the probe (rollgate's test client)
- * cannot log in.
+ * upgrade, both clusters have a primary. On the fenced one, the role of the probe cannot log in.
  *
  * The query fixes `search_path`, so that a database owner cannot make a superuser call the owner's functions.
  */

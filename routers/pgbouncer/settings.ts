@@ -14,7 +14,6 @@ const WritingEntry = z
   .string()
   .regex(/^([A-Za-z_][A-Za-z0-9_.-]*|\*)$/, "the name of a [databases] entry, or '*' for the fallback entry");
 
-/** The schema of a `routing` entry of kind `pgbouncer` in the cluster file. */
 export const PgbouncerSettings = z.strictObject({
   kind: z.literal('pgbouncer').describe('PgBouncer, which can pause clients during a switchover.'),
   machine: HostConnection.default({ kind: 'local' }).describe(

@@ -14,10 +14,7 @@ const untrusted = /^(UNABLE_TO_(VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT\w*)|\w*SEL
  */
 const certRequired = /ALERT_(CERTIFICATE_REQUIRED|BAD_CERTIFICATE|HANDSHAKE_FAILURE)/;
 
-/**
- * Translates a failed request to etcd into an error that explains the certificate problem, for observation
- * and discovery. Returns undefined if the failure does not indicate such a problem.
- */
+/** Returns undefined if the failure does not indicate a certificate problem. */
 export function certificateFault(
   node: NodeId,
   error: unknown,

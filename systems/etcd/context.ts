@@ -2,11 +2,6 @@ import type { ZodType } from 'zod';
 import type { ClusterSpec, EffectContext, NodeId, SystemDependencies } from '../../core/index.js';
 import type { EtcdClient, RequestOptions } from './client.js';
 
-/*
- * The context objects that functions in systems/etcd take as their first argument, by convention named
- * `etcd`.
- */
-
 export interface EtcdDeps extends Pick<SystemDependencies, 'host'> {
   readonly client: EtcdClient;
 }
@@ -24,7 +19,6 @@ export type EtcdContext = Required<EtcdConnection>;
 /** The context of an operation that also accesses the members' hosts. */
 export type EtcdOperation = EtcdContext & EtcdDeps;
 
-/** Calls {@link EtcdClient.post} with the connection's cluster and cancellation signal. */
 export const post = <T>(
   { client, cluster, ctx }: EtcdConnection,
   node: NodeId,

@@ -21,8 +21,6 @@ import { asRollgateError, isAuthError } from './errors.js';
 import { readStatus } from './status.js';
 
 /**
- * Implements `rollgate discover` for etcd. Reads the member list from one member and returns the nodes and
- * settings for a cluster file.
  * @param url The client URL of any member, such as `https://db-1:2379`.
  * @throws SYSTEM_UNREACHABLE or SYSTEM_REFUSED.
  */
@@ -101,10 +99,6 @@ async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly
   }
 }
 
-/**
- * Describes how discovery recognizes an etcd process and its data directory on a host. `file` is relative to
- * the data directory, and `dataDirBy` names the flag and variable that set the directory.
- */
 const etcdProcess: DiscoveredProcess = {
   program: 'etcd',
   file: 'member/snap/db',
@@ -114,10 +108,6 @@ const etcdProcess: DiscoveredProcess = {
     'https://github.com/etcd-io/etcd/releases/download/v{version}/etcd-v{version}-linux-{arch}.tar.gz',
 };
 
-/**
- * Converts a member to a node of the cluster file. `decide` lists the problems that the operator must
- * resolve.
- */
 async function describeMember(
   etcd: EtcdConnection,
   member: ListedMember,

@@ -1,8 +1,6 @@
 import { z } from 'zod';
 import { type NodeId, RollgateError } from '../../core/index.js';
 
-/* Parses and classifies etcd's error responses, and converts them to rollgate's error codes. */
-
 /** See https://grpc.io/docs/guides/status-codes/. */
 export const grpcCode = {
   unknown: 2,

@@ -13,10 +13,7 @@ import { EtcdError } from './errors.js';
 import { type MemberReport, leaderOf } from './member-reports.js';
 import { compareSeries, type MemberStatus, seriesBefore, seriesOf } from './status.js';
 
-/*
- * Reads etcd's cluster version, which rollgate calls the feature level, and the target of any enabled
- * downgrade. Both are release series, such as `3.5`.
- */
+/* The feature level and the target of a downgrade are both release series, such as `3.5`. */
 
 /** The first series whose servers report their storage version and whether a downgrade is enabled. */
 const reportingSince = '3.6';
@@ -26,9 +23,9 @@ export const downgradePath = '/v3/maintenance/downgrade';
 export const downgradeInProgress = 'etcdserver: cluster has a downgrade job in progress';
 
 /**
- * Returns a member's feature level, which is its cluster version. From 3.6 on, the storage version must match
- * too, and it follows within seconds. While the two differ, the level is unknown: an older server cannot read
- * the data yet, or the newer format is not in effect yet.
+ * From 3.6 on, the storage version must match the cluster version, and it follows within seconds. While the
+ * two differ, the level is unknown: an older server cannot read the data yet, or the newer format is not in
+ * effect yet.
  */
 export function nodeLevel(report: MemberReport): Observed<string> {
   const { status, clusterLevel } = report;

@@ -3,8 +3,8 @@ import { errorCode } from '../../util/errors.js';
 import { EtcdError } from './errors.js';
 
 /**
- * Translates a failed request into an error that explains why the member's gRPC gateway (etcd's JSON API) is
- * unusable. These problems persist until the configuration changes. Returns undefined for any other failure.
+ * Explains why the member's gRPC gateway is unusable. These problems persist until the configuration changes.
+ * Returns undefined for any other failure.
  */
 export function gatewayFault(node: NodeId, error: unknown): RollgateError | undefined {
   const fault = (problem: string, remedy: string): RollgateError =>
@@ -43,6 +43,5 @@ const internalConnectionError =
 /** Matches the errors that undici and OpenSSL raise when a server speaks only HTTP/2. */
 const http2Only = /^HPE_|^ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL|no application protocol/;
 
-/** Returns an error followed by all of its nested causes. */
 export const causeChain = (error: unknown): readonly Error[] =>
   error instanceof Error ? [error, ...causeChain(error.cause)] : [];

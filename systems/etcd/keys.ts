@@ -3,8 +3,6 @@ import type { ClusterSpec, NodeId } from '../../core/index.js';
 import { fromBase64, toBase64, type RequestOptions, settingsOf } from './client.js';
 import { type EtcdConnection, post } from './context.js';
 
-/* Reads keys and key ranges from etcd, and builds range boundaries. */
-
 const Range = z.looseObject({
   kvs: z.array(z.looseObject({ key: z.string(), value: z.string().default('') })).default([]),
   more: z.boolean().default(false),
@@ -43,8 +41,6 @@ export async function readRange(
 /**
  * Returns the key that marks `settings.scratchPrefix` as owned by rollgate. The `~` sorts it after rollgate's
  * other keys, so that it is deleted last.
- *
- * rollgate writes its temporary test keys under that prefix.
  */
 export const ownerKey = (cluster: ClusterSpec): string => `${settingsOf(cluster).scratchPrefix}~owner`;
 

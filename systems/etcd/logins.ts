@@ -25,10 +25,7 @@ const cacheKey = (cluster: ClusterSpec): string => {
   return JSON.stringify([cluster.name, user, password]);
 };
 
-/**
- * Creates the etcd client's cache of authentication tokens.
- * @param authenticate Sends a login request to one member.
- */
+/** @param authenticate Sends a login request to one member. */
 export function createLogins(
   secrets: SecretResolver,
   authenticate: (cluster: ClusterSpec, node: NodeId, body: object) => Promise<unknown>,

@@ -15,7 +15,6 @@ const Members = z.looseObject({
   ),
 });
 
-/** An entry of etcd's member list. `node` is the matching node of the cluster file, if there is one. */
 export interface ListedMember extends Member {
   /** The name is empty until the member's process has joined the cluster. */
   readonly name: string;

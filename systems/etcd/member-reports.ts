@@ -11,8 +11,8 @@ import { type ListedMember, readMembers } from './member-list.js';
 import { leadersOfLatestTerm, type MemberStatus, readClusterLevel, readStatus } from './status.js';
 
 /*
- * Queries every etcd member for the raw data from which observe.ts builds the cluster view. None of the
- * queries is written to the Raft log, so observing does not change the indexes that it measures.
+ * None of these queries is written to the Raft log, so observing does not change the indexes that it
+ * measures.
  */
 
 /** One node's responses during an observation, or the reasons why it gave none. */
@@ -138,6 +138,5 @@ export function lagOf(report: MemberReport, leader: MemberReport | undefined): O
   return known(Math.max(0, leader.initialStatus.committed - report.status.applied));
 }
 
-/** Whether any voting member completed a linearizable read. */
 export const hasQuorum = (reports: readonly MemberReport[]): boolean =>
   reports.some((r) => r.status?.learner === false && valueOf(r.quorumRead) === true);

@@ -20,17 +20,12 @@ import type { MemberStatus } from './status.js';
 import { readGroupLevel, nodeLevel } from './feature-level.js';
 
 /*
- * Converts the responses of etcd's members to the system-independent `ClusterView` on which plans and gates
- * are based. The Raft leader is the primary, the term is the epoch, the applied index is the position, and
- * the cluster version is the feature level.
- *
- * Gates are the health checks between the steps of a run, and `obstacles` are conditions that block a run. A
- * `MemberReport` contains one node's responses, where `quorumRead` is the outcome of a linearizable read.
+ * The Raft leader is the primary, the term is the epoch, the applied index is the position, and the cluster
+ * version is the feature level.
  */
 
 export const positionUnit = 'entries';
 
-/** The cluster-wide facts that the view of each node depends on. */
 interface Context {
   readonly reports: readonly MemberReport[];
   readonly leader: MemberReport | undefined;
@@ -38,7 +33,7 @@ interface Context {
   readonly maxLagEntries: number;
 }
 
-/** Observes all nodes concurrently. An unresponsive node yields unknown values instead of an error. */
+/** An unresponsive node yields unknown values instead of an error. */
 export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
   const { cluster } = etcd;
   const reports = await queryMembers(etcd);
@@ -95,8 +90,8 @@ function groupView(id: string, context: Context, level: FeatureLevelView): Group
 }
 
 /**
- * Builds one node's view. If its address reaches a different member (`problem`), the response is not about
- * this node and all values are unknown.
+ * If the node's address reaches a different member (`problem`), the response is not about this node and all
+ * values are unknown.
  */
 function nodeView(report: MemberReport, context: Context): NodeView {
   const { spec, status, failure } = report;
@@ -180,12 +175,7 @@ function upstreamOf(status: MemberStatus, { reports, members }: Context): Observ
     : known(node);
 }
 
-/**
- * Determines whether enough voters remain responsive, serving and in sync for a quorum if this node stops. A
- * write needs n/2+1 of n voters. See https://etcd.io/docs/v3.6/faq/#what-is-failure-tolerance.
- *
- * The verdict is `pass` if the node can stop, and `hold` if the run must wait.
- */
+/** A write needs n/2+1 of n voters. See https://etcd.io/docs/v3.6/faq/#what-is-failure-tolerance. */
 export function stopSafety(
   report: MemberReport,
   reports: readonly MemberReport[],

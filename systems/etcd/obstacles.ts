@@ -5,14 +5,6 @@ import { authRemedy } from './errors.js';
 import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
 
-/**
- * Returns the conditions in an observation of an etcd cluster that block a run. client/codes explains each
- * code.
- *
- * Each report contains one declared node's responses. `initialStatus` and `status` come from two rounds of
- * status queries, and are missing if the node did not respond. A member's `node` is the node of the cluster
- * file that has its peer address, if any.
- */
 export function clusterObstacles(
   reports: readonly MemberReport[],
   members: Observed<readonly ListedMember[]>,

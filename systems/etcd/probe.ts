@@ -16,9 +16,8 @@ import { EtcdError } from './errors.js';
 import { keyAfter, type KeyPage, type KeyRange, prefixEnd, readRange } from './keys.js';
 
 /*
- * The etcd client of the write probe, a process that writes throughout a run to measure downtime and detect
- * lost writes. Each write adds a unique ledger key, which is read back at the end of the run. It also
- * overwrites one of a few register keys, which readers poll to detect stale reads.
+ * Each write adds a unique ledger key, which is read back at the end of the run. It also overwrites one of a
+ * few register keys, which readers poll to detect stale reads.
  */
 
 const registers = 3;

@@ -10,12 +10,7 @@ import {
 import { launch } from './launch.js';
 import { DataDirectory } from '../data-directory.js';
 
-/* Inspects a member's etcd process on its host, for preflight checks and observations. */
-
-/**
- * Returns the status of the member's running process.
- * @throws Error if the process is stopped or its state is unknown.
- */
+/** @throws Error if the process is stopped or its state is unknown. */
 export async function requireProcess(
   host: NodeHost,
   cluster: ClusterSpec,

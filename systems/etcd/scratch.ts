@@ -14,11 +14,6 @@ import { readStatuses, preferredNodes } from './status.js';
 const marker = 'rollgate scratch';
 const pageSize = 1000;
 
-/**
- * Manages the temporary keys that a run writes under `settings.scratchPrefix`. `create` claims the prefix
- * with a marker key, and `drop` deletes all keys under it. `prove` tests replication by writing a canary key
- * through one node and waiting for it on the nodes in `on`.
- */
 export function createScratch(client: EtcdClient): ScratchFacet {
   return {
     async create(cluster, ctx) {

@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { Address, Duration, SecretRef } from '../../core/spec.js';
 import { tlsFiles } from '../tls-settings.js';
 
-/** The schema of `spec.settings` in a cluster file whose system is `etcd`. */
 export const EtcdSettings = z.strictObject({
   peers: z
     .record(z.string(), Address)

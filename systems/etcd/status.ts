@@ -5,11 +5,6 @@ import type { RequestOptions } from './client.js';
 import { type EtcdConnection, type EtcdContext, post } from './context.js';
 import { throwUnlessUnreachable } from './errors.js';
 
-/*
- * Reads the status and cluster version of etcd members, and identifies the leader. A release series is a
- * minor version such as `3.6`.
- */
-
 /** IDs stay strings, because 64-bit integers lose precision as numbers. */
 const Id = z.string().regex(/^\d+$/);
 const Index = z.coerce.number().int().default(0);
@@ -123,10 +118,7 @@ export type Statuses = readonly {
   readonly failure?: string;
 }[];
 
-/**
- * Reads the status of all nodes concurrently. This is cheaper than a full observation and suits frequent
- * polling.
- */
+/** This is cheaper than a full observation and suits frequent polling. */
 export async function readStatuses(etcd: EtcdContext): Promise<Statuses> {
   return Promise.all(
     etcd.cluster.nodes.map(async ({ id: node }) => {

@@ -18,10 +18,6 @@ import { versionRules } from './version-rules.js';
 import { createVersionSwitch } from './version-switch.js';
 import { createSafety } from './safety.js';
 
-/**
- * Creates the `DataSystem` for etcd 3.5 to 3.7, through which activities observe and change a cluster.
- * `rehearse` runs the preflight checks, and `dependents` reports Patroni clusters that rely on this etcd.
- */
 export function createEtcdSystem(deps: SystemDependencies): BuiltInSystem {
   const client = createEtcdClient(deps.secrets);
   const etcdDeps: EtcdDeps = { client, host: deps.host };
@@ -29,13 +25,11 @@ export function createEtcdSystem(deps: SystemDependencies): BuiltInSystem {
     name: 'etcd',
     positionUnit,
     versionRules,
-    // The optional host interfaces (not network ports) that every node's host must implement.
     requiredPorts: (cluster) => (runsInContainers(deps, cluster) ? [] : ['files', 'data', 'exec', 'scratch']),
     safety: createSafety(etcdDeps),
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch: (cluster, node) => (runsInContainers(deps, cluster) ? etcdProcess : launch(cluster, node)),
-    // `checkNextConfig` tests the members' settings against the target versions. `rehearse` can return only
-    // its blockers, so its notes are returned here.
+    // `rehearse` can return only the blockers of `checkNextConfig`, so its notes are returned here.
     async dependents(cluster, targets, ctx) {
       const [patroni, { notes }] = await Promise.all([
         checkDependents({ client, cluster, ctx }, targets),
@@ -53,21 +47,16 @@ export function createEtcdSystem(deps: SystemDependencies): BuiltInSystem {
       return [...config.obstacles, ...v2Data, ...privileges];
     },
     startAsReplica: (cluster, node, _upstream, ctx) => startAsReplica(deps.host, cluster, node, ctx),
-    // Manages the temporary keys with which a run tests replication.
     scratch: createScratch(client),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
     switchover: createTransfer(etcdDeps),
-    // Writes continuously during a run to measure downtime and detect lost writes.
     probe: createProbe(deps.secrets),
-    // Enables and cancels downgrades of the cluster version.
     versionSwitch: createVersionSwitch(etcdDeps),
     backup: createBackup(etcdDeps),
     membership: createMembership(etcdDeps),
-    // `growth` adds or rebuilds members, and `formation` turns a standalone etcd into a cluster's first
-    // member.
     growth: createGrowth(etcdDeps),
     formation: createFormation(etcdDeps),
   };

@@ -9,10 +9,6 @@ import { settingsOf } from './client.js';
 import { type EtcdContext, type EtcdDeps, type EtcdOperation, post } from './context.js';
 import { readStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
 
-/**
- * `candidates` lists the acceptable new leaders in order of preference. `epoch` is the term in which the
- * previous leader was observed.
- */
 type TransferOptions = Parameters<TransferSwitchover['transfer']>[2];
 
 interface Transfer extends TransferOptions {
@@ -31,12 +27,11 @@ interface Pending {
 
 /**
  * Implements the switchover with Raft's leadership transfer (MoveLeader in
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), which must be sent to the leader. The leader stops
- * accepting proposals, brings the candidate up to date and has it start an election. No fence is needed,
- * because the previous leader cannot commit in the new term.
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), which must be sent to the leader. No fence is
+ * needed, because the previous leader cannot commit in the new term.
  *
  * The transfer is confirmed when all responding members recognize the new leader and it completes a
- * linearizable read. `epoch` is the Raft term.
+ * linearizable read.
  */
 export function createTransfer(deps: EtcdDeps): TransferSwitchover {
   return {

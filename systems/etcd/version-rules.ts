@@ -6,14 +6,8 @@ const oneAtATime = 'etcd can be upgraded only one minor version at a time';
 const policy = 'https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/';
 
 /**
- * The rules by which a plan validates a version change. etcd upgrades and downgrades one minor version at a
- * time. A `known-bad` row lists releases with a serious defect, and a `waypoint` row requires an intermediate
- * upgrade to `via`. See https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ and
- * https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
- *
- * A series is the first `seriesDepth` components of a version. A waypoint applies to upgrades into `series`
- * from versions that are at least `from` and less than `below`. `beyond` is the error for a skipped series,
- * `asOf` dates the rows, and `levels.lowerFrom` is the first release that can lower the cluster version.
+ * etcd upgrades and downgrades one minor version at a time. See
+ * https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ and https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
  */
 export const versionRules: VersionRules = {
   seriesDepth: 2,

@@ -19,8 +19,7 @@ const noDowngrade = 'etcdserver: no inflight downgrade job';
 const limits = { timeoutMs: 10_000, pollMs: 100 };
 
 /**
- * Enables and cancels downgrades of etcd's cluster version, which rollgate calls the feature level. etcd
- * raises the cluster version automatically when the last member is upgraded, and lowers it a few seconds
+ * etcd raises the cluster version automatically when the last member is upgraded, and lowers it a few seconds
  * after a downgrade is enabled. See https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
  *
  * Both operations are idempotent: they read the state first and confirm it afterward.
@@ -112,7 +111,7 @@ interface VersionState {
   readonly recipient: NodeId;
 }
 
-/** Reads the cluster version and the downgrade target. Returns undefined if there is no leader. */
+/** Returns undefined if there is no leader. */
 async function readVersionState(etcd: EtcdContext): Promise<VersionState | undefined> {
   const statuses = await readStatuses(etcd);
   const leader = latestLeader(statuses);

@@ -17,9 +17,8 @@ import { responses, UnknownOutcome, protocolVersion, Refusal } from './protocol.
 import { ProgramSettings } from './settings.js';
 
 /*
- * Calls the adapter, an operator-supplied executable through which rollgate controls a custom service. A call
- * passes the operation (verb) as the last argument and a JSON request on standard input, and reads one JSON
- * response from standard output. protocol.ts defines the messages.
+ * An adapter call passes the operation (verb) as the last argument and a JSON request on standard input, and
+ * reads one JSON response from standard output. protocol.ts defines the messages.
  */
 
 export interface AdapterDependencies {
@@ -125,7 +124,6 @@ export interface AdapterContext extends AdapterDependencies {
   readonly ctx: EffectContext;
 }
 
-/** Calls {@link invokeAdapter} with the context's cluster and cancellation signal. */
 export const callAdapter = <V extends Verb>(
   adapter: AdapterContext,
   node: NodeId,

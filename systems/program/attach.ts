@@ -6,13 +6,8 @@ import type { Describe } from './describe.js';
 import type { Observe } from './observe.js';
 
 /*
- * Points replicas of a custom service at their primary with the adapter's optional `attach` operation.
- * Services such as Redis need this, because their nodes do not find the primary automatically.
- *
- * The adapter is the operator's executable that controls the service, and `verbs` lists its operations.
- * `attach` takes the primary's ID (`to`) and address (`at`). A group is one primary with its replicas, and
- * the epoch is its leadership term. `requestChange` checks the activity's fencing token and calls the
- * adapter.
+ * Services such as Redis need the adapter's optional `attach` operation, because their nodes do not find the
+ * primary automatically.
  */
 
 /** The adapter only reconfigures the node. The run's health gates wait for the data to sync. */

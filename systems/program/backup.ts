@@ -33,8 +33,7 @@ export const createSave =
         const { node, primaryIndex } = chooseSource((await observe(cluster, ctx, group)).groups[0], group);
         const limits = { timeoutMs: saveMs };
         const { applied, content } = await callAdapter(adapter, node, 'backup', { path: partial }, limits);
-        // `applied` is the last log entry in the backup, which must include everything that the primary had
-        // beforehand.
+        // The backup must include everything that the primary had beforehand.
         if (primaryIndex !== undefined && (applied ?? -1) < primaryIndex) {
           const last = applied === undefined ? 'an unreported log entry' : `log entry ${applied}`;
           throw unusable(
@@ -74,8 +73,6 @@ async function saveOnce(
   const partial = `${path}.${randomUUID()}.partial`;
   try {
     const content = await write(partial);
-    // `flush` syncs the file and returns its size. `publishBackup` records its metadata and renames it to
-    // `path`.
     const bytes = await ifExists(flush(partial));
     const sha256 = bytes === undefined ? undefined : await digestFile(partial, ctx);
     if (bytes === undefined || sha256 === undefined) throw unusable(`file ${partial} does not exist`);

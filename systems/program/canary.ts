@@ -3,8 +3,6 @@ import { type AdapterContext, callAdapter } from './adapter.js';
 import { nodesIn } from './groups.js';
 import type { AdapterResponse } from './protocol.js';
 
-/* The two ways to verify that a test write (canary) has reached a node of a custom service. */
-
 type Entry = readonly [key: string, value: string];
 
 /** Returns whether a node has the canary, or throws an error that explains why it may not. */

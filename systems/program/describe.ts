@@ -4,11 +4,9 @@ import { type AdapterDependencies, invokeAdapter, settingsOf } from './adapter.j
 import { type AdapterResponse, requiredVerbs, type Verb } from './protocol.js';
 import type { ProgramSettings } from './settings.js';
 
-/** The capabilities of the adapter, the executable through which rollgate controls a custom service. */
 export type Description = AdapterResponse<'describe'>;
 export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description>;
 
-/** Whether the adapter declares that its service does not have a feature. */
 export const lacks = (
   description: Description,
   feature: NonNullable<Description['lacks']>[number],
@@ -29,7 +27,6 @@ export function createDescriptions(deps: AdapterDependencies): Describe {
     if (cached) return cached.catch(() => fetchDescription(deps, cluster, signal));
     const pending = fetchDescription(deps, cluster, signal);
     cache.set(key, pending);
-    // Do not cache failures.
     pending.catch(() => cache.delete(key));
     return pending;
   };
@@ -90,24 +87,17 @@ function requireElections({ name }: ClusterSpec, { verbs, acknowledges }: Descri
   );
 }
 
-/**
- * Converts an adapter's description to the capabilities that a plan can use. A verb is an adapter operation.
- */
 export function offeredCapabilities(
   description: Description,
   { runs }: Pick<ProgramSettings, 'runs'>,
 ): OfferedCapabilities {
   const has = (verb: Verb): boolean => description.verbs.includes(verb);
-  // `series` is the number of version components that identify a release series, and `order` lists the series
-  // if their numbering has gaps. `understands` maps each series to its feature levels (cluster-wide protocol
-  // or data format versions). `reversible` says whether an older release can run on a newer release's data.
   const { series, order, understands, reversible } = description.releases;
   const election = lacks(description, 'leadership-transfer') ? 'election' : undefined;
   return {
     versionRules: {
       seriesDepth: series,
       step: 'adjacent-series',
-      // The error for an upgrade that skips a series.
       beyond: {
         code: 'VERSION_TOO_FAR',
         reason: `${description.system} cannot skip a release series, because old and new versions run side by side during a rolling upgrade`,
@@ -121,13 +111,11 @@ export function offeredCapabilities(
       ...(understands && { understands }),
     },
     switchover: has('transfer') ? 'transfer' : election,
-    // `raise` and `lower` change the feature level.
     versionSwitch: has('raise') ? { kind: 'by-command', lowers: has('lower') } : undefined,
-    // `unrestored` means that backups are not verified by a test restore. The adapter must run on the worker,
-    // which could neither read nor verify a backup file on a node's host.
+    // The adapter must run on the worker, which could neither read nor verify a backup file on a node's host.
     backup: has('backup') && runs === 'worker' ? 'unrestored' : false,
     compare: has('compare'),
-    // The continuous test writes during a run need only `write` and `read`, which every adapter implements.
+    // The probe needs only `write` and `read`, which every adapter implements.
     probe: true,
     // Only cluster growth has alternatives to learners and live membership changes.
     membership:
@@ -136,8 +124,6 @@ export function offeredCapabilities(
       has('remove') &&
       !lacks(description, 'learners') &&
       !lacks(description, 'live-membership'),
-    // `attach` points a replica at the primary, and `drain` moves partition leadership off a node before it
-    // stops.
     ...(has('attach') && { attaches: true }),
     ...(has('drain') && { handsOver: true }),
     ...(lacks(description, 'replica-reads') && { noReplicaReads: true }),

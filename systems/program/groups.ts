@@ -3,8 +3,6 @@ import { groupsIn } from '../../core/index.js';
 import { isUnreachable } from '../failures.js';
 import { settingsOf } from './adapter.js';
 
-/* Helpers for the replication groups (shards) of a custom service. */
-
 export const nodesIn = (cluster: ClusterSpec, group: GroupId): NodeId[] =>
   cluster.nodes.filter((n) => n.group === group).map((n) => n.id);
 

@@ -35,14 +35,7 @@ const limits = { timeoutMs: 60_000, pollMs: 100 };
 const emptyStartNote =
   'each new node is started with an empty data directory; its service must wait to join the existing cluster and must not bootstrap a new cluster (see docs/your-own-service.md)';
 
-/**
- * Implements `rollgate grow` for a custom service with the adapter's `add`, `promote` and `remove`
- * operations. Each replication group has its own member list and is treated as a separate cluster.
- *
- * The adapter is the operator's executable that controls the service. `inspect` runs the preflight checks.
- * For each node, a run then calls `fill` (add it as a learner), `start` and `admit` (promote it). `retire`
- * removes a node and moves its data aside, for a rebuild or a rollback.
- */
+/** Each replication group has its own member list and is treated as a separate cluster. */
 export function createGrowth(deps: Dependencies): GrowthFacet {
   const growth = withAlternatives(deps, createGroupGrowth(deps), async (cluster, { node }, ctx) => {
     await verifyJoined({ ...deps, cluster, ctx }, node);
@@ -57,8 +50,6 @@ export function createGrowth(deps: Dependencies): GrowthFacet {
         groups.map(async (group) => {
           const ids = nodesIn(cluster, group);
           const inGroup = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((id) => ids.includes(id));
-          // The existing members, the new nodes, the nodes to recreate, and the nodes that have started to
-          // join.
           const { members, add, rebuild, begun } = request;
           const scoped = {
             members: inGroup(members),

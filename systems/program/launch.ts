@@ -2,8 +2,7 @@ import { type ClusterSpec, type LaunchSpec, type NodeId, nodeSpec, RollgateError
 import { settingsOf } from './adapter.js';
 
 /**
- * Returns the process name and stop signal of a custom service's node. There are no arguments, because a
- * service manager starts the node.
+ * There are no arguments, because a service manager starts the node.
  * @throws SPEC_INVALID for a host of kind `local`, which has no service manager.
  */
 export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
@@ -18,7 +17,6 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   return { executable: process, args: [], env: {}, stopSignal };
 }
 
-/** Returns the error for a node whose service status could not be determined. */
 export const serviceUnknown = (node: NodeId, reason: string): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',

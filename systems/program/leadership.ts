@@ -10,7 +10,6 @@ import type { Describe } from './describe.js';
 const rejoinMs = 30_000;
 const pollMs = 200;
 
-/** Returns the number of Raft groups or partitions that the node leads, which the adapter reports as `leads`. */
 async function countLedGroups(adapter: AdapterContext, node: NodeId): Promise<Observed<number>> {
   const state = await orUnknown(callAdapter(adapter, node, 'observe', {}), adapter.ctx);
   if (state.kind === 'unknown') return state;
@@ -19,10 +18,9 @@ async function countLedGroups(adapter: AdapterContext, node: NodeId): Promise<Ob
 }
 
 /**
- * Supports custom services whose nodes lead many Raft groups or partitions. Before a node stops, `handOver`
- * calls the adapter's `drain` operation until the node reports that it leads none. Afterward, `allow` makes
- * the node electable again with `rejoin`. Each method does nothing if the adapter (the operator's executable
- * that controls the service) lacks the operation.
+ * `handOver` calls the adapter's `drain` operation until the node reports that it leads no Raft group or
+ * partition. `allow` makes the node electable again with `rejoin`. Each method does nothing if the adapter
+ * lacks the operation.
  */
 export function createLeadership(deps: AdapterDependencies, describe: Describe): LeadershipFacet {
   const supports = async (cluster: ClusterSpec, verb: 'drain' | 'rejoin', ctx: EffectContext) =>

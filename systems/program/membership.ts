@@ -19,10 +19,6 @@ import type { Observe } from './observe.js';
 /** How long a change may take to appear in the primary's member list. */
 const changeMs = 30_000;
 
-/**
- * These errors are not retried: the node to remove is the primary (NOT_PRIMARY), or a newer attempt has
- * superseded this activity's fencing token, which `requestChange` checks (EFFECT_OVERTAKEN).
- */
 const permanentCodes: readonly Code[] = ['NOT_PRIMARY', 'EFFECT_OVERTAKEN'];
 
 interface MemberList {
@@ -31,9 +27,8 @@ interface MemberList {
 }
 
 /**
- * Adds, promotes and removes members of a custom service. Each change is requested through the adapter and
- * confirmed in the primary's member list. A joining node must already have its service configured and an
- * empty data directory.
+ * Each change is requested through the adapter and confirmed in the primary's member list. A joining node
+ * must already have its service configured and an empty data directory.
  */
 export function createMembership(deps: AdapterDependencies, observe: Observe): MembershipFacet {
   /**

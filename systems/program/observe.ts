@@ -31,26 +31,10 @@ import {
 } from './obstacles.js';
 import type { AdapterResponse } from './protocol.js';
 
-/*
- * Builds the system-independent `ClusterView`, on which plans and health gates are based, from the `observe`
- * responses of a custom service's adapter (the operator's executable that controls the service). A group is
- * one primary with its replicas, and `obstacles` are conditions that block a run.
- *
- * `Description` contains the adapter's capabilities: its operations (`verbs`), and whether a quorum or the
- * primary alone `acknowledges` a write.
- */
-
-/**
- * One node's response. `applied` and `committed` are log indexes, `epoch` is the leadership term, `follows`
- * names the node's primary, and `leads` counts the partitions that it leads. `level` is its feature level, in
- * effect since log entry `levelSince`, and `understands` lists the levels that its version supports.
- */
 type NodeState = AdapterResponse<'observe'>;
 
-/** Observes all replication groups, or `only` one. */
 export type Observe = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
 
-/** Queries the nodes of all groups, or of `only` one, concurrently. */
 export async function observe(
   adapter: ObserveContext,
   description: Description,
@@ -180,10 +164,7 @@ function groupView(id: string, reports: readonly NodeReport[], context: Context)
   };
 }
 
-/**
- * Returns the feature level (the cluster-wide protocol or data format version), or undefined if the service
- * has none.
- */
+/** Returns undefined if the service has no feature level. */
 function levelOf(reports: readonly NodeReport[]): FeatureLevelView | undefined {
   if (reports.every((s) => s.state && s.state.level === undefined)) return undefined;
   const levels = new Set(reports.map((s) => s.state?.level));
@@ -241,10 +222,7 @@ function nodeView(node: NodeReport, reports: readonly NodeReport[], context: Con
   };
 }
 
-/**
- * Returns a node's lag and sync state. It uses the node's own `inSync` report if present, and otherwise
- * compares log indexes with the primary.
- */
+/** Uses the node's own `inSync` report if present, and otherwise compares log indexes with the primary. */
 function syncState(
   { state, failure }: NodeReport,
   { cluster, committed }: Context,
@@ -282,7 +260,7 @@ function stopSafety(id: string, reports: readonly NodeReport[], context: Context
         evidence: 'the adapter reports neither "voters" nor "stop" in its "observe" response',
       };
     const { safe, why, acceptAs: name } = declared;
-    // `hold` blocks the stop. `borrow` lists settings to override temporarily, which adapters do not support.
+    // Adapters do not support temporary overrides of settings.
     const acceptableRisk =
       safe || name === undefined ? undefined : { name: name as RiskName, risk: why, borrow: [] };
     return {

@@ -5,16 +5,6 @@ import type { Description } from './describe.js';
 import { launch } from './launch.js';
 import type { AdapterResponse } from './protocol.js';
 
-/*
- * Derives the conditions that block a run from the `observe` responses of a custom service's adapter. An
- * operator can acknowledge a blocker that has `acceptAs` with `--accept`.
- *
- * The adapter is the operator's executable that controls the service, and `verbs` lists its operations. In a
- * response, `follows` names the node's primary, `cluster` is its shard's cluster ID, and `leads` counts the
- * Raft groups or partitions that it leads.
- */
-
-/** The result of the adapter's `observe` operation for one node. */
 export interface NodeReport {
   readonly spec: NodeSpec;
   readonly state: AdapterResponse<'observe'> | undefined;
@@ -103,8 +93,8 @@ export function voterObstacles(
         remedy: 'Add the member to the cluster file, or remove it from the cluster.',
       }));
     }
-    // A missing voter list matters only if the adapter can `raise` the feature level, the cluster-wide
-    // protocol or data format version that every member must support.
+    // A missing voter list matters only if the adapter can `raise` the feature level, which every member must
+    // support.
     if (!verbs.includes('raise')) return [];
     return [
       {

@@ -7,13 +7,9 @@ import { sessionVerb } from './protocol.js';
 import { createSession } from './session.js';
 
 /*
- * The custom service client of the write probe, a process that writes throughout a run to measure downtime
- * and detect lost writes. Each write adds a unique ledger key, which is read back at the end of the run. If
- * writes are atomic, it also overwrites a register key, which readers poll to detect stale reads.
- *
- * Requests go through the adapter, the operator's executable that controls the service. Each replication
- * group (shard) has its own clients and keys. A write is `acknowledged`, `refused` (certainly not applied) or
- * `unknown`. A read with `stale: false` is linearizable.
+ * Each write adds a unique ledger key, which is read back at the end of the run. If writes are atomic, it
+ * also overwrites a register key, which readers poll to detect stale reads. Each replication group has its
+ * own clients and keys.
  */
 
 const registersPerGroup = 3;
@@ -74,7 +70,6 @@ function connect(
 ): ProbeClient {
   const nodes = nodesIn(cluster, group);
   const closed = new AbortController();
-  // A session is a persistent adapter process. It starts on the first request that is sent through it (`by`).
   const session = createSession(deps, cluster);
   let cursor = start;
   const node = (): NodeId => {

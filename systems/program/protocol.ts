@@ -2,13 +2,8 @@ import { z } from 'zod';
 import { Name, VersionText } from '../../core/spec.js';
 
 /*
- * The protocol between rollgate and an adapter, the executable through which it controls a custom service.
- * Each operation (verb) has one JSON request and one JSON response. Field names and values are a public
- * interface, documented in docs/reference/adapter.md.
- *
- * A feature level is the cluster-wide version of the service's protocol and data format, which changes
- * separately from the installed release. A storage change moves a node to another storage engine with
- * `export`, `import`, `feed`, `cutover` and `drop`, in that order.
+ * The protocol between rollgate and an adapter. Each operation (verb) has one JSON request and one JSON
+ * response. Field names and values are a public interface, documented in docs/reference/adapter.md.
  */
 
 /** Only breaking changes increase this version. New operations and new optional fields do not. */
@@ -28,7 +23,6 @@ const AcceptAs = Name.optional().describe(
   'Risk name that an operator can acknowledge with `--accept`, such as no-persistence.',
 );
 
-/** A service-specific condition that blocks a run. */
 const Blocker = z.strictObject({
   code: z.string().regex(/^[A-Z][A-Z0-9_]{2,60}$/, 'a code such as DISK_FULL'),
   message: Text.describe('Description of the problem, including the observed values.'),
@@ -355,7 +349,6 @@ export const UnknownOutcome = z
  */
 export const sessionVerb = 'session';
 
-/** The fields that every request contains. */
 export const BaseRequest = z.object({
   protocol: z.literal(protocolVersion),
   verb: z.string().describe('Operation to perform. Also passed as the last command-line argument.'),

@@ -4,9 +4,8 @@ import { type Description, lacks } from './describe.js';
 import { testKeyPrefix } from './groups.js';
 
 /**
- * Checks before a run that the healthy replicas of a custom service serve local reads. rollgate tests
- * replication by writing a canary key and reading it on each replica. Other checks report unhealthy nodes.
- * If the service lacks replica reads, the nodes must report their applied position instead.
+ * Checks that the healthy replicas serve the local reads that a canary write needs. Other checks report
+ * unhealthy nodes. If the service lacks replica reads, the nodes must report their applied position instead.
  */
 export async function replicaReadObstacles(
   adapter: AdapterContext,
@@ -27,8 +26,7 @@ export async function replicaReadObstacles(
     return [{ code: 'CANARY_MISSING', node: id, message, remedy }];
   };
   const checkRead = async ({ id, group }: NodeSpec): Promise<Obstacle[]> => {
-    // `stale` requests the node's local data. Only the success of the read matters, so the key need not
-    // exist.
+    // Only the success of the read matters, so the key need not exist.
     const args = { prefix: `${testKeyPrefix(cluster, group)}canary`, stale: true };
     const read = (): Promise<unknown> => callAdapter(adapter, id, 'read', args).catch(asResult);
     if (!((await read()) instanceof RollgateError)) return [];

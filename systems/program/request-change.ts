@@ -7,12 +7,8 @@ type ChangeVerb =
   'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'fill' | 'promote' | 'remove';
 
 /**
- * Requests a cluster-wide change from a custom service's adapter. The activity's fencing token is checked on
- * the hosts first, so that a superseded attempt changes nothing.
- *
- * The adapter is the operator's executable that controls the service, and `verb` is its operation.
- * `killOnDeadline` kills the adapter after the timeout even if the worker stalls, so that the change is not
- * requested late.
+ * Requests a cluster-wide change. The fencing token is checked on the hosts first, so that a superseded
+ * attempt changes nothing.
  * @throws Any error from {@link claimHosts} or {@link callAdapter}.
  */
 export async function requestChange<V extends ChangeVerb>(

@@ -2,11 +2,6 @@ import { spawn } from 'node:child_process';
 import { messageOf } from '../../core/index.js';
 import { closeAfterExit } from '../../shell/close-after-exit.js';
 
-/*
- * Runs a custom service's adapter as a child process of the worker, with limits on its time, output and
- * environment.
- */
-
 export interface ProgramCall {
   readonly program: string;
   readonly args: readonly string[];

@@ -6,11 +6,7 @@ import { canaryByPosition, canaryByRead } from './canary.js';
 import { type Describe, lacks } from './describe.js';
 import { nodesIn, onAnyNode, testKeyPrefix } from './groups.js';
 
-/**
- * Manages the temporary keys that a run writes to a custom service under `settings.keyPrefix`. `prove` tests
- * replication by writing a canary key through one node and waiting for it on the nodes in `on`. If the
- * adapter does not implement `erase`, the keys remain, and `kept` returns a note about them.
- */
+/** If the adapter does not implement `erase`, the keys remain, and `kept` returns a note about them. */
 export const createScratch = (deps: AdapterDependencies, describe: Describe): ScratchFacet => ({
   // Keys require no setup.
   create: () => Promise.resolve(),
@@ -37,7 +33,7 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
     const adapter = { ...deps, cluster, ctx };
     const startedAt = performance.now();
     const key = `${testKeyPrefix(cluster, nodeSpec(cluster, from).group)}canary`;
-    // `token` identifies this write. The adapter protocol allows only these characters in values.
+    // The adapter protocol allows only these characters in values.
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
     const byPosition = !byRead && lacks(await describe(cluster, ctx), 'replica-reads');
     const check = await (byPosition ? canaryByPosition : canaryByRead)(adapter, from, [key, value]);

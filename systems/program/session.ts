@@ -21,9 +21,8 @@ import {
 } from './run-program.js';
 
 /*
- * Session mode keeps a custom service's adapter running and exchanges one JSON line per request and response.
- * The write probe, which writes continuously during a run, uses it to avoid starting a process for every
- * write.
+ * Session mode keeps the adapter running and exchanges one JSON line per request and response. The probe uses
+ * it to avoid starting a process for every write.
  */
 
 interface Session {

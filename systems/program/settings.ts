@@ -1,10 +1,6 @@
 import { z } from 'zod';
 import { Duration, SecretRef } from '../../core/spec.js';
 
-/**
- * The schema of `spec.settings` for the system `program`: a custom service that rollgate controls through an
- * operator-supplied adapter executable.
- */
 export const ProgramSettings = z.strictObject({
   adapter: z
     .array(z.string().min(1))

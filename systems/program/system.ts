@@ -22,16 +22,9 @@ import { createVersionSwitch } from './version-switch.js';
 import { createSafety } from './safety.js';
 import type { BuiltInSystem } from '../../core/ports/data-system.js';
 
-/**
- * Creates the `DataSystem` for custom services, which rollgate controls through an operator-supplied adapter
- * executable. See docs/your-own-service.md.
- *
- * A `DataSystem` is the interface through which activities observe and change a cluster. `describe` returns
- * the adapter's cached capabilities.
- */
+/** See docs/your-own-service.md. */
 export function createProgramSystem(deps: SystemDependencies): BuiltInSystem {
   const describe = createDescriptions(deps);
-  // Caches the process IDs that the adapter reported and the hosts confirmed.
   const verifiedPids: VerifiedPids = new Map();
   const observeCluster: Observe = async (cluster, ctx, only) =>
     observe({ ...deps, verifiedPids, cluster, ctx }, await describe(cluster, ctx), only);
@@ -40,21 +33,16 @@ export function createProgramSystem(deps: SystemDependencies): BuiltInSystem {
     name: 'program',
     positionUnit: 'entries',
     versionRules: placeholderRules,
-    // Ports are optional host interfaces. An adapter that runs on the nodes needs command execution there.
     requiredPorts: (cluster) => (settingsOf(cluster).runs === 'node' ? ['exec'] : []),
-    // This object has every facet (optional group of operations). `offers` tells the plan which ones the
-    // adapter supports.
+    // This object has every facet. `offers` tells the plan which ones the adapter supports.
     offers: async (cluster, ctx) => offeredCapabilities(await describe(cluster, ctx), settingsOf(cluster)),
     safety: createSafety(deps, describe),
     observe: (cluster, ctx) => observeCluster(cluster, ctx),
     launch,
     // A replica either finds its primary automatically or is attached after it starts.
     startAsReplica: () => Promise.resolve(),
-    // `attach` points replicas at the primary. `keepUpstream` lets a replica save that setting before it
-    // stops.
     attach: createAttach(deps, describe, observeCluster),
     keepUpstream: createKeepUpstream(deps, describe, observeCluster),
-    // The preflight checks, which run for all nodes during planning and again for each node before it stops.
     rehearse: async (cluster, { nodes }, ctx) => [
       ...(await checkSessionMode({ ...deps, cluster, ctx }, describe, nodes[0])),
       // Skip this preflight check before a single-node step, which may be the rollback of a version that
@@ -63,18 +51,14 @@ export function createProgramSystem(deps: SystemDependencies): BuiltInSystem {
         ? await replicaReadObstacles({ ...deps, cluster, ctx }, await describe(cluster, ctx), nodes)
         : []),
     ],
-    // Moves the leadership of Raft groups or partitions off a node before it stops.
     leadership: createLeadership(deps, describe),
-    // Manages the temporary keys with which a run tests replication.
     scratch: createScratch(deps, describe),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
     switchover: createTransfer(deps, observeCluster),
-    // Writes continuously during a run to measure downtime and detect lost writes.
     probe: createProbe(deps, describe),
-    // Changes the feature level, the cluster-wide protocol or data format version.
     versionSwitch: createVersionSwitch(deps, observeCluster),
     membership,
     growth: createGrowth({ ...deps, describe, membership, observe: observeCluster }),

@@ -10,13 +10,9 @@ import type { Observe } from './observe.js';
 const deadlineMarginMs = 2000;
 
 /**
- * Implements the switchover of a custom service. Each poll observes the group and, while `from` is still the
- * primary, calls the adapter's `transfer` operation for a candidate that has caught up. Regardless of the
- * adapter's response, the switchover succeeds only when a candidate is observed as the only primary in a
- * later epoch.
- *
- * The adapter is the operator's executable that controls the service. `epoch` is the leadership term before
- * the switchover, and `candidates` is in order of preference.
+ * Each poll observes the group and, while `from` is still the primary, calls the adapter's `transfer`
+ * operation for a candidate that has caught up. Regardless of the adapter's response, the switchover succeeds
+ * only when a candidate is observed as the only primary in a later epoch.
  */
 export const createTransfer = (deps: AdapterDependencies, observe: Observe): TransferSwitchover => ({
   kind: 'transfer',

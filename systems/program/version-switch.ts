@@ -9,7 +9,6 @@ import type { Observe } from './observe.js';
 const commitMs = 30_000;
 
 /**
- * Raises or lowers the feature level (the cluster-wide protocol or data format version) of a custom service.
  * Each group that is not at the target level gets the request through its primary, or through any node if
  * there is none.
  */

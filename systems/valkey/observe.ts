@@ -17,7 +17,6 @@ import { isStreaming, offsetOf, productOf, readServer, type Server, solePrimary 
 
 type NodeState = Server & { readonly topology: Topology | undefined };
 
-/** Observes all groups, or `only` one, together with their Sentinels. */
 export async function observe(v: Valkey, verifiedPids: VerifiedPids, only?: GroupId): Promise<ClusterView> {
   const groups = only === undefined ? groupsIn(v.cluster) : [only];
   const ids = groups.flatMap((group) => nodesIn(v.cluster, group));

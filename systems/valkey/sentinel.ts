@@ -57,7 +57,7 @@ export async function readSentinel(
   };
 }
 
-/** Queries all Sentinels. The list is empty if the cluster has none. */
+/** The list is empty if the cluster has no Sentinels. */
 export const readSentinels = (v: Valkey, group: GroupId): Promise<Observed<SentinelView>[]> =>
   Promise.all(
     (v.settings.sentinel?.addresses ?? []).map((address) =>

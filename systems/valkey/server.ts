@@ -65,7 +65,6 @@ export async function readServer(v: Valkey, id: NodeId): Promise<Server> {
   };
 }
 
-/** Returns the nodes of a group that respond. */
 export async function readReachable(v: Valkey, group: GroupId): Promise<Server[]> {
   const all = await Promise.all(nodesIn(v.cluster, group).map((id) => orUnknown(readServer(v, id), v.ctx)));
   return all.flatMap((server) => valueOf(server) ?? []);

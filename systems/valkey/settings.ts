@@ -9,7 +9,6 @@ const login = (server: string) => ({
   ),
 });
 
-/** The schema of `spec.settings` in a cluster file whose system is `valkey` or `redis`. */
 export const ValkeySettings = z
   .strictObject({
     ...login('nodes'),

@@ -29,7 +29,7 @@ import { canRead, prepareFiles, recordFiles, versionRules } from './versions.js'
 import { createSafety } from './safety.js';
 import type { BuiltInSystem } from '../../core/ports/data-system.js';
 
-/** Creates the `DataSystem` for Valkey or Redis with plain replication, Sentinel or cluster mode. See docs/systems/valkey.md. */
+/** See docs/systems/valkey.md. */
 export function createValkeySystem(product: Product, deps: SystemDependencies): BuiltInSystem {
   const open = (cluster: ClusterSpec, ctx: EffectContext): Valkey => bind(product, deps, cluster, ctx);
   const program = (cluster: ClusterSpec): ClusterSpec => asProgram(product, cluster);

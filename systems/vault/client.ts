@@ -112,7 +112,6 @@ function throwNoResponse(v: Vault, node: NodeId, path: string, error: unknown): 
   );
 }
 
-/** Sends a request and validates its JSON response. */
 export async function call<T>(
   v: Vault,
   node: NodeId,

@@ -4,7 +4,6 @@ import { tlsFiles } from '../tls-settings.js';
 
 const Path = z.string().regex(/^\w[\w.-]*(\/\w[\w.-]*)*$/, 'a path without a leading or trailing slash');
 
-/** The schema of `spec.settings` in a cluster file whose system is `vault`. */
 export const VaultSettings = z.strictObject({
   token: SecretRef.describe('Reference to the Vault token, as env:NAME or file:/absolute/path.'),
   unsealKeys: z

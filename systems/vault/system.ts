@@ -28,7 +28,7 @@ const versionRules: DataSystem['versionRules'] = {
   rows: [],
 };
 
-/** Creates the `DataSystem` for Vault with integrated storage, which needs no optional host port. See docs/systems/vault.md. */
+/** Vault with integrated storage needs no optional host port. See docs/systems/vault.md. */
 export function createVaultSystem(deps: SystemDependencies): BuiltInSystem {
   const open = (cluster: ClusterSpec, ctx: EffectContext): Vault => ({
     ...deps,

@@ -12,7 +12,6 @@ import { adaptUnits, changeUnits, reloadAndReset, unitObstacles, verifyNewUnit }
 import { moveTimers, timerRisks } from './timers.js';
 import { keepingDefaultTools, moveDefaultTools } from './default-tools.js';
 
-/** Implements the `NodeMajors` interface for an installed host. */
 export function createMajors(node: NodeSpec, bind: (ctx: EffectContext) => InstalledNode): NodeMajors {
   const settings = () => parseHostSettings(InstalledHostSettings, node);
   return {

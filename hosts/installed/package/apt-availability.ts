@@ -11,9 +11,7 @@ import { requireSuccess } from '../errors.js';
 const listWithdrawn = loadScript(import.meta.url, './apt-withdrawn.sh');
 const canRepack = loadScript(import.meta.url, './can-repack.sh');
 
-/** The sources from which apt can obtain a set of packages. */
 export interface PackageSources {
-  /** True if these versions are currently installed. */
   readonly installed: boolean;
   /** True if all packages are in rollgate's rollback cache. */
   readonly cached: boolean;

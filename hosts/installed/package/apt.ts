@@ -27,13 +27,6 @@ import {
 } from './exact-packages.js';
 import { runInstaller, type Installer } from './installer.js';
 
-/*
- * Manages a node's Debian packages, of which `name` is the server package. `inspect` checks during planning
- * that a version can be installed, `fetch` stages it before the node stops, and `install` applies it. An
- * artifact lists the exact packages of one version. It is declared in the cluster file, or else detected on
- * the host.
- */
-
 const listDependents = `${loadScript(import.meta.url, './deb-dependents.sh')}\ndeb_dependents "$1"`;
 const simulateScript = loadScript(import.meta.url, './apt-simulate.sh');
 const versionsScript = loadScript(import.meta.url, './apt-versions.sh');
@@ -45,9 +38,7 @@ const notInstallableCode = 44;
 const upstreamVersion = (version: string): string | undefined =>
   /^(?:\d+:)?(\d+(?:\.\d+){0,3})/.exec(version.trim())?.[1];
 
-/**
- * Creates the installer for Debian packages. See https://manpages.debian.org/bookworm/apt/apt-get.8.en.html.
- */
+/** See https://manpages.debian.org/bookworm/apt/apt-get.8.en.html. */
 export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { kind: 'apt' }>): Installer => ({
   async installed() {
     // The script prints nothing if the package is not installed.
@@ -71,8 +62,8 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   inspect: (version, artifact) => inspect(host, name, version, artifact),
 
   async fetch(version, artifact) {
-    // `state.fetch` is set if staging is needed. The script downloads a new version, or saves the `installed`
-    // one for a rollback, with dpkg-repack if no repository provides it anymore.
+    // The script downloads a new version, or saves the `installed` one for a rollback, with dpkg-repack if no
+    // repository provides it anymore.
     const state = await inspect(host, name, version, artifact);
     if (artifact.packages === undefined || (state.kind === 'ok' && state.fetch === undefined)) return;
     const args = [
@@ -88,8 +79,7 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   async install(version, artifact, ensureStopped) {
     if (artifact?.packages === undefined) throw notDeclared(host.node, version);
     if (await isInstalled(host, artifact)) return;
-    // This throws if the server is running. The script uses the repair and restore commands only if apt
-    // fails.
+    // The script uses the repair and restore commands only if apt fails.
     await ensureStopped();
     const args = [
       repairCommand.join(' '),
@@ -104,10 +94,6 @@ export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   },
 });
 
-/**
- * Checks a version's package list, simulates its installation, and then checks disk space and sudo
- * permissions.
- */
 async function inspect(
   host: InstalledNode,
   name: string,

@@ -4,7 +4,6 @@ import type { InstalledNode } from '../node.js';
 import type { PackageSettings } from '../settings.js';
 import { installFailed, runInstaller, type Installer, extractVersion } from './installer.js';
 
-/** Creates an installer that runs the operator's commands, and verifies the installed version afterward. */
 export const customInstaller = (
   host: InstalledNode,
   { version: versionCommand, check, install }: Extract<PackageSettings, { kind: 'command' }>,

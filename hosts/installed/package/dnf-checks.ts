@@ -3,7 +3,7 @@ import { type ArtifactState, unavailable } from '../../verify-artifact.js';
 import type { InstalledNode } from '../node.js';
 import { architectures, exactRpms } from './dnf-commands.js';
 
-/* Preflight checks for the dnf installer. Each returns undefined if it passes. */
+/* Each check returns undefined if it passes. */
 
 type Blocker = ArtifactState | undefined;
 

@@ -2,12 +2,8 @@ import type { PackageArtifact } from '../../../core/index.js';
 import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-command.js';
 
 /*
- * The root commands of the dnf installer. They also appear in the sudoers rules, so like `access.ts`, this
- * module must not load the host implementation. See https://dnf.readthedocs.io/en/latest/command_ref.html.
- *
- * An artifact lists the exact packages of one version. The commands avoid wildcards, which sudo-rs cannot
- * match, and select files with `find -regex` (`nameMatches`) instead. `withLegacy` attaches the older form of
- * a command, for hosts whose sudoers file came from an earlier release.
+ * These commands also appear in the sudoers rules, so like `access.ts`, this module must not load the host
+ * implementation. See https://dnf.readthedocs.io/en/latest/command_ref.html.
  */
 
 /** Returns names with versions, such as `postgresql17-server-17.10-1PGDG.rhel9`. */

@@ -113,7 +113,6 @@ type Inspection =
   | { readonly kind: 'to-fetch'; readonly state: ArtifactState; readonly commands: readonly RootCommand[] };
 
 /**
- * Checks, without installing anything, that a version of the server package `name` can be installed.
  * @param declared The version's exact packages from the cluster file. By default, they are detected on the
  * host.
  */

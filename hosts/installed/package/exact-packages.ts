@@ -3,8 +3,6 @@ import { type ArtifactState, unavailable } from '../../verify-artifact.js';
 import type { InstalledNode } from '../node.js';
 import { installFailed, stagingFailed } from './installer.js';
 
-/* Checks and error messages that the apt and dnf installers share. */
-
 /** Returns the remedy, without a final period, for a version that is available but not permitted by sudo. */
 export function declareRemedy(version: string, { packages }: PackageArtifact): string {
   const entries = Object.entries(packages).map(([name, exact]) => `${name}: '${exact}'`);

@@ -2,12 +2,10 @@ import { basename, dirname } from 'node:path';
 import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-command.js';
 
 /*
- * The root commands of the installer for standalone binaries. Like `access.ts`, this module must not load the
- * host implementation. The commands select files with `find`, so that sudoers rules can match them literally.
+ * Like `access.ts`, this module must not load the host implementation. The commands select files with `find`,
+ * so that sudoers rules can match them literally.
  *
  * `binary` is the installed path, such as /usr/local/bin/etcd, and `release` is the directory of one version.
- * `withLegacy` attaches the older form of a command, for hosts whose sudoers file came from an earlier
- * release.
  */
 
 /** Equivalent to `[a-z]*`, whose brackets and wildcard a {@link RootCommand} cannot contain. */

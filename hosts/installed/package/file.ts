@@ -40,7 +40,6 @@ export const binaryInstaller = (
   const name = basename(path);
 
   // The sources are tried in this order: the release directory, a trial download, and the installed binaries.
-  // In the result, `fetch` means that a run must still create the release directory.
   const inspect: Installer['inspect'] = async (version, artifact) => {
     const isInstalled = (await installed()) === version;
     const declared = artifact?.path === undefined ? undefined : artifact;
@@ -163,7 +162,7 @@ export const binaryInstaller = (
 
 const downloadTimeoutMs = 600_000;
 
-/** Runs a binary with `--version`. Returns undefined if the binary does not exist or prints no version. */
+/** Returns undefined if the binary does not exist or prints no version. */
 async function readVersion(host: InstalledNode, path: string): Promise<string | undefined> {
   const script = '[ ! -f "$1" ] || exec timeout 10 "$1" --version';
   return extractVersion(await host.query(`run ${path} --version`, script, [path]));
@@ -176,7 +175,6 @@ async function hasCapabilities(host: InstalledNode, path: string): Promise<boole
   return (await host.query(`read the file capabilities of ${path}`, script, [path])).trim() !== '';
 }
 
-/** Lists the binary at `path` and its companion tools, with their digests. */
 export const listBinaries = async (host: InstalledNode, path: string): Promise<readonly DigestedEntry[]> =>
   (await runListing(host, dirname(path), listScript, [dirname(path), ...findBinaries('.', path)])) ?? [];
 

@@ -6,7 +6,6 @@ import { dnf } from './dnf.js';
 import { binaryInstaller } from './file.js';
 import type { Installer } from './installer.js';
 
-/** Returns the installer that the node's `host.package` setting selects. */
 export function installerOf(host: InstalledNode): Installer {
   const settings = host.package;
   switch (settings.kind) {

@@ -9,8 +9,6 @@ import type { InstalledNode } from '../node.js';
 import { readMode } from '../mode.js';
 import { requireSuccess, unknownHost } from '../errors.js';
 
-/* Finds the server process on an installed host, through its PID file or else through its service. */
-
 const describeProcess = loadScript(import.meta.url, './describe-process.sh');
 const byPidFile = loadScript(import.meta.url, './by-pid-file.sh');
 const lastStop = loadScript(import.meta.url, './last-stop.sh');
@@ -78,9 +76,9 @@ function parseProcess(host: InstalledNode, launch: LaunchSpec, output: string): 
   );
 }
 
-/** Returns true if rollgate stopped the server and nothing has started it since. */
+/** Returns false if anything has started the server since. */
 async function wasStoppedByRollgate(host: InstalledNode, launch: LaunchSpec): Promise<boolean> {
-  // The server writes this file at every start. If the system has none, `-` names a file that does not exist.
+  // If the system has no start file, `-` names a file that does not exist.
   const startFile = `${host.dataDir}/${launch.startFile ?? '-'}`;
   const args = [statePaths(host).journal, startFile];
   const output = await host.queryAsOwner('read the .rollgate-journal file', lastStop, args);
@@ -89,7 +87,6 @@ async function wasStoppedByRollgate(host: InstalledNode, launch: LaunchSpec): Pr
   return stoppedAt !== undefined && Number(taggedValues(output, 'started')[0] ?? '') * 1000 <= stoppedAt;
 }
 
-/** Reports whether the server is running. `ours` is true if rollgate stopped it. */
 export async function readStatus(host: InstalledNode, launch: LaunchSpec): Promise<HostStatus> {
   const [server, ours] = await Promise.all([findServer(host, launch), wasStoppedByRollgate(host, launch)]);
   if (!server) return { kind: 'stopped', ours };

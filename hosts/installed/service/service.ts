@@ -10,7 +10,6 @@ export interface Script {
   readonly args: readonly string[];
 }
 
-/** The scripts that a service manager provides to start and stop the server. */
 export interface Service {
   readonly name: string;
   /** Prints the ID of the main process. The output is 0 or empty if the service is not running. */

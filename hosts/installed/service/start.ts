@@ -8,8 +8,6 @@ import type { InstalledNode } from '../node.js';
 import { isStarting, serviceObstacles, succeeds } from '../service-checks.js';
 import { findServer } from './process.js';
 
-/* Starts the server on an installed host through its service, which may run a supervisor such as Patroni. */
-
 /** A service can run lengthy preparation steps before it starts the server. */
 const startTimeoutMs = 60_000;
 const pollMs = 20;
@@ -52,7 +50,6 @@ async function startSupervisor(host: InstalledNode): Promise<void> {
 export async function startNode(host: InstalledNode, launch: LaunchSpec): Promise<void> {
   if (launch.supervisor === 'idle') return startSupervisor(host);
   if (await findServer(host, launch)) return requireSupervised(host, launch);
-  // Reject a node whose mode file shows that a run is still building its data directory.
   requireStartable(host, await readMode(host));
   const { manager } = host;
   // systemd merges this start into one in progress, which may fail for a cause that has since been fixed.

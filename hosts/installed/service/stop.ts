@@ -7,8 +7,6 @@ import type { InstalledNode } from '../node.js';
 import { succeeds } from '../service-checks.js';
 import { findServer, servicePid } from './process.js';
 
-/* Stops the server on an installed host, by stopping its service, by signaling its process, or both. */
-
 async function chooseStopMethod(host: InstalledNode, { supervisor }: LaunchSpec) {
   // A supervisor such as Patroni shuts the server down when its own service stops, unless it is paused.
   if (supervisor !== undefined) return supervisor === 'active' ? 'service' : 'signal';
@@ -38,7 +36,6 @@ if [ "$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d ' ' -f 20)" = "$st
  */
 const lookupIntervalMs = 100;
 
-/** Stops the server, and waits until the process exits or the caller's `canReturnEarly` check passes. */
 export async function stopNode(
   host: InstalledNode,
   launch: LaunchSpec,

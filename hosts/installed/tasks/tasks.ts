@@ -37,7 +37,7 @@ const phases: Readonly<Record<string, HostFacts['phase']>> = {
   stopping: 'stopping',
 };
 
-/** Runs maintenance tasks on an installed host. Jobs are stored in the home directory of the SSH user. */
+/** Jobs are stored in the home directory of the SSH user. */
 export const createTasks = (bind: (ctx: EffectContext) => InstalledNode): NodeTasks => ({
   preflight: (task, ctx) => preflight(bind(ctx), task),
   inspect: (ctx) => inspect(bind(ctx)),

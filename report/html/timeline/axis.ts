@@ -23,12 +23,7 @@ import {
   verticalLine,
 } from '../svg.js';
 
-/*
- * The layout constants and common elements of the SVG timelines in the HTML reports: the time axis, step
- * bars, status lanes, switchover bands and event markers.
- */
-
-/** Returns the scale of a timeline that starts at `leftEdge`. It covers at least one second. */
+/** The scale covers at least one second. */
 export function timeScale(from: string, to: string, leftEdge: number): ScaleTime<number, number> {
   const start = Date.parse(from);
   return scaleUtc([start, Math.max(Date.parse(to), start + 1000)], [leftEdge, right]).clamp(true);
@@ -91,7 +86,6 @@ interface StatusSpan extends Span {
   readonly title?: string;
 }
 
-/** Draws a lane of consecutive statuses or phases. */
 export function statusLane(spans: readonly StatusSpan[], x: TimeToX, top: number): Content {
   const bars = spans.map((span) => {
     const box = { ...extent(x, span, span.color === 's-failed' ? 4 : 1.5), y: top + 4, height: barHeight };
@@ -101,7 +95,6 @@ export function statusLane(spans: readonly StatusSpan[], x: TimeToX, top: number
   return [separator(top - 4), bars];
 }
 
-/** Shades the period of a switchover, with lines at the fencing, the promotion and the end. */
 export function switchoverBand(
   s: Summary['switchovers'][number],
   x: TimeToX,
@@ -159,7 +152,6 @@ export function eventMarker(x: TimeToX, y: number, bottom: number) {
   };
 }
 
-/** Draws the lane of failures, injected faults and operator requests. */
 export function eventsLane(summary: Summary, x: TimeToX, top: number, bottom: number): Content {
   const mark = eventMarker(x, top + 9, bottom);
   return [

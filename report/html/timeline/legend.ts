@@ -10,12 +10,7 @@ import { milestoneShapes, milestonesOf } from './milestones.js';
 import { nodeSpans } from './nodes.js';
 import { activeClusterSpans, noticeableGaps, noticeableMs } from './writes.js';
 
-/**
- * The legend of a run's timeline. It lists only the colors and marks that this run's chart contains.
- *
- * Each entry uses the CSS classes of the chart element that it explains. A major upgrade (`migration`) shows
- * phases and the active cluster instead of nodes. `writes` has the results of the probe, a test client.
- */
+/** Lists only the colors and marks that this run's chart contains. */
 export function timelineLegend(summary: Summary, state: RunState): Markup {
   const { migration } = summary;
   const groups = {
@@ -34,7 +29,6 @@ export function timelineLegend(summary: Summary, state: RunState): Markup {
   return html`<div class="legend-groups" role="group" aria-label="Legend">${rows}</div>`;
 }
 
-/** Explains the phase names that are not self-explanatory. */
 const phaseLabels: Readonly<Partial<Record<string, string>>> = {
   bootstrapping: 'bootstrapping (initial copy)',
   'dual-writing': 'dual-writing (replicating to the target)',

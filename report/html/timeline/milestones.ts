@@ -6,20 +6,13 @@ import type { Content } from '../markup.js';
 import { marker, svgGroup, svgText, type TimeToX, tooltip, verticalLine } from '../svg.js';
 import { lanesTop, right, separator } from './axis.js';
 
-/*
- * The milestone lane of the timeline in a run's HTML report. Milestones are collected from the summary,
- * assigned to rows so that their labels do not overlap, and drawn. `legend.ts` describes each kind.
- */
-
 interface Milestone {
   readonly at: string;
   /**
-   * - `cleared`, `reached`: a change of the feature level (such as etcd's cluster version) met its
-   *   preconditions, or took effect on all nodes.
-   * - `checkpoint`: progress in converting a standalone node to a cluster.
-   * - `cutover`, `cut-back`, `given-up`: a major upgrade moved writes to the target, moved them back, or
-   *   canceled either move.
-   * - `equal`, `differs`: the result of a validation, which compares the rows of both clusters.
+   * - `cleared`, `reached`: a change of the feature level met its preconditions, or took effect on all nodes.
+   * - `checkpoint`: progress in a cluster formation.
+   * - `cutover`, `cut-back`, `given-up`: a cutover, a failback, or the cancellation of either.
+   * - `equal`, `differs`: the result of a validation.
    */
   readonly kind:
     'cleared' | 'reached' | 'checkpoint' | 'cutover' | 'cut-back' | 'given-up' | 'equal' | 'differs';
@@ -27,7 +20,6 @@ interface Milestone {
   readonly title: string;
 }
 
-/** The labels of `cleared` milestones, keyed by the method that changes the feature level. */
 const clearedNames = {
   'by-last-node': (to: string) => `ready for ${to}`,
   'by-command': (to: string) => `ready for ${to}`,
@@ -35,10 +27,7 @@ const clearedNames = {
   cancel: () => 'downgrade canceled',
 } as const;
 
-/**
- * Returns the milestones that a run has reached, in time order: feature level changes, cluster formation
- * checkpoints, and the validations, cutovers and rollbacks of a major upgrade.
- */
+/** Returns the milestones that a run has reached, in time order. */
 export function milestonesOf({ switches, checkpoints = [], migration }: Summary): Milestone[] {
   const candidates: OptionalMilestone[] = [
     ...switches.flatMap(switchMilestones),
@@ -68,10 +57,7 @@ function switchMilestones(change: Summary['switches'][number]): OptionalMileston
   ];
 }
 
-/**
- * Marks the time at which writes resumed (`openedAt`). The gap that the test client measured
- * (`measuredGapMs`) is preferred to the worker's own timing.
- */
+/** The gap that the probe measured is preferred to the worker's own timing. */
 const cutoverMilestones = (migration: MigrationSummary): OptionalMilestone[] =>
   migration.switches.map((s) => {
     const name = s.direction === 'forward' ? 'cutover' : 'rollback';
@@ -147,7 +133,7 @@ const clusterWideKinds: readonly Milestone['kind'][] = [
   'given-up',
 ];
 
-/** Draws the lane. The vertical lines are drawn first, so that they do not cover labels. */
+/** The vertical lines are drawn first, so that they do not cover labels. */
 export function milestonesLane(marks: readonly PlacedMilestone[], x: TimeToX, top: number): Content {
   const heightAt = (row: number): number => top + 5 + row * rowHeight;
   const lines = marks

@@ -7,10 +7,6 @@ import { type Content, html, type Markup } from '../markup.js';
 import { svgText, type TimeToX } from '../svg.js';
 import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
 
-/**
- * Draws one node's lane in the timeline of the HTML report: a bar of its statuses above a curve of its
- * replication lag.
- */
 export function nodeLane(state: RunState, node: string, layout: LaneLayout): Content {
   const spans = nodeSpans(state, node, layout.end).map(({ status, from, to }) => ({
     from,

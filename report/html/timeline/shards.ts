@@ -14,10 +14,6 @@ interface Lanes {
   readonly end: number;
 }
 
-/**
- * Computes the vertical positions of the node lanes in the HTML report's timeline. Nodes are grouped by
- * shard, each shard under a header.
- */
 export function layOutLanes(summary: Summary): Lanes {
   const ids = shardsOf(summary);
   // A major upgrade does not change node statuses, so it has lanes for its phases and active cluster instead.
@@ -32,7 +28,6 @@ export function layOutLanes(summary: Summary): Lanes {
   return { shards, nodes, end: lanesTop + nodes.length * laneHeight + ids.length * headerHeight };
 }
 
-/** Draws a shard's header, which shows the intervals in which the shard acknowledged no writes. */
 export function shardHeader(summary: Summary, { id, top }: Lanes['shards'][number], x: TimeToX): Content {
   return [separator(top, 'shard'), gapBars(gapsOf(summary, id), x, top + 5, headerHeight - 10)];
 }

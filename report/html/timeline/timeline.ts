@@ -21,11 +21,7 @@ import { nodeLane } from './nodes.js';
 import { layOutLanes, shardHeader } from './shards.js';
 import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 
-/**
- * Draws the main chart of a run's HTML report. From top to bottom, the lanes show the steps, each node's
- * status and lag, milestones, events, and the write rate. A major upgrade (`migration`) shows its phases and
- * active cluster instead of nodes. The lane labels are HTML, so that they stay visible while the SVG scrolls.
- */
+/** The lane labels are HTML, so that they stay visible while the SVG scrolls. */
 function timeline(summary: Summary, state: RunState): Markup {
   const end = summary.run.endedAt ?? summary.asOf;
   const scale = timeScale(summary.run.startedAt, end, left);
@@ -90,10 +86,6 @@ function timeline(summary: Summary, state: RunState): Markup {
   </div>`;
 }
 
-/**
- * Labels the milestone lane. Major upgrades and cluster formations (which have a `seed` node) show their
- * progress. Other runs show changes of the feature level, such as etcd's cluster version.
- */
 function milestonesName({ seed, migration }: Summary): string {
   return migration || seed !== undefined ? 'Progress' : 'Level';
 }

@@ -9,11 +9,6 @@ import { type Content, html, type Markup } from '../markup.js';
 import { extent, rect, svgGroup, svgText, type TimeToX } from '../svg.js';
 import { lanesTop, left, right, separator, statusLane, writesHeight } from './axis.js';
 
-/*
- * The timeline lanes of the HTML report that show write availability: the rate of acknowledged probe (test)
- * writes, the gaps between them, and which cluster accepted writes during a major upgrade.
- */
-
 export const noticeableMs = 50;
 
 /**
@@ -52,7 +47,7 @@ export function writesLane(summary: Summary, state: RunState, x: TimeToX, top: n
   return html`<g>${rule}${areas}${peak}${gapBars(gaps, x, top, floor - top)}</g>`;
 }
 
-/** Draws the noticeable write gaps. The longest is drawn last, so that no other gap covers its label. */
+/** The longest gap is drawn last, so that no other gap covers its label. */
 export function gapBars(gaps: readonly WriteGap[], x: TimeToX, y: number, height: number): Markup[] {
   const bars = noticeableGaps(gaps).map((gap, i) => {
     const box = { ...extent(x, gap, 2), y, height };
@@ -94,10 +89,8 @@ function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
   });
 }
 
-/** The height of each of the two lanes of a major upgrade. */
 export const migrationLaneHeight = 36;
 
-/** Draws the phases of a major upgrade and, below them, the active cluster. */
 export function migrationLanes(migration: MigrationSummary, x: TimeToX, start: string, end: string): Content {
   const phases = phaseSpans(migration, end).map((span) => ({
     from: span.from,

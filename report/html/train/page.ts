@@ -35,13 +35,6 @@ import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
 import { describeGoal, wordsOf } from '../../../core/train/operation.js';
 
-/*
- * The HTML report of a release train, which upgrades a fleet of clusters in waves, with one run per cluster.
- *
- * Figures about writes come from each run's probe, a test client. Status texts and their tones (colors) are
- * shared with the terminal view of `rollgate train status`.
- */
-
 /** Maps each train status to the run outcome whose color it uses. */
 const statusColors: Readonly<Record<TrainStatus, string>> = {
   running: 'running',
@@ -54,7 +47,6 @@ const statusColors: Readonly<Record<TrainStatus, string>> = {
 };
 
 /**
- * Renders a train's `report.html`.
  * @param asOf The time at which the state was queried, in ISO 8601 format.
  * @param faults The worker faults that a demo or test injected.
  */
@@ -169,10 +161,7 @@ const toneColors: Readonly<Record<Tone, string>> = {
   title: 'not-started',
 };
 
-/** The explanation that follows a cluster's status label, if the label needs one. */
 function statusDetail(train: Train, cluster: ShownCluster): string {
-  // `refused` means that the plan failed its checks. `busySince` is set while an unrelated run occupies the
-  // cluster, and `waits` while the train's own run cannot continue.
   const { name, status, why, waits, busySince } = cluster;
   if (status === 'failed' || status === 'refused') return attentionReason(name, cluster);
   if (status === 'skipped' || (status === 'pending' && busySince !== undefined))

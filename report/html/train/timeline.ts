@@ -6,13 +6,6 @@ import { type Content, html, list, type Markup } from '../markup.js';
 import { extent, fitLabel, rect, svgText, swatch, type TimeToX } from '../svg.js';
 import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 
-/*
- * The timeline chart in the HTML report of a release train, which upgrades a fleet of clusters in waves.
- *
- * `progress.spans` records the periods of waiting and failure. A span without `cluster` applies to the whole
- * train, and one without `to` is still open. `faults` were injected by a demo or test.
- */
-
 interface Bar extends Omit<TrainSpan, 'kind'> {
   readonly kind: TrainSpan['kind'] | 'done' | 'running' | 'soak';
 }
@@ -46,10 +39,6 @@ const laneHeight = 24;
  */
 const maxLabeled = 60;
 
-/**
- * Draws the operator requests, the periods in which the whole train waited, and a lane for each wave and
- * cluster.
- */
 export function trainTimeline(
   train: Train,
   clusters: readonly ShownCluster[],
@@ -109,7 +98,7 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
   }));
   const waves = spec.waves.flatMap(({ name, soak }, i): Lane[] => {
     const { doneAt: from, soakedAt } = getOwn(progress.waves, name) ?? {};
-    // Draw the configured soak time (the wait after a wave), because a halt may have delayed `soakedAt`.
+    // Draw the configured soak time, because a halt may have delayed `soakedAt`.
     const soaks =
       from === undefined || soak === 0
         ? []
@@ -135,7 +124,7 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
 
 const addMs = (iso: string, ms: number): string => new Date(Date.parse(iso) + ms).toISOString();
 
-/** Returns the bar of a cluster's latest run, if any. `already` means that the cluster needed no changes. */
+/** Returns the bar of a cluster's latest run, if any. */
 function runBars(cluster: ShownCluster): Bar[] {
   const { status, startedAt: from, tookMs = 0 } = cluster;
   if (from === undefined) return [];

@@ -26,11 +26,6 @@ import { type SnapshotSource, unverified, verifyRestore } from './verify-restore
  */
 const maxSnapshots = 3;
 
-/**
- * Creates etcd's backup operations. `save` stores a snapshot on the worker host and verifies it with a test
- * restore. `rehearse` is the preflight check for that restore. `compare` checks that all voters have the same
- * data hash.
- */
 export function createBackup(deps: EtcdDeps): BackupFacet {
   return {
     save: (cluster, path, ctx) => save({ ...deps, cluster, ctx }, path),
@@ -87,7 +82,7 @@ async function saveAndVerify(etcd: EtcdOperation, path: string): Promise<Backup>
   );
 }
 
-/** Selects a healthy voter. Followers are preferred, because a snapshot reads the entire database. */
+/** Followers are preferred, because a snapshot reads the entire database. */
 async function chooseSource(etcd: EtcdOperation): Promise<SnapshotSource> {
   const { members } = await readLeaderView(etcd);
   const healthy: { node: string; status: MemberStatus }[] = [];
@@ -148,8 +143,7 @@ async function compareOnce(
 ): Promise<Comparison> {
   const { cluster, ctx } = etcd;
   try {
-    // Members are matched to the nodes of the cluster file (`m.node`). Add the excluded nodes, so that they
-    // are recognized and not mistaken for undeclared members.
+    // Add the excluded nodes, so that they are not mistaken for undeclared members.
     const wholeCluster = { ...cluster, nodes: [...cluster.nodes, ...excluded] };
     const { members } = await readLeaderView({ ...etcd, cluster: wholeCluster });
     const voters = members.filter((m) => m.role === 'voter' && !excluded.some((n) => n.id === m.node));

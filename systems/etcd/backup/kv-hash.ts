@@ -6,11 +6,6 @@ import { decodeMessage, encodeMessage } from '../protobuf.js';
 import { EtcdError, grpcCode } from '../errors.js';
 import type { PrivateMember } from './private-member.js';
 
-/*
- * Reads hashes, revisions and key counts of etcd's keyspace. Backups and cluster formation use them to prove
- * that two members, or a member and a restored snapshot, contain the same data.
- */
-
 /**
  * A hash of the key history up to `revision` that remains after compaction at `compactRevision`. Two hashes
  * are comparable only if both revisions match.

@@ -24,7 +24,7 @@ export async function checkRestoreBinaries(
   if (!node || runsInContainers(etcd, cluster)) return [];
   const running = (await readStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
   // The first backup uses a running version. Another backup precedes a change of the cluster version, which
-  // happens only for a target in another release series (such as 3.6 after 3.5).
+  // happens only for a target in another release series.
   const otherSeries = targets.filter((target) =>
     running.some((version) => seriesOf(version) !== seriesOf(target)),
   );

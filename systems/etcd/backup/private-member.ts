@@ -23,9 +23,8 @@ import { settingsOf } from '../client.js';
 import type { EtcdContext } from '../context.js';
 
 /*
- * Runs a "private member": a temporary, isolated etcd process on a copy of some data, with which backups and
- * cluster formation verify that data. The process runs on a scratch node, which is a disposable node with its
- * own data directory on the worker host.
+ * A private member is a temporary, isolated etcd process on a scratch node, with which backups and cluster
+ * formation verify a copy of some data.
  */
 
 /** A connection to a running private member, which can be queried like any other member. */
@@ -81,7 +80,6 @@ export async function withPrivateMember<T>(
   }
 }
 
-/** Stops the private member on a scratch node if one is running. */
 export const stopPrivateMember = (host: NodeHost, ctx: EffectContext): Promise<void> =>
   host.lifecycle.stop(lookupSpec(host.node), stopLimits, ctx);
 
@@ -153,7 +151,7 @@ function privateLaunch(
   };
 }
 
-/** Polls `/health` until it returns `{"health":"true"}`. Fails immediately if the process exits. */
+/** Fails immediately if the process exits. */
 async function waitUntilHealthy(
   { client, cluster, ctx }: EtcdContext,
   { node: scratch, lifecycle }: NodeHost,

@@ -7,11 +7,6 @@ import { RollgateError } from '../../../core/index.js';
 import type { EtcdContext } from '../context.js';
 import { artifactAbsent } from './private-member.js';
 
-/*
- * Downloads etcd snapshots, and checks and restores them with `etcdutl`, etcd's offline utility. Backups and
- * cluster formation use this module.
- */
-
 /** The length of the SHA-256 checksum at the end of a snapshot. */
 const digestBytes = 32;
 /**

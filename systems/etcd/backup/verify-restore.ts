@@ -14,7 +14,6 @@ import {
 import type { Etcdutl, SnapshotFile } from './snapshot-file.js';
 import { checkDatabase, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
 
-/** The live member from which a snapshot was taken. */
 export interface SnapshotSource extends EtcdOperation {
   readonly node: NodeId;
   readonly version: string;
@@ -32,8 +31,7 @@ export const binaryNames = ['etcd', 'etcdutl'] as const;
 const identity = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'rollgate-restored' };
 
 /**
- * Verifies a backup with a test restore. It restores the snapshot into a temporary directory (a scratch
- * node), starts an isolated etcd on it, and compares its hash with the live member's at the same revision.
+ * Restores the snapshot on a scratch node, and compares its hash with the live member's at the same revision.
  * The process and the temporary files are removed afterward.
  * @throws SYSTEM_REFUSED with etcdutl's output, HOST_START_FAILED or HOST_UNKNOWN.
  */
@@ -83,8 +81,8 @@ export async function verifyRestore(
 }
 
 /**
- * Compares the running copy with the live member. etcd's hashes are comparable only at the same revision and
- * compaction revision, so the copy is compacted if the live member has been compacted since the snapshot.
+ * etcd's hashes are comparable only at the same revision and compaction revision, so the copy is compacted if
+ * the live member has been compacted since the snapshot.
  */
 async function compare(
   source: SnapshotSource,
@@ -127,7 +125,6 @@ async function compare(
   }
 }
 
-/** Returns the error for a snapshot that could not be verified. */
 export const unverified = (path: string, reason: string, cause?: unknown): RollgateError =>
   new RollgateError(
     'BACKUP_UNVERIFIED',

@@ -96,8 +96,7 @@ async function beginFinalize(
   await requireStopped(workspace);
   const standalone = await host.data.inspect(ctx);
   if (standalone === undefined) throw missingError(workspace, "the standalone node's data");
-  // The fingerprint covers file names, sizes and modification times, so it changes if etcd ran in the
-  // meantime.
+  // The fingerprint changes if etcd ran in the meantime.
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
     throw new RollgateError(
       'SYSTEM_REFUSED',

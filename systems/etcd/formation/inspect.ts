@@ -11,27 +11,17 @@ import { copyData, openWorkspace, type Workspace } from './workspace.js';
 import { isResponding, bytesForCopy } from './snapshot.js';
 import { databasePath, readStoredState, type StoredState } from './stored-membership.js';
 
-/**
- * The findings about the data: its release series, its members, whether it is intact (`coherent`), and a
- * summary.
- */
 type Content = Pick<StandaloneView, 'series' | 'members' | 'coherent' | 'content'>;
 
 /**
- * Inspects a standalone etcd for the plan that turns it into a cluster. A running node is queried. For a
- * stopped node, the files are read and a temporary copy is started to prove that the WAL is readable too. The
- * original data is never modified.
- *
- * `seed` is the standalone node, which becomes the first member. A value that cannot be determined is
- * returned as `unknown` with a reason. A series is a minor version, such as 3.6.
+ * A running node is queried. For a stopped node, the files are read and a temporary copy is started to prove
+ * that the WAL is readable too. The original data is never modified.
  */
 export const inspectStandalone =
   (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
     const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const { host } = workspace;
-    // The mode file next to the data directory records how far an earlier run got in forming or joining a
-    // cluster.
     const record = await host.data.readMode(ctx);
     const facts = await host.data.inspect(ctx);
     const mode = record?.mode ?? 'standalone';
@@ -85,7 +75,7 @@ const unknownContent = (reason: string): Content => ({
   content: unknown(reason),
 });
 
-/** Queries a running member. The hash is requested only to make etcd read all of its data. */
+/** The hash is requested only to make etcd read all of its data. */
 async function inspectRunning(etcd: EtcdContext, node: NodeId): Promise<Content> {
   const { errors } = await readStatus(etcd, node);
   const series = await readClusterLevel(etcd, node);
@@ -101,10 +91,7 @@ async function inspectRunning(etcd: EtcdContext, node: NodeId): Promise<Content>
   };
 }
 
-/**
- * Inspects a stopped node. A copy is started only if the data lists no other member, which the copy could
- * otherwise contact.
- */
+/** A copy is started only if the data lists no other member, which the copy could otherwise contact. */
 async function inspectStopped(workspace: Workspace, facts: DirectoryFacts): Promise<Content> {
   const { cluster, host, node, ctx } = workspace;
   const stored = await readStoredState(facts.path);
@@ -136,7 +123,6 @@ async function inspectStopped(workspace: Workspace, facts: DirectoryFacts): Prom
     await checkDatabase(tool, databasePath(facts.path), toolTimeoutMs(facts.bytes), ctx);
     await copyData(workspace, host, workspace.inspectionCopy);
     const options = { version, name: node.id };
-    // Run an isolated etcd on the copy for the duration of the callback.
     const checked = await withPrivateMember(workspace, workspace.inspectionCopy, options, (member) =>
       inspectRunning(member, member.node),
     );
@@ -155,10 +141,6 @@ const unverified = (files: Content, reason: string): Content => ({
   content: unknown(reason),
 });
 
-/**
- * Explains why no copy is started for data that is not `alone`, meaning that its owner is not its only
- * member.
- */
 const whyNotStarted = ({ members }: StoredState): string =>
   members.length === 1
     ? 'the node was removed from a cluster and is missing from its own member list'

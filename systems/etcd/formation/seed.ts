@@ -22,15 +22,6 @@ import {
   writeMilestone,
 } from './workspace.js';
 
-/*
- * Restores and verifies the data of the seed, which is the first member of a cluster formed from a standalone
- * etcd. The previous step took a snapshot of the stopped node. The next step, finalization, swaps the
- * restored data into the node's data directory.
- *
- * `workspace.seed` is the temporary directory for the restored data. `files` contains the snapshot and the
- * milestones, which are JSON files that record steps for retries. `token` is etcd's initial cluster token.
- */
-
 /**
  * Restores the snapshot into a temporary directory, unless an earlier attempt did so with the same
  * parameters.
@@ -70,7 +61,7 @@ export const restoreSeed =
  * the restored data stays byte-identical even if verification is interrupted.
  *
  * The verdict is `hold` for a mismatch, and `unknown` if no comparison was possible, for example because the
- * hashes have different revisions. `withPrivateMember` runs the isolated etcd process.
+ * hashes have different revisions.
  */
 export const verifySeed =
   (deps: EtcdDeps): FormationFacet['verify'] =>

@@ -30,13 +30,9 @@ import {
 import { databasePath, requireStandalone } from './stored-membership.js';
 
 /**
- * Takes the snapshot of a stopped standalone etcd from which a new cluster is formed (see formation.ts). The
- * database file alone is not enough, because after a kill the last 100 ms of writes may exist only in the
- * WAL. A temporary etcd therefore replays the WAL on a copy of the data and serves the snapshot.
- *
- * `seed` is the standalone node, which becomes the first member. Later steps restore the snapshot into a
- * temporary directory and swap that directory with the original (finalization). Each step writes a milestone,
- * a JSON file next to the snapshot in `workspace.files`, so that a retry can reuse its result.
+ * The database file of the stopped node is not enough, because after a kill the last 100 ms of writes may
+ * exist only in the WAL. A temporary etcd therefore replays the WAL on a copy of the data and serves the
+ * snapshot.
  */
 export const takeSnapshot =
   (deps: EtcdDeps): FormationFacet['snapshot'] =>
@@ -116,7 +112,6 @@ export async function fingerprint(directory: string): Promise<string> {
 /** etcd preallocates two WAL files of 64 MB each when it starts on a copy. */
 const walBytes = 128 * 1024 * 1024;
 
-/** Returns the free disk space required to copy the standalone data and start etcd on the copy. */
 export const bytesForCopy = (dataBytes: number): number => dataBytes + walBytes;
 
 /**
@@ -154,8 +149,8 @@ export async function isResponding(etcd: EtcdContext, node: NodeId): Promise<boo
 }
 
 /**
- * Verifies that the standalone node is stopped. The host tracks only processes that rollgate started, so the
- * address is checked too. The database lock provides a further check when etcdutl reads the file.
+ * The host tracks only processes that rollgate started, so the address is checked too. The database lock
+ * provides a further check when etcdutl reads the file.
  * @throws SYSTEM_REFUSED or HOST_UNKNOWN.
  */
 export async function requireStopped(workspace: Workspace): Promise<void> {

@@ -6,9 +6,8 @@ import { readWalMemberId } from '../same-server.js';
 import { seriesOf } from '../status.js';
 
 /*
- * Reads the member list from the files of a stopped etcd, so that cluster formation can check that the node
- * is standalone. No etcd tool does this without starting a member, so this module includes a minimal reader
- * for bbolt, etcd's database format.
+ * No etcd tool reads the member list of a stopped etcd without starting a member, so this module includes a
+ * minimal bbolt reader.
  */
 
 export interface StoredState extends StoredMembership {
@@ -16,9 +15,7 @@ export interface StoredState extends StoredMembership {
   readonly alone: boolean;
 }
 
-/**
- * Returns the path of the database file. See https://etcd.io/docs/v3.6/learning/persistent-storage-files/.
- */
+/** See https://etcd.io/docs/v3.6/learning/persistent-storage-files/. */
 export const databasePath = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
 
 /**
@@ -33,8 +30,8 @@ export async function readStoredState(dataDir: string): Promise<StoredState> {
 }
 
 /**
- * Verifies that the data belongs to a standalone node. A copy of a cluster member must never be started,
- * because it would respond to its peers under the original's identity.
+ * A copy of a cluster member must never be started, because it would respond to its peers under the
+ * original's identity.
  * @throws SYSTEM_REFUSED
  */
 export async function requireStandalone(seed: NodeId, dataDir: string): Promise<StoredState> {
@@ -75,7 +72,6 @@ const StoredMember = z.looseObject({
   peerURLs: z.array(z.string()).default([]),
 });
 
-/** Reads the `members` and `cluster` buckets of a database file. */
 async function readStoredMembership(path: string): Promise<StoredMembership> {
   const [stored, cluster] = await readBuckets(path, ['members', 'cluster']);
   if (stored === undefined)

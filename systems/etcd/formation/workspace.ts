@@ -10,13 +10,6 @@ import { requireWalInDataDir } from '../membership/start-member.js';
 import { stopPrivateMember } from '../backup/private-member.js';
 import { launch } from '../launch.js';
 
-/*
- * The temporary directories and progress records of cluster formation, which turns a standalone etcd into the
- * first member (the seed) of a cluster. Formation snapshots a copy of the stopped node's data, restores and
- * verifies the snapshot, and then swaps the restored data with the original (finalization). Each directory is
- * a scratch node: a disposable node on the same host.
- */
-
 /** The node that becomes the seed, and the scratch nodes used to build its data. */
 export interface Workspace extends EtcdContext {
   readonly node: NodeSpec;

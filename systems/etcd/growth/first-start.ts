@@ -5,7 +5,6 @@ import { type UnitConfig, withSettings } from './unit-settings.js';
 
 const script = loadScript(import.meta.url, './first-start.sh');
 
-/** Describes each subcommand of the script for error messages. */
 const scriptActions = {
   start: 'start etcd for the initial sync',
   status: 'check the progress of the initial sync',
@@ -41,8 +40,6 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
       `Check the contents and permissions of ${dataDir} on the host, then retry.`,
     );
   };
-  // `claim` presents the activity's fencing token to the host, and throws if a newer attempt has superseded
-  // it.
   const claimAndRun = async (action: Action, id: string, options?: RunOptions): Promise<void> => {
     await host.lock.claim(ctx);
     await run(action, id, options);

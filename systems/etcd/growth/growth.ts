@@ -10,14 +10,9 @@ import { inspectGrowth } from './inspect.js';
 import { startBlocker, joinCluster, leaveCluster, unblockUnit } from './unit-join.js';
 
 /**
- * Implements `rollgate grow` for etcd. If rollgate starts the node itself, the node joins the cluster on its
- * first start. If a systemd unit starts it, rollgate first syncs the data outside the unit and blocks the
- * unit until the data is complete (see unit-join.ts).
- *
- * `growthByMembership` adds each node as a learner, starts it and promotes it. For a unit, `joinCluster` adds
- * the learner and syncs its data, and `leaveCluster` blocks the unit and removes the member. A unit is
- * blocked by the file `startBlocker` in its data directory, because on an empty directory it could bootstrap
- * a separate cluster.
+ * If rollgate starts the node itself, the node joins the cluster on its first start. If a systemd unit starts
+ * it, rollgate first syncs the data outside the unit and blocks the unit until the data is complete (see
+ * unit-join.ts).
  */
 export function createGrowth(deps: EtcdDeps): GrowthFacet {
   const direct = createMembership(deps);

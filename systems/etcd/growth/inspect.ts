@@ -26,19 +26,11 @@ interface Inspection extends EtcdOperation {
   readonly view: LeaderView;
 }
 
-/**
- * Runs the etcd preflight checks for `rollgate grow`: the configuration, connectivity and free disk space of
- * each joining node. Privileges and member restarts are not checked here, because every plan checks them.
- *
- * A joining node is either new (`request.add`) or a member whose data is recreated (`request.rebuild`).
- * `obstacles` block the plan, and `effects` are the plan's descriptions of adding a node (`fill`) and
- * promoting it (`admit`). `usesServiceConfig` means that a service manager such as systemd starts the node.
- */
+/** Privileges and member restarts are not checked here, because every plan checks them. */
 export async function inspectGrowth(
   etcd: EtcdOperation,
   request: GrowthRequest,
 ): Promise<Pick<GrowthPreflight, 'obstacles' | 'effects'>> {
-  // `members` are the current members, and `begun` are the nodes that have already started to join.
   const existing = withOnly(etcd.cluster, [...request.members, ...request.rebuild, ...request.begun]);
   const view = await readLeaderView({ ...etcd, cluster: existing });
   const check = { ...etcd, request, view };
@@ -181,7 +173,7 @@ const DatabaseSize = z.looseObject({ dbSize: z.coerce.number() });
 /** etcd preallocates two WAL files of 64 MB each. */
 const walBytes = 128_000_000;
 
-/** Checks the free disk space. A rebuild frees none, because the previous data is kept on the same volume. */
+/** A rebuild frees no disk space, because the previous data is kept on the same volume. */
 async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
   const { host, cluster, request, view, ctx } = check;
   if (request.begun.includes(node)) return [];

@@ -95,8 +95,7 @@ export async function joinCluster(unit: UnitNode): Promise<void> {
     if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.discardAll();
     throw error;
   }
-  // Write the record (a file in the data directory) first, so that a retry finishes the move and does not
-  // resync.
+  // Write the record first, so that a retry finishes the move and does not resync.
   await writeJoinRecord(host, id, ctx);
   await sync.commit(id);
 }
@@ -131,8 +130,7 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
   const { node } = unit;
   const { sync, ctx } = openNode(unit);
   let lastError = 'a different member responds at its address';
-  // The time at which the member list first showed the member as `started`, meaning that it published its
-  // name.
+  // The time at which the member list first showed the member as `started`.
   let joinedAt: number | undefined;
   const isSynced = async (): Promise<boolean> => {
     const { state, logTail } = await sync.status(id);
@@ -165,10 +163,7 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
  */
 const responseTimeoutMs = 1_800_000;
 
-/**
- * Allows the unit to start.
- * @throws SYSTEM_REFUSED if the initial sync has not completed.
- */
+/** @throws SYSTEM_REFUSED if the initial sync has not completed. */
 export async function unblockUnit(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   const member = await readMember(unit);

@@ -75,7 +75,7 @@ export async function unitObstacles(
   return [...obstacles, ...forceNewClusterObstacles(host.node, unit)];
 }
 
-/** Evaluates a shell condition on the node's host, with `arg` as `$1`. */
+/** `arg` becomes `$1`. */
 const testOnHost = async ({ host, ctx }: Joiner, test: string, arg: string): Promise<boolean> =>
   (await runOnHost(host, ['sh', '-uc', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
 

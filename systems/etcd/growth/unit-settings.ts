@@ -9,18 +9,7 @@ import {
 } from '../next-version/startup-config.js';
 import { runOnHost } from '../process.js';
 
-/*
- * Reads the configuration with which a systemd unit would start etcd. `rollgate grow` validates this
- * configuration for a joining node and reuses it for the initial sync.
- *
- * The initial sync is the member's first start, which rollgate performs outside the unit. An `EtcdConfig` has
- * flags (`args`), `ETCD_*` variables (`env`) and optionally a parsed configuration file (`file`), which makes
- * etcd ignore the other two.
- */
-
-/**
- * The binary (`program`) and configuration of a unit. Each flag is normalized to `--name` or `--name=value`.
- */
+/** Each flag is normalized to `--name` or `--name=value`. */
 export interface UnitConfig extends EtcdConfig {
   readonly program: string;
 }
@@ -39,7 +28,6 @@ export async function readUnitConfig(host: NodeHost, ctx: EffectContext): Promis
   const unitRemedy = 'Use a systemd unit that starts the etcd binary directly, or add this member manually.';
   const next = await host.lifecycle.nextStart?.(ctx);
   if (next === undefined) throw undetermined('the service is not a systemd unit', unitRemedy);
-  // `unread` lists the unit's environment files that rollgate could not read.
   const unread = next.unread.map(({ path }) => path).join(' ');
   if (unread !== '') {
     throw undetermined(

@@ -10,11 +10,6 @@ import { asRollgateError, authRemedy, EtcdError, isAuthError, isTransient } from
 import { readStatuses } from '../status.js';
 import { claimHosts } from '../../claim-hosts.js';
 
-/*
- * Reads etcd's member list from the leader, and provides the retry loop that adding, promoting and removing a
- * member share.
- */
-
 /** How long transient errors are retried. etcd requires 5 s of cluster health before a membership change. */
 const retryForMs = 15_000;
 const pauseMs = 500;
@@ -77,8 +72,6 @@ async function sendChange(etcd: EtcdOperation, view: LeaderView, change: Change)
   const { cluster, ctx, host } = etcd;
   const { path, body } = change.request(view);
   const timeoutMs = Math.max(changeTimeoutMs, settingsOf(cluster).requestTimeout);
-  // Present the activity's fencing token to the hosts. This throws EFFECT_OVERTAKEN if a newer attempt
-  // exists.
   await claimHosts(host, cluster, ctx);
   // Any member would forward the request, but a follower would assess cluster health by its own connections.
   await post(etcd, view.leader, path, body, z.unknown(), { timeoutMs });

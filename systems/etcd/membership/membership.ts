@@ -7,8 +7,7 @@ import { removeMember } from './remove-member.js';
 import { serviceManagedError, promoteLearner, startMember } from './start-member.js';
 
 /**
- * Creates the operations that add, start, promote and remove etcd members, for cluster growth and for
- * upgrades that replace members. Changes are made one at a time, and a new member joins as a learner. See
+ * Changes are made one at a time, and a new member joins as a learner. See
  * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/ and
  * https://etcd.io/docs/v3.6/learning/design-learner/.
  */
@@ -36,8 +35,6 @@ export function createMembership(deps: EtcdDeps): MembershipFacet {
 /** Adds the node to the member list as a learner, unless it is already listed. The node is not started. */
 export async function addLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const url = peerUrl(settingsOf(etcd.cluster), node);
-  // `changeMembers` repeats the request until the leader's member list satisfies `isApplied`. Members are
-  // matched to nodes by peer address.
   const view = await changeMembers(etcd, {
     action: `add ${node} (${url}) as a learner`,
     remedy:

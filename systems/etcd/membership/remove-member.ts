@@ -26,8 +26,8 @@ export async function removeMember(
   const isStopped = async () => (await nodeHost.lifecycle.status(launchSpec, ctx)).kind === 'stopped';
   if (!(await waitUntil(isStopped, options, ctx))) await nodeHost.lifecycle.stop(launchSpec, options, ctx);
   await requireNotListed(etcd, node, view);
-  // The join record is a file with the member ID that rollgate keeps in a learner's data directory until its
-  // promotion. No write depends on a learner's data, so move the data aside to let the node join again.
+  // Only a learner has a join record. No write depends on a learner's data, so move the data aside to let the
+  // node join again.
   const learnerId = await readJoinRecord(nodeHost, ctx);
   if (learnerId !== undefined)
     await nodeHost.data.moveAside(`left-${ctx.runId}-${hex(learnerId)}`, launchSpec, ctx);
@@ -38,8 +38,6 @@ export async function removeMember(
  * @throws NOT_PRIMARY if the node is the leader, or SYSTEM_REFUSED.
  */
 export async function removeFromList(etcd: EtcdOperation, node: NodeId): Promise<LeaderView> {
-  // `changeMembers` repeats the request until the leader's member list satisfies `isApplied`. `memberOf`
-  // finds a node in that list by its configured peer address.
   const view = await changeMembers(etcd, {
     action: `remove ${node} from the member list`,
     remedy:

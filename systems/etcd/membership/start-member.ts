@@ -51,7 +51,6 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
   if (status.kind === 'unknown') throw processUnknown(node, status.reason);
   if (status.kind === 'running') return requireSameMember(etcd, node, member);
 
-  // `started` means that the member has published its name in the member list, so it has run before.
   if (member.started) {
     await requireMemberData(host, member, ctx);
     return host.lifecycle.start(launchSpec, ctx);
@@ -63,8 +62,8 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
 }
 
 /**
- * Returns the error for nodes that a service manager starts. With an empty directory, such a node follows its
- * own configuration and might bootstrap a separate cluster.
+ * With an empty directory, a node that a service manager starts follows its own configuration and might
+ * bootstrap a separate cluster.
  */
 export const serviceManagedError = (nodes: readonly NodeId[]): RollgateError =>
   new RollgateError(

@@ -13,13 +13,7 @@ import {
 import { type EtcdCommand, whyConfigRejected } from './validate-config.js';
 import { v2DataObstacles } from './v2-left-over.js';
 
-/*
- * Read-only preflight checks that each etcd member could restart on the target versions. They run on the
- * member's host while the member keeps running.
- *
- * A result (`Dependents`) has `obstacles`, which block the plan, and informational `notes`.
- * `cluster.artifacts` declares the directory or packages of each version.
- */
+/* These checks are read-only. They run on the member's host while the member keeps running. */
 
 const readVersions = async (etcd: EtcdOperation) =>
   new Map((await readStatuses(etcd)).map((s) => [s.node, s.status?.version]));
@@ -76,8 +70,6 @@ async function checkMember(
     const note = `skipped the configuration check for ${host.node.id} because its startup settings could not be determined: ${messageOf(error)}`;
     return { notes: [note], obstacles: [] };
   }
-  // `next` is the predicted configuration of the next start, and `caveat` says why it may be wrong. `current`
-  // is that of the running process, or undefined if its configuration file has changed since it started.
   const { next, current, caveat } = configs;
   const notes =
     caveat === undefined
@@ -86,7 +78,6 @@ async function checkMember(
           `the configuration check for ${host.node.id} used the settings of the running process, which may differ from those at the next start: ${caveat}`,
         ];
   const obstacles = forceNewClusterObstacles(host.node, next);
-  // Starts that version with an impossible data directory, so that it validates the settings and exits.
   const whyRejected = (version: string, settings: EtcdConfig): Promise<string | undefined> =>
     whyConfigRejected(host, etcdCommand(cluster, version, runningVersion), settings, ctx);
   for (const version of targets) {

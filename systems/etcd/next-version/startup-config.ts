@@ -5,12 +5,6 @@ import type { ClusterSpec, EffectContext, NodeHost, NextStart } from '../../../c
 import { launch } from '../launch.js';
 import { findUnmanagedProcess, requireProcess, runOnHost } from '../process.js';
 
-/*
- * Determines the flags, environment and configuration file with which a member will start next, so that
- * preflight checks can test them against another etcd version.
- */
-
-/** The configuration with which an etcd process starts. */
 export interface EtcdConfig {
   readonly args: readonly string[];
   /** The `ETCD_*` environment variables. */
@@ -96,8 +90,8 @@ function predictConfig(
 ): EtcdConfig & Pick<StartupConfigs, 'caveat'> {
   if (next === undefined) return running;
   const { command, unread } = next;
-  // `unread` lists the environment files that rollgate may not read. The running process still reflects them,
-  // unless they changed after it started.
+  // The running process still reflects the unreadable environment files, unless they changed after it
+  // started.
   if (unread.length > 0) {
     const changed = unread.filter(({ changedAt }) => changedAt === undefined || changedAt > startedAt);
     const paths = changed.map(({ path }) => path).join(', ');

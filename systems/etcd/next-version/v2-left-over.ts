@@ -51,8 +51,8 @@ export async function v2DataObstacles(
   const { id } = host.node;
   const remedy = `Run "etcdutl check v2store --data-dir ${dataDir}" manually on the host.`;
   try {
-    // `artifact` is the directory of etcdutl. An older member's own etcdutl can miss v2 data, so a newer
-    // release that the cluster file declares is used for it.
+    // An older member's own etcdutl can miss v2 data, so a newer release that the cluster file declares is
+    // used for it.
     const artifact = isRecentEnough ? await findEtcdutl(host, cluster, declared, ctx) : declared;
     if (artifact === undefined) {
       const reason = "etcdutl was not found next to the etcd binary or on the host's PATH";
@@ -84,10 +84,6 @@ export async function v2DataObstacles(
   }
 }
 
-/**
- * Returns the blocker for a check that could not run. An operator can acknowledge it with `--accept
- * v2-unchecked`.
- */
 const unchecked = (node: string, reason: string, remedy: string): Obstacle => ({
   code: 'V2_UNCHECKED',
   node,

@@ -21,7 +21,6 @@ const Lease = z.looseObject({
   grantedTTL: z.coerce.number().default(0),
   keys: z.array(z.string()).default([]),
 });
-/** The value of a Patroni member key. */
 const Member = z.looseObject({ version: z.string(), conn_url: z.string() });
 const Config = z.looseObject({ pause: z.boolean().nullish() });
 

@@ -44,8 +44,7 @@ export async function compareStorages(
   });
   const storages = await readStorages(adapter, node);
   const serving = storages.find(isServing)?.engine;
-  // A `fed` engine receives every write. A `made` engine contains only the imported data, so it can be
-  // compared only at a given index.
+  // A `made` engine contains only the imported data, so it can be compared only at a given index.
   const other = storages.find((s) => s.state === 'fed' || (s.state === 'made' && at !== undefined))?.engine;
   if (serving === undefined || other === undefined)
     return inconclusive(

@@ -9,15 +9,12 @@ import { inspectStorage } from './inspect.js';
 import { formatStorages, isServing, type Storage, readStorages } from './storages.js';
 
 /**
- * Moves a node of a custom service to another storage engine. The adapter performs each step, and rollgate
- * verifies the resulting state of the new engine:
+ * The adapter performs each step, and rollgate verifies the resulting state of the new engine:
  *
  * 1. `export` saves the data as of a log entry (state `partial`).
  * 2. `make` imports it into the new engine (`made`).
  * 3. `feed` catches up and starts writing to both engines (`fed`).
  * 4. `cutOver` activates the engine (`serving`), after which `drop` can delete the other one.
- *
- * `look` reports which engine is active, and `wire` reports what the node presents to its peers.
  */
 export function createStorage(deps: AdapterDependencies, describe: Describe): StorageFacet {
   return {
@@ -26,7 +23,6 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     wire: async (cluster, node, ctx) => (await callAdapter({ ...deps, cluster, ctx }, node, 'wire', {})).wire,
     compare: (cluster, { node }, at, ctx) => compareStorages({ ...deps, cluster, ctx }, node, at?.offset),
 
-    // Suggests an engine that `rollgate adapter test` can switch the node to.
     async another(cluster, node, ctx) {
       const { storage } = await describe(cluster, ctx);
       const serving = storage && (await readStorages({ ...deps, cluster, ctx }, node)).find(isServing);

@@ -20,12 +20,6 @@ const storageVerbs = {
   drop: "deletes an engine's data",
 } as const satisfies Partial<Record<Verb, string>>;
 
-/**
- * Runs the preflight checks for changing the storage engine of a custom service. Read-only. `description`
- * lists the operations (`verbs`) and engines of the adapter, the operator's executable that controls the
- * service. In the result, `obstacles` block the plan, `cures` lists existing blockers that the change would
- * resolve, and `stopsNode` says whether a node must stop to switch engines.
- */
 export async function inspectStorage(
   adapter: AdapterContext,
   description: Description,

@@ -11,10 +11,6 @@ export interface Storage {
   readonly state: AdapterResponse<'storages'>['storages'][string];
 }
 
-/**
- * Lists a node's storage engines.
- * @throws Any error from {@link callAdapter}.
- */
 export async function readStorages(adapter: AdapterContext, node: NodeId): Promise<Storage[]> {
   const { storages } = await callAdapter(adapter, node, 'storages', {});
   return Object.entries(storages).map(([engine, state]) => ({ engine, state }));
