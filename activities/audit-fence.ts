@@ -3,12 +3,8 @@ import { auditKey, type FenceAudit } from '../core/kinds/major-upgrade/fence-aud
 import { type ActivityDependencies, sleep } from './effect.js';
 
 /*
- * During a major upgrade, the cluster that receives replicated changes is fenced against clients. An audit
- * reads that cluster's WAL to detect writes that bypassed the fence.
- *
- * `pair` holds both clusters, `side` selects the `source` or the target (`destination`), and `facet` is the
- * database's implementation of major upgrades. There is nothing to audit before replication starts or during
- * a cutover.
+ * An audit reads the WAL of the fenced cluster to detect writes that bypassed the fence. There is nothing to
+ * audit before replication starts or during a cutover.
  */
 
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
@@ -23,7 +19,6 @@ export const auditFence: typeof tryAudit = async (deps, facet, input, ctx) =>
     ? tryAudit(deps, facet, input, ctx)
     : ((await facet.auditFence?.(input.pair, input.side, ctx)) ?? null);
 
-/** Runs an audit, and reports a failure as the result `unverified`. */
 async function tryAudit(
   { secrets }: Dependencies,
   facet: MigrationFacet,

@@ -22,16 +22,6 @@ import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
 
-/*
- * Waits for gates, the conditions (such as health or replication lag) that must be true before a run takes
- * its next step. Some gates require a soak, a period during which a node has been continuously healthy.
- *
- * A gate's verdict is `pass`, `hold` (not met) or `unknown`. The soak state, `held`, records the time of the
- * last observation (`lookedAt`) and since when each node has been healthy. The workflow passes it from one
- * call to the next, along with the verdicts that it has `reported`. `ctx.spentMs` is the time used by earlier
- * attempts.
- */
-
 type Input = Parameters<ReadingActivities['awaitGates']>[0];
 
 /**
@@ -161,7 +151,6 @@ const emptyView = ({ name, system }: ClusterSpec, positionUnit: string): Cluster
   obstacles: [],
 });
 
-/** Returns the result of `read`, or `unknown` with the redacted error message. */
 async function tryRead<T>(
   deps: ActivityDependencies,
   ctx: EffectContext,
@@ -171,9 +160,6 @@ async function tryRead<T>(
   return result.kind === 'known' ? result : unknown(deps.secrets.redact(result.reason));
 }
 
-/**
- * Asks the connection pooler or load balancer which nodes receive traffic, if a gate needs that information.
- */
 async function readRoutingStates(
   deps: ActivityDependencies,
   input: Input,
@@ -190,10 +176,6 @@ async function readRoutingStates(
   return Object.fromEntries(states);
 }
 
-/**
- * Reads the state of replication between the two clusters (`pair`) of a major upgrade, in each direction that
- * has a gate.
- */
 async function observeStreams(
   deps: ActivityDependencies,
   { gates, pair }: Input,

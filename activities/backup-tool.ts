@@ -6,11 +6,8 @@ import { type ActivityDependencies, changing, reading, requireFacet } from './ef
 import { facetOf, requestOf } from './in-place/job.js';
 import { isOldPrimaryUp } from './in-place/old-primary.js';
 
-/* The plan checks and activities that keep the operator's backups working through a major upgrade. */
-
 const noFindings: BackupFindings = { obstacles: [], notes: [] };
 
-/** Returns the facet if the file of either cluster names a backup tool. */
 export function backupToolOf(
   deps: ActivityDependencies,
   source: ClusterSpec,

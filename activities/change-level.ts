@@ -5,8 +5,8 @@ import { nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { compareVersions } from '../core/plan/version-path.js';
 
 /**
- * Raises or lowers the cluster's feature level (the protocol and storage version that all nodes agree to
- * use), unless it is already `to`. The run's gates later verify that every node has applied the change.
+ * Does nothing if the level is already `to`. The run's gates later verify that every node has applied the
+ * change.
  */
 export async function changeLevel(
   system: DataSystem,
@@ -58,8 +58,7 @@ export async function changeLevel(
  * @throws `SYSTEM_UNREACHABLE`.
  */
 function throwIfUncertain(error: unknown, { spentMs = 0 }: EffectContext): void {
-  // `spentMs` is the time used by earlier attempts. Temporal retries `SYSTEM_UNREACHABLE`, but not
-  // `SYSTEM_REFUSED`.
+  // Temporal retries `SYSTEM_UNREACHABLE`, but not `SYSTEM_REFUSED`.
   if (spentMs === 0 || !(error instanceof RollgateError) || error.code !== 'SYSTEM_REFUSED') return;
   const message = `${error.message} (an earlier request to change the feature level may still take effect)`;
   throw new RollgateError('SYSTEM_UNREACHABLE', message, error.remedy, { cause: error });

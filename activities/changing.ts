@@ -19,27 +19,17 @@ import { checkNodeFacts } from './safety/nodes.js';
 const leadershipTransferMs = 30_000;
 
 /**
- * Creates the general activities that change a cluster, such as draining, stopping and starting a node.
- * Temporal may retry any of them, so each checks the current state, acts only if needed, and verifies the
- * result.
- *
- * Activity names are stored in histories. "Scratch" means the temporary objects for canary writes, "borrow"
- * and "give back" mean override and restore, and the probe is a process that writes throughout the run.
- *
- * `deps.system` is the database's adapter, `deps.host` controls a node's process and files, and `deps.router`
- * is the connection pooler or load balancer. A node's routing state is `not-managed` if no router controls
- * its traffic. A switchover of kind `fence` stops the primary before it promotes a replica, as in PostgreSQL.
+ * Temporal may retry any of these activities, so each checks the current state, acts only if needed, and
+ * verifies the result.
  */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
-    // Locks the data directories against other runs.
     holdData: (input, ctx) => lockData(deps, input, ctx),
     releaseData: (input, ctx) => unlockData(deps, input, ctx),
 
     createScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.create(cluster, ctx),
     dropScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.drop(cluster, ctx),
 
-    // `also` is the other cluster of a major upgrade, and `place` is where the run started the probe before.
     startProbe: ({ cluster, runId, probe, also, place }, ctx) =>
       withProbeRetries(deps.secrets, place, deps.probe.start(cluster, runId, { ...probe, also, place }, ctx)),
     stopProbe: ({ runId, place }, ctx) =>
@@ -111,8 +101,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await drain(deps, cluster, node, timeoutMs, ctx);
       const limits = { timeoutMs, pollMs };
       const { switchover } = system;
-      // The node could be promoted concurrently. `restrain` leaves a guard, a record that rollgate stopped
-      // the node and may restart it.
+      // The node could be promoted concurrently, so `restrain` leaves a guard.
       if (switchover?.kind === 'fence') await switchover.restrain(cluster, node, limits, ctx);
       else await deps.host(spec).lifecycle.stop(launch, limits, ctx);
     },
@@ -178,9 +167,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     restartPrimary: (input, ctx) =>
       restartPrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
 
-    // Does the slow work while primary `from` still accepts writes. Replicas in `staying` will keep their
-    // upstream. Returns the consumers (such as archivers and subscribers) to verify afterward, and the
-    // settings to override during the switchover.
+    // Does the slow work while primary `from` still accepts writes.
     prepareSwitchover: async ({ cluster, runId, from, candidates, staying, accept, compared }, ctx) => {
       if (accept && !compared && deps.system(cluster).safety) {
         const check = { node: from, candidates, accept, changes: [], appliesEdits: true };
@@ -199,15 +186,11 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const overrides = await switchover.overrides?.(cluster, from, ctx);
       return (consumers ?? overrides) && { consumers, overrides };
     },
-    // Performs a switchover if one is requested, and leaves the group with one primary.
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
     stopLeader: (input, ctx) =>
       stopLeader(deps, input, ctx, () => drain(deps, input.cluster, input.node, input.timeoutMs, ctx)),
     awaitLeader: (input, ctx) => awaitLeader(deps, input, ctx),
-    // The next three activities change the feature level, the protocol and storage version of the whole
-    // cluster. It rises either when the last node is upgraded (`by-last-node`, as in etcd) or on request
-    // (`by-command`).
     startDowngrade: ({ cluster, to }, ctx) =>
       requireVersionSwitch('by-last-node', deps.system(cluster)).lower(cluster, to, ctx),
     cancelDowngrade: ({ cluster }, ctx) =>

@@ -3,8 +3,7 @@ import { nodeSpec } from '../core/index.js';
 import { preparedReleaseMsOf } from '../core/switchover/prepared-release.js';
 
 /**
- * Controls client traffic during one attempt of a switchover or cutover. If the router (a connection pooler
- * or load balancer) can pause clients, they experience a delay instead of errors.
+ * Controls client traffic during one attempt of a switchover or cutover.
  *
  *   after         routedTo  pausedAt  clients
  *   (start)       unset     unset     unknown, because an earlier attempt may have paused them
@@ -14,7 +13,6 @@ import { preparedReleaseMsOf } from '../core/switchover/prepared-release.js';
 export interface Clients {
   /** Returns whether this attempt has routed the clients to `node`, or they need no routing. */
   areRoutedTo(node: NodeId): boolean;
-  /** Whether the router can pause clients. */
   readonly canPause: boolean;
   /** Whether this attempt has paused the clients and not yet resumed them. */
   readonly arePaused: boolean;

@@ -17,11 +17,7 @@ import { createClientControl } from './clients.js';
 import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './effect.js';
 
 /*
- * Pauses clients and routes them to the other cluster (side) during the cutover or rollback of a major
- * upgrade.
- *
- * The publishing cluster is `pair.source` if `direction` is `forward`, and `pair.destination` if it is
- * `back`.
+ * Pauses clients and routes them to the other cluster during the cutover or rollback of a major upgrade.
  *
  *   after            publisher  other cluster  clients
  *   (start)          writable   fenced         on the publisher
@@ -29,7 +25,7 @@ import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './e
  *   redirectClients  fenced     writable       on the other cluster
  *
  * The caller makes a cluster writable before `redirectClients`: the publisher again, if it reverts the
- * cutover. A router (connection pooler or load balancer) can pause clients only if it has a `hold` method.
+ * cutover.
  */
 
 /**
@@ -117,7 +113,6 @@ async function acceptsClients(
 /** How long to retry a router that fails to resume the clients. */
 const releaseTimeoutMs = 30_000;
 
-/** Routes the clients of the source cluster's routers to the node `to`, and resumes them. */
 export async function redirectClients(
   deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
   pair: Pair,

@@ -59,7 +59,6 @@ export const fenceAndOpen: Activity<'fenceSide'> = async (deps, facet, { validat
   return fence;
 };
 
-/** Enables writes on the receiver, given proof that the sender is fenced and the data was validated. */
 export const openSide: Activity<'openSide'> = async (deps, facet, input, ctx) => {
   const { pair, direction, fence, validation } = input;
   // `cutOver` would return the same result, but only after checking the sender's WAL.

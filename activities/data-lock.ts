@@ -15,9 +15,8 @@ import type { ActivityDependencies } from './effect.js';
  * A run locks each node's data directory on its host. This prevents concurrent runs on the same data, even
  * under different cluster names or Temporal namespaces.
  *
- * A run is one operation on a cluster, executed as a Temporal workflow. Locking also stops the host's timers
- * for automatic package updates. Runs that need no host access set `accessibleOnly`, which skips inaccessible
- * hosts and leaves those timers running.
+ * Locking also stops the host's timers for automatic package updates. Runs that need no host access set
+ * `accessibleOnly`, which skips inaccessible hosts and leaves those timers running.
  */
 
 /** Returns why an existing lock cannot be taken over, or `undefined` if its run is known to have ended. */
@@ -28,8 +27,6 @@ export async function lockConflict(
   lock: Holder,
 ): Promise<{ readonly message: string; readonly remedy: string } | undefined> {
   const caller = { cluster: cluster.name, temporal };
-  // A lock from another cluster name or Temporal namespace always conflicts. Any other lock conflicts while
-  // its workflow is running.
   if (isLockConflict(lock, caller)) return describeHolder(node, lock, caller);
   const workflowId = await workflows?.otherRunning(lock);
   return workflowId === undefined ? undefined : describeHolder(node, { ...lock, workflowId }, caller);
@@ -60,8 +57,7 @@ export async function lockData(
     if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
     stale.set(node, lock.runId);
   }
-  // A terminated run leaves its probe, the process that makes test writes, running. A probe on another host
-  // stops when its time limit expires.
+  // A terminated run leaves its probe running. A probe on another host stops when its time limit expires.
   for (const ended of new Set(stale.values())) await deps.probe.stop(ended, ctx);
   const holder = {
     cluster: cluster.name,

@@ -59,10 +59,6 @@ export const withToken = <T>(
   run: (ctx: EffectContext) => Promise<T>,
 ): Promise<T> => inProgress.run(ctx, () => run(ctx));
 
-/**
- * Runs an effect in the current Temporal activity, sending heartbeats until it ends and forwarding
- * cancellation. Errors are converted with {@link toFailure}.
- */
 export async function effect<T>(
   { runId, identities }: RunReference,
   secrets: SecretResolver,
@@ -78,8 +74,6 @@ export async function effect<T>(
       runId,
       identities,
       warn: (message) => void context.log.warn(secrets.redact(message)),
-      // These are the time used by earlier attempts, this worker's clock offset from Temporal, and the
-      // previous attempt's last heartbeat.
       spentMs: Math.max(0, scheduledAt - firstScheduledAt),
       clockAheadMs: Date.now() - scheduledAt,
       resumed: context.info.heartbeatDetails as unknown,
@@ -188,7 +182,6 @@ export const pollInActivity: typeof poll = (observe, isDone, options, ctx) =>
     rethrowAsCanceled(error, ctx?.signal),
   );
 
-/** The services that activities use. The worker supplies them, and unit tests replace them with fakes. */
 export interface ActivityDependencies {
   readonly system: (cluster: ClusterSpec) => DataSystem;
   readonly host: HostLookup;
@@ -199,7 +192,6 @@ export interface ActivityDependencies {
   readonly temporal: string;
   /** Absent where no Temporal server runs the activities. */
   readonly workflows?: {
-    /** The workflow ID of the calling activity. */
     ownId(): string;
     /** The workflow ID of the lock's run, if that run is still open and is not the caller's own. */
     otherRunning(lock: Holder): Promise<string | undefined>;
@@ -226,18 +218,10 @@ type Facet =
   | 'storage'
   | 'inPlace';
 
-/**
- * Returns a facet (an optional capability of a system) that the plan relies on.
- * @throws `SYSTEM_REFUSED` if the system lacks it.
- */
 export function requireFacet<F extends Facet>(system: DataSystem, facet: F): NonNullable<DataSystem[F]> {
   return system[facet] ?? throwUnsupported(system, `the "${facet}" capability`);
 }
 
-/**
- * Returns the system's mechanism for changing the feature level.
- * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
- */
 export function requireVersionSwitch<K extends VersionSwitchFacet['kind']>(
   kind: K,
   { versionSwitch, name }: Pick<DataSystem, 'versionSwitch' | 'name'>,
@@ -249,10 +233,6 @@ export function requireVersionSwitch<K extends VersionSwitchFacet['kind']>(
     : throwUnsupported({ name }, `version switches of type "${kind}"`);
 }
 
-/**
- * Returns the system's switchover mechanism.
- * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
- */
 export function requireSwitchover<K extends Switchover['kind']>(
   kind: K,
   { switchover, name }: Pick<DataSystem, 'switchover' | 'name'>,

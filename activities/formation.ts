@@ -38,7 +38,6 @@ import { inspectWithoutPrimary } from './safety/inspect.js';
  * `formation.expand` lists the nodes to add.
  */
 
-/** Creates the read-only activities that inspect and plan a formation. */
 export function createFormationReading(deps: ActivityDependencies) {
   return reading(deps, {
     inspectFormation: (input, ctx) => inspect(deps, input, ctx),
@@ -55,7 +54,6 @@ export function createFormationReading(deps: ActivityDependencies) {
         ),
         Promise.all(cluster.nodes.map((node) => checkHost(deps, cluster, node, ctx))),
       ]);
-      // Record the digest of the software to install, and require it to be the same on all hosts.
       const pinned = pinArtifacts(cluster.artifacts, artifacts);
       const view = await inspect(deps, input, ctx);
       const { safety, blockers, notes } = await inspectWithoutPrimary(deps, cluster, ctx);
@@ -79,7 +77,6 @@ export function createFormationReading(deps: ActivityDependencies) {
         observedAt: new Date().toISOString(),
         digest: sha256,
       });
-      // Add the maintenance windows to the plan.
       return withCalendars({ ...plan, artifacts: pinned.artifacts }, [formation, cluster], Date.now());
     },
   });
@@ -102,23 +99,16 @@ async function manualStopNotes(
   ];
 }
 
-/**
- * Creates the activities that perform a formation. Each checks the current state first, so it is safe to
- * retry.
- */
 export function createFormationChanging(deps: ActivityDependencies) {
   const formation = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'formation');
   const membership = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'membership');
 
   return changing(deps, {
-    // `checkpoint` names the progress within the mode, and `resumeHint` is the command that resumes the
-    // formation.
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
       const host = deps.host(nodeSpec(cluster, node));
       const record = await host.data.readMode(ctx);
       const mode = record?.mode ?? 'standalone';
       if (mode === to && record?.checkpoint === checkpoint) return;
-      // `from` lists the modes from which the change to mode `to` is allowed.
       if (mode !== to && !from.includes(mode)) {
         throw new RollgateError(
           'SYSTEM_REFUSED',
@@ -212,8 +202,8 @@ async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<voi
 }
 
 /**
- * Observes the members if the seed is already in a cluster, and otherwise the standalone node. `empty`
- * reports whether each joining node has no data, and `patienceMs` limits the retries of the member query.
+ * Observes the members if the seed is already in a cluster, and otherwise the standalone node. `patienceMs`
+ * limits the retries of the member query.
  */
 async function inspect(
   deps: ActivityDependencies,

@@ -18,15 +18,7 @@ import { checkHost } from './preflight.js';
 import { checkRouting, withLoginsAt } from './routing-obstacles.js';
 import { systemForPlan } from './required-ports.js';
 
-/**
- * Inspects the cluster and its hosts, and plans a cluster growth without changing anything. The nodes to add
- * or rebuild are called joiners, and `begun` lists those whose join an earlier run has started.
- *
- * `growth` is the operator's request. Nodes are classified from their observed state, so the request can be
- * repeated after an interruption: `members` are already in the cluster, and `add` and `rebuild` remain to be
- * done. Problems become obstacles (blockers) in the plan. An operator can acknowledge those that have
- * `acceptAs`.
- */
+/** Nodes are classified from their observed state, so a request can be repeated after an interruption. */
 export async function makeGrowthPlan(
   deps: ActivityDependencies,
   spec: GrowthRunSpec,
@@ -36,13 +28,11 @@ export async function makeGrowthPlan(
   return { ...planGrowth(input), artifacts: input.cluster.artifacts };
 }
 
-/** Divides the nodes into members and joiners (`roles`), and observes the members. */
 export async function observeGrowth(
   deps: ActivityDependencies,
   { cluster, growth }: GrowthRunSpec,
   ctx: EffectContext,
 ) {
-  // Every host must support access to the data directory and running commands.
   const system = systemForPlan(deps, cluster, ['data', 'exec']);
   const [modes, empty, fullView] = await Promise.all([
     readModes(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
@@ -53,12 +43,11 @@ export async function observeGrowth(
   const { members, rebuild, begun: started } = roles;
   // Exclude untouched new hosts, where a server that a package created would look like a second primary.
   const known = withOnly(cluster, [...members, ...rebuild, ...started]);
-  // Observe again only if that leaves some, but not all, of the nodes.
   const view = [0, cluster.nodes.length].includes(known.nodes.length)
     ? fullView
     : await system.observe(known, ctx);
-  // The feature level is the protocol and storage version of a group. If each node reports its own, a node
-  // that is down for a rebuild makes it unknown, so only the members are queried.
+  // If each node reports its own feature level, a node that is down for a rebuild makes it unknown, so only
+  // the members are queried.
   const isLevelUnknown =
     members.length > 0 && view.groups.some((g) => g.featureLevel?.active.kind === 'unknown');
   const levels = isLevelUnknown ? await system.observe(withOnly(cluster, members), ctx) : view;
@@ -99,14 +88,12 @@ export async function inspectGrowth(
   const unreachable = view.groups.flatMap((g) =>
     g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
   );
-  // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
     gatherFacts(deps, { ...serving, routing: [] }, view, undefined, ctx),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),
     checkEmpty(deps, cluster, unreachable, ctx),
   ]);
-  // Record the exact software to install, and require it to be the same on all joiners.
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   return {
     cluster: { ...cluster, artifacts },
@@ -130,7 +117,6 @@ export async function inspectGrowth(
   };
 }
 
-/** Reads each node's mode file, which records how far its join has progressed. */
 export async function readModes(
   { host }: ActivityDependencies,
   cluster: ClusterSpec,
@@ -143,10 +129,7 @@ export async function readModes(
   return Object.fromEntries(await Promise.all(read));
 }
 
-/**
- * Checks the joiners' locks, services and routing, and that the primary's `version` is installed or available
- * there. A running server blocks only a new node whose join has not started.
- */
+/** A running server blocks only a new node whose join has not started. */
 async function inspectJoinerHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,

@@ -43,7 +43,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     makeGrowthPlan: async (input, ctx) =>
       withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
 
-    // Repeats the preflight checks before each node. `begun` lists the partially joined nodes.
+    // Repeats the preflight checks before each node.
     rehearseGrowth: async ({ cluster, wanted, accept }, ctx) => {
       const modes = Object.entries(await readModes(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
       const started = modes.flatMap(([id, mode]) => (isPartiallyJoined(valueOf(mode)) ? [id] : []));
@@ -119,8 +119,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     withdrawNode: async (input, ctx) => {
       const { facet, record, retire, advanceTo, removeModeFile } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
-      // Only an unfinished join, or a node that this run added, is reverted. `isOut` reports whether the
-      // node is outside the cluster afterward.
+      // Only an unfinished join, or a node that this run added, is reverted.
       if (!isPartiallyJoined(record) && !(isAdded && record && firstRunIdOf(record) === firstRunIdOf(input)))
         return { isOut: isAdded };
       await facet.prepareRemoval?.(input.cluster, input.joining, ctx);
@@ -157,7 +156,6 @@ async function openJoiner(
   const host = deps.host(node);
   await host.lock.claim(ctx);
   const record = await host.data.readMode(ctx);
-  // Records a checkpoint, and preserves the location of the previous data during an unfinished join.
   const advanceTo = (
     checkpoint: Checkpoint,
     kept = isPartiallyJoined(record) ? record?.kept : undefined,

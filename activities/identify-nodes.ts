@@ -2,13 +2,7 @@ import { type Identities, identityKey } from '../core/identity.js';
 import { type EffectContext, messageOf, type ReadingActivities } from '../core/index.js';
 import type { ActivityDependencies } from './effect.js';
 
-/**
- * Returns the host and server identity of each node, which later activities use to detect that an address
- * leads elsewhere. Only missing identities are read, so one that the run has pinned is never replaced.
- *
- * `ctx.identities` holds the pinned identities. Runs that need no host access set `accessibleOnly`, which
- * makes an inaccessible host a warning instead of an error.
- */
+/** Only missing identities are read, so one that the run has pinned is never replaced. */
 export async function identifyNodes(
   deps: Pick<ActivityDependencies, 'host' | 'system'>,
   { cluster, accessibleOnly }: Parameters<ReadingActivities['identifyNodes']>[0],

@@ -16,10 +16,7 @@ import { createBackupToolActivities } from './backup-tool.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
-/**
- * Creates the Temporal activities for every kind of run. Release trains and backup workers register theirs
- * separately.
- */
+/** Release trains and backup workers register their activities separately. */
 export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createReadingActivities(deps),
   ...createProbeStallActivities(deps),

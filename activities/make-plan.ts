@@ -12,17 +12,8 @@ import { gatherFacts, observeMembers, inspectServices } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
 import { resolveLatest } from './resolve-latest.js';
 
-/*
- * These functions gather facts about a cluster and pass them to the pure planners in `core`. They change
- * nothing.
- *
- * A plan lists the steps of a run, or the obstacles (blockers) that prevent it. `systemForPlan` returns the
- * database's adapter after checking that the hosts support the listed interfaces. `gatherFacts` runs the
- * preflight checks, and verifies the artifacts (software) for the given versions unless they are `undefined`.
- * The plan carries those artifacts, so that the run installs exactly what was checked.
- */
+/* A plan carries the artifacts that were verified, so that the run installs exactly what was checked. */
 
-/** Plans a rolling upgrade, either in place or by replacing members with new nodes (`by-membership`). */
 export async function makePlan(
   deps: ActivityDependencies,
   input: Parameters<ReadingActivities['makePlan']>[0],
@@ -46,7 +37,6 @@ export async function makePlan(
       ...(repairsSince !== undefined && { repairsSince }),
     };
   }
-  // `replacements` maps each old member to its new node.
   const joining = Object.values(upgrade.replacements).filter((id) => cluster.nodes.some((n) => n.id === id));
   const membership: MembersView = system.membership
     ? await observeMembers(deps, cluster, joining, ctx)
@@ -78,10 +68,7 @@ export async function makePlan(
   return { ...plan, artifacts: facts.cluster.artifacts };
 }
 
-/**
- * Plans taking a node out of service. A drain installs nothing and saves no backup, so both checks are
- * skipped.
- */
+/** A drain installs nothing and saves no backup, so both checks are skipped. */
 export async function makeDrainPlan(
   deps: ActivityDependencies,
   { cluster, drain }: Parameters<ReadingActivities['makeDrainPlan']>[0],
@@ -91,10 +78,6 @@ export async function makeDrainPlan(
   return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx)), drain });
 }
 
-/**
- * Plans a version switch, which changes the feature level (the cluster's protocol and storage version) and
- * installs no software.
- */
 export async function makeSwitchPlan(
   deps: ActivityDependencies,
   { cluster, versionSwitch }: Parameters<ReadingActivities['makeSwitchPlan']>[0],

@@ -26,18 +26,11 @@ import { isAcknowledged } from '../core/risks.js';
 import { backupToolOf } from './backup-tool.js';
 
 /*
- * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
- * (`destination`), replicates changes, compares the data and cuts over. A side is one of the two clusters,
- * and a cut is a consistent snapshot at which data is copied or compared. See R-MIG in test/RULES.md.
+ * The activities of a major upgrade. See R-MIG in test/RULES.md.
  *
  *   period              direction  accepts clients  fenced (rejects all clients except rollgate)
  *   before the cutover  forward    source           target
  *   after the cutover   back       target           source, kept current for a rollback
- *
- * A cutover or rollback fences the sender of `direction` and opens the receiver; see cutover.ts.
- *
- * The target gets its initial data by copying rows or, with `start: 'standby'`, by upgrading a physical
- * standby of the source. Most activities delegate to a facet, the database's implementation.
  */
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>
@@ -63,7 +56,6 @@ const verdict = (
 /** Each of these sequences becomes a manual task in the run state. */
 const maxUncertainSequences = 100;
 
-/** Creates the read-only activities that plan, monitor and validate a major upgrade. */
 export const createMigrationReading = (deps: ActivityDependencies) =>
   reading(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
@@ -96,7 +88,6 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       });
     },
 
-    // Returns the blockers for a cutover, except the risks that the operator has acknowledged.
     findObstacles: async (input, ctx) => {
       const { pair, direction, start, migration } = input;
       // The plan could not check the routers against a target cluster that did not exist yet.
@@ -108,7 +99,6 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       );
     },
 
-    // Returns once a commit has waited `forMs` for the other cluster.
     awaitStall: ({ pair, direction, forMs }, ctx) =>
       awaitStall(() => facetOf(deps, pair).stream(pair, direction, ctx), forMs, ctx.signal),
 
@@ -124,7 +114,6 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       return facetOf(deps, pair).verifyArchiving?.(pair, ctx, { mayLackArchiver });
     },
 
-    // An audit searches the WAL of a fenced cluster for writes that bypassed the fence.
     auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),
     watchFence: (input, ctx) => watchFence(deps, facetOf(deps, input.pair), input, ctx),
 
@@ -132,16 +121,11 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
     synchronousRequest: ({ pair, direction }, ctx) =>
       facetOf(deps, pair).synchronousRequest(pair, direction, ctx),
 
-    // These report the progress of the base backups, and whether each cluster accepts clients.
     observeBackups: ({ pair }, ctx) => standbyOf(deps, pair).copied(pair, ctx),
 
     observeSides: ({ pair }, ctx) => facetOf(deps, pair).open(pair, ctx),
   });
 
-/**
- * Creates the activities that perform a major upgrade. Each checks the current state first, so it is safe to
- * retry.
- */
 export const createMigrationChanging = (deps: ActivityDependencies) => {
   const facet = (pair: Pair): MigrationFacet => facetOf(deps, pair);
   return {
@@ -154,7 +138,6 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       // Takes the snapshot from which rows are copied, and retains all later changes.
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
-      // Creates the indexes, constraints and triggers after the copy.
       finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
       startStream: ({ pair, direction, synchronous }, ctx) =>
         facet(pair).startStream(pair, direction, { synchronous }, ctx),
@@ -174,8 +157,8 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
           ...(await redirectClients(deps, pair, survival.node, ctx)),
         };
       },
-      // Finalizes the upgrade, and returns tasks for the operator. `without` leaves out a lost source.
-      // `compared` states that both clusters were just found equal, so the source need not pass its audit.
+      // `without` leaves out a lost source. `compared` states that both clusters were just found equal, so
+      // the source need not pass its audit.
       acceptMigration: async (input, ctx) => {
         const { pair, without, compared } = input;
         await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
@@ -183,8 +166,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         const kept = await seedingOf(deps, input).listKept?.(pair, ctx);
         return kept ? [...(tasks ?? []), ...kept] : tasks;
       },
-      // Removes rollgate's objects and the copy. Temporal retries an unreachable cluster until all attempts
-      // together have used `patienceMs`.
+      // Temporal retries an unreachable cluster until all attempts together have used `patienceMs`.
       discardMigration: async (input, ctx) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {
@@ -202,7 +184,6 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       promoteStandby: ({ pair, node }, ctx) => standbyOf(deps, pair).promote(pair, node, ctx),
       upgradeStandby: ({ pair, node, jobs }, ctx) => standbyOf(deps, pair).upgrade(pair, node, { jobs }, ctx),
       startDestination: ({ pair, node }, ctx) => standbyOf(deps, pair).start(pair, node, ctx),
-      // Rebuilds indexes whose sort order changed. `of` selects the replication keys or the other indexes.
       checkIndexes: ({ pair, of }, ctx) => standbyOf(deps, pair).checkIndexes(pair, of, ctx),
       gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
       addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
@@ -216,9 +197,8 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
 };
 
 /**
- * Makes a cut. All attempts share one timeout, after which `CUT_REFUSED` is no longer retried.
- *
- * That error occurs, for example, when matching snapshots would pause writes for too long.
+ * All attempts share one timeout, after which `CUT_REFUSED` is no longer retried. That error occurs, for
+ * example, when matching snapshots would pause writes for too long.
  */
 async function cutBeforeDeadline(
   deps: ActivityDependencies,

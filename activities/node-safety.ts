@@ -69,7 +69,6 @@ function findStopBlocker(view: ClusterView, node: NodeId, accept: readonly strin
 const groupOf = ({ groups }: ClusterView, node: NodeId): ClusterView['groups'][number] | undefined =>
   groups.find((g) => g.nodes.some((n) => n.id === node));
 
-/** Throws unless the server at the node's address has the same cluster identifier as its primary. */
 function requireSameIdentity(view: ClusterView, node: NodeId): void {
   const group = groupOf(view, node);
   const identityOf = (id: NodeId | undefined): string | undefined => {

@@ -30,7 +30,6 @@ type UnchangedChecks = {
  * always runs.
  */
 const unchangedChecks: UnchangedChecks = {
-  // The node still receives traffic, or no proxy manages it.
   drainNode: async ({ router }, { cluster, node }, ctx) =>
     ['routed', 'not-managed'].includes(await router(cluster).state(cluster, nodeSpec(cluster, node), ctx)),
   stopNode: async ({ system }, { cluster, node }, ctx) => {
@@ -45,7 +44,6 @@ const unchangedChecks: UnchangedChecks = {
   },
   stopLeader: async ({ system }, { cluster, node }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.some((g) => g.primaries.includes(node)),
-  // Every group's feature level (its protocol and storage version) is known and is not yet `to`.
   changeLevel: async ({ system }, { cluster, to }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.every(
       ({ featureLevel }) => ![undefined, to].includes(featureLevel && valueOf(featureLevel.active)),
@@ -55,8 +53,7 @@ const unchangedChecks: UnchangedChecks = {
     const sides = await system(pair.source).migration?.open(pair, ctx);
     return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
   },
-  // Writes resume automatically after a cut (a consistent snapshot), and the run releases its remaining
-  // resources.
+  // Writes resume automatically after a cut, and the run releases its remaining resources.
   makeCut: () => Promise.resolve(true),
   restartPrimary: isPrimaryUnchanged,
   cutOverInPlace: isOldPrimaryUp,

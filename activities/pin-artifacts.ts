@@ -3,9 +3,8 @@ import type { ArtifactReport, ArtifactSpec, ClusterSpec } from '../core/index.js
 type Artifacts = ClusterSpec['artifacts'];
 
 /**
- * Fixes the exact software (artifact) that a run installs for each version. If the cluster file omits a
- * digest or a whole version, the first host's report defines it. Returns the completed artifacts, and the
- * reports with every host that differs marked as failed.
+ * If the cluster file omits a digest or a whole version, the first host's report defines it. Returns the
+ * completed artifacts, and the reports with every host that differs marked as failed.
  */
 export function pinArtifacts(
   artifacts: Artifacts,

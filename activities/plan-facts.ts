@@ -42,18 +42,6 @@ import { inspectTemplates } from './templates.js';
 import { inspectSafety } from './safety/inspect.js';
 import { inspectBackups, inspectHandover } from './backup-tool.js';
 
-/*
- * Read-only inspections of clusters and hosts that supply the planners in `core` with their input.
- *
- * A system is a database's adapter, and its facets are its optional groups of operations. A view is an
- * observation of the cluster, an artifact is the software for one version, and an obstacle is a blocker that
- * the plan reports. `observed` turns an error into an `unknown` value, for which `valueOf` returns
- * `undefined`.
- */
-
-/**
- * Gathers the facts common to all plans: installed software, locks, capabilities and preflight check results.
- */
 export async function gatherFacts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
@@ -64,7 +52,6 @@ export async function gatherFacts(
   /** An external updater provides the targets, so only their compatibility can be checked. */
   isInstalledByCaller = false,
 ): Promise<PlanFacts> {
-  // Mark the replicas that the cluster file excludes from promotion.
   const view = markSpecialReplicas(observation, declaredSpecialReplicas(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
@@ -84,10 +71,8 @@ export async function gatherFacts(
     ...(dependents?.obstacles ?? []),
   ];
   const obstacles = withoutRedundant(view, reported);
-  // Record each artifact's digest, and require it to be the same on all hosts.
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
   const { versionRules: rules, ...offered } = await readCapabilities(system, cluster, ctx);
-  // The probe, which makes test writes during the run, may write to each replication group separately.
   const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
   const templateNodes = cluster.nodes
     .filter((node) => deps.host(node).has('template'))
@@ -117,9 +102,6 @@ export async function gatherFacts(
   };
 }
 
-/**
- * Returns each host's installed version, its artifacts for `versions`, and any conflicting locks (`held`).
- */
 export async function inspectHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
@@ -148,7 +130,6 @@ export async function inspectHosts(
   };
 }
 
-/** Returns the capabilities that the system reports, or derives them from the facets that it implements. */
 export const readCapabilities = async (
   system: DataSystem,
   cluster: ClusterSpec,
@@ -225,7 +206,6 @@ async function readInstalledVersion(
   }
 }
 
-/** Gathers the facts about the source and target clusters for the plan of a major upgrade. */
 export async function inspectPair(
   deps: ActivityDependencies,
   pair: Pair,
@@ -238,7 +218,7 @@ export async function inspectPair(
   const [sourceSystem] = [source, destination].map((cluster) => systemForPlan(deps, cluster));
   const system = source.system === destination.system ? sourceSystem : undefined;
   const facet = from === 'rows' ? system?.migration : system?.standbyStart;
-  // A target (`destination`) that is seeded from a standby, instead of by copying rows, is not running yet.
+  // A target that is seeded from a standby is not running yet.
   const running = from === 'rows' ? [source, destination] : [source];
   const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));
   const locks = await Promise.all(
@@ -246,8 +226,7 @@ export async function inspectPair(
       cluster.nodes.map((node) => lockObstacles(deps, cluster, node, ctx)),
     ),
   );
-  // `routed` has the nodes of both clusters, and is `undefined` if no proxy can pause clients. A proxy cannot
-  // check nodes that are not running yet, so those are checked before the cutover.
+  // A proxy cannot check nodes that are not running yet, so those are checked before the cutover.
   const routed = combinedCluster(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
@@ -301,10 +280,7 @@ const healthObstacles = (view: ClusterView): Obstacle[] =>
 
 const pollMs = 200;
 
-/**
- * Returns the member list, the members' status, and whether each joining node's data directory is empty.
- * Retries for up to `timeoutMs`, so that a dropped connection or an election does not fail the run.
- */
+/** Retries for up to `timeoutMs`, so that a dropped connection or an election does not fail the run. */
 export async function observeMembers(
   deps: ActivityDependencies,
   cluster: ClusterSpec,

@@ -23,13 +23,8 @@ import { observed } from './observed.js';
 import { checkRouting } from './routing-obstacles.js';
 import { enforceRisks } from '../core/plan/enforce-risks.js';
 
-/*
- * Preflight checks test what an activity will need without changing anything. They run during planning and
- * again before each step, and return obstacles (blockers). The plugin interfaces call them `rehearse`.
- */
-
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
-/** The nodes and versions to check. `staying` lists replicas that keep their upstream after a switchover. */
+/** `staying` lists replicas that keep their upstream after a switchover. */
 type CheckScope = PreflightScope & {
   readonly staying?: readonly NodeId[] | undefined;
   /** The acknowledged risks. If set, any other risk of a host or of the switchover blocks the step. */
@@ -42,9 +37,7 @@ type Check = (
   ctx: EffectContext,
 ) => Promise<readonly Obstacle[]>;
 
-/** The available checks, by the component that performs them. */
 const checks = {
-  /** Checks each node's host, service and package. */
   host: async (deps, cluster, { nodes, accept }, ctx) => {
     const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
     const obstacles = touched.flatMap((node) => [
@@ -58,7 +51,6 @@ const checks = {
     (await system(cluster).rehearse?.(cluster, scope, ctx)) ?? [],
   backup: async ({ system }, cluster, { versions }, ctx) =>
     (await system(cluster).backup?.rehearse?.(cluster, versions, ctx)) ?? [],
-  /** Checks a switchover to each of the nodes. */
   switchover: async ({ system }, cluster, { nodes, staying }, ctx) => {
     const { switchover } = system(cluster);
     return (
@@ -318,7 +310,7 @@ const pollMs = 1000;
 
 const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
 
-/** Runs the preflight checks of a node's host. An unreachable host is itself a blocker. */
+/** An unreachable host is itself a blocker. */
 export async function checkHost(
   { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
   cluster: ClusterSpec,
@@ -341,10 +333,7 @@ export async function checkHost(
   ];
 }
 
-/**
- * Reports a node whose mode file (the record of its data directory's state) is unreadable or says
- * `preparing`. Such a node could be stopped but not restarted.
- */
+/** A node whose mode file is unreadable or says `preparing` could be stopped but not restarted. */
 async function checkModeFile(
   { host }: Dependencies,
   node: NodeSpec,

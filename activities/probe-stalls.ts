@@ -3,8 +3,6 @@ import type { UnwritableGroup } from '../core/ports/probe.js';
 import type { Stall } from '../core/run/state.js';
 import { type ActivityDependencies, effect, reading, pollInActivity } from './effect.js';
 
-/* Detects write outages through the probe, a separate process that writes to the cluster throughout a run. */
-
 type WatchInput = Parameters<ReadingActivities['watchProbe']>[0];
 
 const pollMs = 500;
@@ -26,10 +24,7 @@ export const createProbeStallActivities = (
 
 /**
  * Polls the probe until its stall differs from `known`. This fails on any host but the probe's, and Temporal
- * retries it until a worker on that host takes it.
- *
- * A stall means that a group has acknowledged no write for `forMs`. `known` is the stall that the workflow
- * last recorded, and `place` is the probe's location. The result is `pass` if writes have resumed, or
+ * retries it until a worker on that host takes it. The result is `pass` if writes have resumed, or
  * `unwatched` if the probe is not running.
  */
 async function watchProbe(

@@ -21,20 +21,11 @@ import { checkNodeFacts, checkReload, verifyNodeFacts } from './safety/nodes.js'
  */
 const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;
 
-/**
- * Creates the general read-only activities, which observe a cluster, make plans, wait for gates and verify
- * results. In the stored activity names, "rehearse" means a preflight check and "stand-by" means a backup
- * worker.
- *
- * A gate is a condition for the next step, whose verdict is `pass`, `hold` (not met) or `unknown`. An
- * artifact is the software for one version. `withCalendars` adds the maintenance windows to a plan.
- */
 export const createReadingActivities = (deps: ActivityDependencies) =>
   reading(deps, {
     observeCluster: async ({ cluster, hosts }, ctx) => {
       const view = await deps.system(cluster).observe(cluster, ctx);
-      // `hosts` adds the blockers from preflight checks and dependent services. `[]` means that no
-      // version is to be installed.
+      // `[]` means that no version is to be installed.
       if (hosts !== true) return view;
       const [{ switchoverBlockers, blockers }, dependents] = await Promise.all([
         runPreflight(deps, cluster, view, /* target versions */ [], ctx, /* backup versions */ []),
@@ -81,8 +72,6 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 
-    // Consumers, such as WAL archivers and logical subscribers, must follow a switchover. These activities
-    // report what they left on previous primaries, and which of them have not resumed.
     findAbandonedConsumers: async ({ cluster, ...options }, ctx) =>
       (await deps.system(cluster).consumers?.findAbandoned?.(cluster, options, ctx)) ?? [],
     findStalledConsumers: ({ cluster, consumers, ...options }, ctx) =>
@@ -122,14 +111,12 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       formerValue: await deps.system(cluster).settings.read(cluster, node, setting, ctx),
     }),
 
-    // Checks that the nodes hold identical data.
     compareCopies: async ({ cluster, without }, ctx) => {
       const backup = requireFacet(deps.system(cluster), 'backup');
       const { verdict, observed, required } = await backup.compare(cluster, ctx, without);
       return { name: 'copies-identical', verdict, observed, required, at: new Date().toISOString() };
     },
 
-    // Accounts for the test writes that the probe process, located at `place`, made during the run.
     readWriteLedger: ({ cluster, runId, place }, ctx) =>
       withProbeRetries(deps.secrets, place, deps.probe.ledger(cluster, runId, ctx, place)),
   });

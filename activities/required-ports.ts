@@ -8,9 +8,7 @@ import {
 import type { ActivityDependencies } from './effect.js';
 
 /**
- * Returns the cluster's system after checking that every host has the ports (optional host interfaces, such
- * as `data` or `exec`) that the system declares. Every plan starts here, so that a missing port cannot
- * interrupt a run.
+ * Every plan starts here, so that a missing port cannot interrupt a run.
  * @param additional The ports that the planned operation needs with any system.
  * @throws `SPEC_INVALID`.
  */

@@ -4,8 +4,7 @@ import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
 
 /**
- * Runs the preflight checks of the cluster's connection poolers and load balancers. An error is returned as a
- * blocker.
+ * An error is returned as a blocker.
  * @param migrates Whether the run is a major upgrade, in which case `cluster` has the nodes of both clusters.
  */
 export async function checkRouting(

@@ -14,8 +14,8 @@ import { requireNoBlockers } from './preflight.js';
 import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /**
- * Creates the activities that convert a standalone server into the first member of a growing cluster. The seed's
- * mode file records each checkpoint after the work that leads to it, so a retry or a later run resumes there.
+ * The seed's mode file records each checkpoint after the work that leads to it, so a retry or a later run
+ * resumes there.
  */
 export const createSeedActivities = (deps: ActivityDependencies) =>
   changing(deps, {

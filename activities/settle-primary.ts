@@ -28,8 +28,6 @@ export async function settlePrimary(
   const system = deps.system(cluster);
   const { switchover } = system;
   const clients = createClientControl(deps.router(cluster), cluster, ctx);
-  // In systems such as PostgreSQL, a state machine pauses the clients, stops (fences) the primary and
-  // promotes a replica. It also repairs the group if no switchover is requested.
   if (switchover?.kind === 'fence') {
     const attempt = {
       ...input,
@@ -46,10 +44,8 @@ export async function settlePrimary(
       clients.stopRenewing();
     }
   }
-  // `attach` reconnects the replicas, except those in `leave`. `did` lists the events for the run's log.
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));
   if (!switchover || !move) return { did: await attach() };
-  // Systems such as etcd transfer leadership themselves. `epoch` is the new leader's term.
   const options = { ...move, group, pollMs, beforeRepeat: await limitAttempts(system, input, ctx) };
   const { node, epoch, at, warning } = await switchover.transfer(cluster, move.from, options, ctx);
   await clients.sendTo(node);

@@ -13,17 +13,13 @@ import { systemForPlan } from './required-ports.js';
 import { enforceRisks } from '../core/plan/enforce-risks.js';
 
 /**
- * Creates the activities of a storage change. For each node, they build a copy of its data with new storage
- * settings, compare it, keep it up to date, cut over to it, and drop the unused copy. The `of` argument holds
- * the node and its new settings. See R-MIG 6 in test/RULES.md.
+ * The activities of a storage change. See R-MIG 6 in test/RULES.md.
  *
  *   after                              node uses  inactive copy
  *   exportStorage, makeStorage         old        new, at the export position
  *   feedStorage                        old        new, kept up to date
  *   cutOverStorage (new), feedStorage  new        old, kept up to date for a rollback
  *   dropStorage (old)                  new        none
- *
- * The storage facet is the database's implementation. `changing` gives each attempt a fencing token.
  */
 export function createStorageActivities(deps: ActivityDependencies) {
   const facetOf = (cluster: ClusterSpec): StorageFacet => requireFacet(deps.system(cluster), 'storage');
@@ -52,26 +48,22 @@ export function createStorageActivities(deps: ActivityDependencies) {
         const plan = planStorageChange({ facts, storageChange, ...storage });
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
-      // Repeats the plan's preflight checks (`prospect`) before each node.
+      // Repeats the plan's preflight checks before each node.
       rehearseStorage: ({ cluster, of, accept }, ctx) =>
         requireNoBlockers(
           async () => enforceRisks((await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, accept),
           ctx,
         ),
       observeStorage: ({ cluster, nodes }, ctx) => observe(deps, cluster, nodes, ctx),
-      // Returns the identity, protocols and formats that the node presents to its peers.
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
     }),
     ...changing(deps, {
-      // Exports the node's data and returns its replication position, which later steps receive as `at`.
       exportStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).export(cluster, of, ctx),
-      // Builds the new copy from the export.
       makeStorage: async ({ cluster, of, at }, ctx) =>
         (await claim(cluster, of, ctx)).make(cluster, of, at, ctx),
       // Compares both copies at `at`, or at a current position if it is undefined.
       compareStorage: async ({ cluster, of, at }, ctx) =>
         (await claim(cluster, of, ctx)).compare(cluster, of, at, ctx),
-      // Starts applying all changes to the inactive copy too, and waits for it to catch up.
       feedStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).feed(cluster, of, ctx),
       // `use` and `which` select the `old` or the `new` copy, so these two activities also serve a rollback.
       cutOverStorage: async ({ cluster, of, use }, ctx) =>
@@ -85,7 +77,6 @@ export function createStorageActivities(deps: ActivityDependencies) {
   };
 }
 
-/** Runs the system's preflight checks for a storage change, and observes the storage of its nodes. */
 export async function inspectStorageChange(
   deps: ActivityDependencies,
   spec: StorageRunSpec,

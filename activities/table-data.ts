@@ -22,8 +22,6 @@ import {
   tablesIn,
 } from '../core/kinds/major-upgrade/table-groups.js';
 
-/* Lists, copies and hashes the tables of a major upgrade, either in explicit ranges or by `TableGroup`. */
-
 type Activities = MigrationReadingActivities & MigrationChangingActivities;
 type Body<N extends keyof Activities> = (
   facet: MigrationFacet,

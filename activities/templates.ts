@@ -10,9 +10,7 @@ import { type ActivityDependencies, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
 
-/* Read-only checks for nodes that an orchestrator recreates from a template (see `NodeTemplate`). */
-
-/** Collects the plan's notes and blockers. A template that cannot be read is a blocker. */
+/** A template that cannot be read is a blocker. */
 export async function inspectTemplates(
   { host }: ActivityDependencies,
   cluster: ClusterSpec,

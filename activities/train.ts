@@ -16,16 +16,6 @@ import { sha256 } from './plan-facts.js';
 import { deliveryOutcome } from '../core/hooks/delivery.js';
 import { trainTarget } from '../core/train/operation.js';
 
-/*
- * The activities of a release train, which upgrades a fleet by starting one run per cluster. `watchTrain`
- * polls runs and metrics until `decide` returns a decision, and `actForTrain` performs one of that decision's
- * actions.
- *
- * A run is a separate Temporal workflow. `runs.look` finds it by cluster, marker and `attempt` (the train's
- * attempt number for that cluster). It returns `none` if the cluster is free, and `busy` if an unrelated run
- * is in progress. `runs.steer` sends a control request to a run.
- */
-
 /** The watch returns after a day without a decision, so that the workflow can continue as new. */
 const maxWatchMs = 86_400_000;
 /** Limits concurrency, because the first observation queries every cluster. */
@@ -93,7 +83,6 @@ const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDeci
   needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
 });
 
-/** Builds the marker that identifies a run as belonging to this train. */
 const markOf = (trainId: string, spec: ReleaseTrainSpec, attempt: number): RunMark => ({
   train: spec.name,
   trainId,
@@ -146,8 +135,8 @@ export async function act(
     await runs.steer(cluster, runId, control, { by: owner, owner, token, ...input });
     return { kind: 'done' };
   };
-  // `pack` holds the encoded cluster definitions. `isApproved` means that an operator approved the cluster's
-  // wave, which also approves a change of its feature level (protocol and storage version).
+  // `isApproved` means that an operator approved the cluster's wave, which also approves a change of its
+  // feature level.
   const inputOf = (name: string, isApproved: boolean): TrainRunSpec => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);
@@ -184,7 +173,6 @@ export async function act(
     case 'release':
       return sendControl(action, 'resume', { reason: 'the release train resumed' });
     case 'reschedule': {
-      // A calendar holds maintenance windows and change freezes. `own` is the cluster's calendar.
       const calendars = { run: calendarOf(spec), cluster: action.own };
       return sendControl(action, 'reschedule', { reason: "the release train's schedule changed", calendars });
     }

@@ -102,7 +102,6 @@ export async function watchWriters(
     // A failed poll is no evidence that the stall has ended.
     if (known && !stalled && errors.length === 0) return { kind: 'pass' };
     if (stalled && stalled.what !== known?.what) {
-      // `what` describes the stall, and `relief` is a temporary override that would end it.
       const { what, relief } = stalled;
       const stall = { since: new Date(sinceOf(stalled)).toISOString(), what, causes: [] };
       return { kind: 'stalled', stall: { ...stall, ...(relief && { relief }) } };

@@ -4,10 +4,6 @@ import { type Calendar, timeZoneOf } from '../core/schedule/calendar.js';
 import { opennessAt, formatLocalTime } from '../core/schedule/openings.js';
 import { type ActivityDependencies, reading, pollInActivity } from './effect.js';
 
-/**
- * Creates the activities for maintenance windows. A run evaluates its calendars before each step that affects
- * clients, and watches for role changes while it waits for a window.
- */
 export const createWindowActivities = (deps: ActivityDependencies) =>
   reading(deps, {
     lookAtCalendars: ({ calendars }) => Promise.resolve(evaluateCalendars(calendars, Date.now())),

@@ -1,9 +1,6 @@
 import { userInfo } from 'node:os';
 
-/**
- * Returns the user name, or the UID if the user has no passwd entry. The client records it as the starter of
- * a run and as the default for `--by`.
- */
+/** Returns the user name, or the UID if the user has no passwd entry. */
 export function currentUser(): string {
   try {
     return userInfo().username;

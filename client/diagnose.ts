@@ -9,8 +9,6 @@ import { versionMismatch } from '../temporal/worker-identity.js';
 import { checkInventory } from './diagnose-inventory.js';
 import { type Session, type SessionSource, listWorkers } from './session.js';
 
-/* The checks that `rollgate doctor` reports for Temporal, the workers and the nodes of a cluster. */
-
 /** The result of one setup check from {@link RollgateClient.diagnose}. */
 export interface Check {
   /** The component that was checked, such as `namespace` or `workers`. */
@@ -123,12 +121,7 @@ async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
   };
 }
 
-/**
- * Converts a cluster observation to one check per node and one per blocker. A blocker (`obstacles`) is a
- * condition that would prevent an upgrade. If the operator can acknowledge it as a risk, `acceptAs` is the
- * name to pass to `--accept`.
- * @param accepted - The names of acknowledged risks, whose blockers count as passed.
- */
+/** @param accepted - The names of acknowledged risks, whose blockers count as passed. */
 export function clusterChecks(view: ClusterView, accepted: readonly string[] = []): readonly Check[] {
   return [
     ...nodesOf(view).map((node) => nodeCheck(view, node)),
@@ -141,7 +134,6 @@ export function clusterChecks(view: ClusterView, accepted: readonly string[] = [
   ];
 }
 
-/** Checks that a node is reachable and healthy. `epoch` is its PostgreSQL timeline or Raft term. */
 function nodeCheck(view: ClusterView, node: NodeView): Check {
   const name = `${view.cluster}/${node.id}`;
   if (whyUnreachable(node)) {

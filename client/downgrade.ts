@@ -3,13 +3,6 @@ import { kindOf } from '../core/kinds/registry.js';
 import type { ClusterSpec, RollingUpgradeSpec } from '../core/spec.js';
 import { whyIrreversible } from '../core/kinds/in-place-upgrade/kind.js';
 
-/*
- * `rollgate rollback` uses this module if the latest run (an operation on a cluster, executed as a Temporal
- * workflow) has already finished and can no longer roll itself back. `state` is the final state of that run,
- * in which each node has its original (`from`) and target (`to`) version. `StorageMigration` is the stored
- * kind of a major upgrade.
- */
-
 /**
  * Builds the downgrade that rolls back a completed rolling upgrade. It uses the same settings and health
  * checks, with the previous version as its target.

@@ -7,13 +7,8 @@ import type { RunHandle, WaitOptions } from './run-handle.js';
 import type { StartDrainInput } from '../temporal/runs.js';
 
 /*
- * Implements `RollgateClient.drain` and `rejoin`. A drain is a run that takes one node out of service and
- * stays open until the caller returns the node. An upgrade with `install: by-caller` hands over its nodes in
- * the same way.
- *
- * A run is a Temporal workflow, and a cluster has at most one at a time. This module only sends requests and
- * polls the run's state. `drainedNode` returns a node only while the run is waiting for the caller to return
- * it, and not while the node is draining or catching up.
+ * A drain is a run that takes one node out of service and stays open until the caller returns the node. An
+ * upgrade with `install: by-caller` hands over its nodes in the same way.
  */
 
 /** Options for {@link RollgateClient.rejoin}. */
@@ -64,7 +59,6 @@ export async function drainNode(
 
 const isDrainOf = ({ spec }: RunState, node: NodeId): boolean => 'drain' in spec && spec.drain.node === node;
 
-/** Notifies the run that the node is running again, and waits until the node is back in service. */
 export async function rejoinNode(
   handle: RunHandle,
   node: NodeId,
@@ -75,7 +69,6 @@ export async function rejoinNode(
     const drainsNode =
       'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
     const progress = state.nodes.find((n) => n.id === node);
-    // `withCaller` is set while the node is handed over to the caller for maintenance.
     return drainsNode && progress?.status === 'complete' && progress.withCaller === undefined;
   };
   // Skip the request if the node has already rejoined, so that repeating the call succeeds.
@@ -92,10 +85,6 @@ export async function rejoinNode(
   throw runFailureError(state, `${node} is still out of service`);
 }
 
-/**
- * Converts the failure of a run to an error. `cause` is the failure that triggered an automatic rollback, and
- * `leftUndone` lists the cleanup that the operator must complete manually. `STUCK` is the fallback code.
- */
 function runFailureError(state: RunState, summary: string): RollgateError {
   const failure = currentFailure(state) ?? state.cause;
   const cleanup = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');

@@ -12,19 +12,10 @@ import { withSignature } from './signing.js';
 import { withLiveProgress } from './live-progress.js';
 import { withLiveRetries } from './live-retries.js';
 
-/*
- * A run is one operation on a cluster, or a pipeline of several, executed as a Temporal workflow. Its handle
- * queries the workflow's state and sends controls, such as `pause` and `approve`, as updates.
- * `withLiveEvents` adds the events of a switchover in progress to the state, and `withFormerNames` adds the
- * deprecated properties of earlier releases.
- */
-
 const withHeartbeats: typeof withLiveEvents = async (state, ...source) =>
   withLiveRetries(await withLiveProgress(await withLiveEvents(state, ...source), ...source), ...source);
 
-/**
- * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
- */
+/** `run.runId` identifies its first workflow execution. */
 export function createRunHandle(sessions: SessionSource, run: RunKey, signingKey?: string): RunHandle {
   const commands = { status: `rollgate status ${run.cluster}`, list: 'rollgate list' };
   const remedy = `The run continues in the background. To watch it, use: rollgate watch ${run.cluster}`;
@@ -70,9 +61,8 @@ export async function activeRun(
 }
 
 /**
- * Marks a run as failed after its workflow was closed externally, for example by termination. The last state
- * still shows the run in progress. Its pending undo actions (`compensations`) were never executed, so they
- * are added to `leftUndone`, the list of cleanup for the operator.
+ * After a workflow was closed externally, its last state still shows the run in progress. Its pending undo
+ * actions were never executed, so they are added to `leftUndone`.
  */
 function markTerminated(state: RunState, description: WorkflowExecutionDescription): RunState {
   const at = (description.closeTime ?? new Date()).toISOString();

@@ -11,9 +11,8 @@ import { noWorker, requireWorker, type Session, type SessionSource } from './ses
 import type { WorkflowKey } from '../core/api/launch.js';
 
 /*
- * Reads and waits for the state of a workflow. The handles of runs and release trains share these functions.
- * A run operates on one cluster, and a train upgrades many. Later runs reuse the workflow ID, so a
- * `WorkflowKey` also has the run ID of the first execution in the Continue-As-New chain.
+ * Later runs reuse the workflow ID, so a `WorkflowKey` also has the run ID of the first execution in the
+ * Continue-As-New chain.
  */
 
 /** If a query takes longer than this, the client checks whether any worker is polling. */

@@ -23,11 +23,7 @@ import {
   phaseOf,
 } from '../core/run/status.js';
 
-/*
- * Keeps the run state properties and phase names of earlier releases available to users of the library. A run
- * is one operation on a cluster, and the client passes each state that it reads from the run's Temporal
- * workflow through `withFormerNames`. `borrowed` lists the settings that the run has temporarily overridden.
- */
+/* Keeps the run state properties and phase names of earlier releases available to users of the library. */
 
 /** The phase that earlier releases reported for a finished run, regardless of its outcome. */
 export const finished = 'finished';
@@ -103,7 +99,6 @@ export function withFormerNames(state: RunState): PublicRunState {
   return extended;
 }
 
-/** The phases in which a run can finish. */
 export const endings = ['completed', 'rolled-back', 'aborted', 'failed'] as const satisfies readonly Ending[];
 
 const isEnding = (phase: Phase): phase is Ending => endings.some((ending) => ending === phase);

@@ -3,7 +3,6 @@ import type { LoadedDataConverter, Payload } from '@temporalio/common';
 
 export type PendingActivity = NonNullable<WorkflowExecutionDescription['raw']['pendingActivities']>[number];
 
-/** Decodes the details of an activity's latest heartbeat. */
 export const heartbeatDetailsOf = <T>(
   activity: PendingActivity | undefined,
   converter: LoadedDataConverter,

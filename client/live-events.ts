@@ -9,17 +9,12 @@ import { heartbeatDetailsOf } from './heartbeat-details.js';
  * Adds the events of a switchover in progress to the timeline. A single activity performs the whole
  * switchover, so the workflow records its events only afterward. Until then, they are available from the
  * activity's heartbeats.
- *
- * The client calls this function when it reads the status of a running workflow. `state` is the result of the
- * status query, and `state.timeline` is the event list that the CLI prints. The `changes` in a heartbeat are
- * the actions that the switchover has performed on nodes so far.
  */
 export async function withLiveEvents(
   state: RunState,
   { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
   converter: LoadedDataConverter,
 ): Promise<RunState> {
-  // `settlePrimary` is the stored name of the switchover activity.
   const activity = raw.pendingActivities?.find(({ activityType }) => activityType?.name === 'settlePrimary');
   const details = await heartbeatDetailsOf<{ changes?: NodeChange[] }>(activity, converter);
   if (!details?.changes) return state;

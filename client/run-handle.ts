@@ -12,11 +12,6 @@ import type { PublicRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, detectStall } from './session.js';
 import type { WorkflowKey } from '../core/api/launch.js';
 
-/*
- * Defines the public `RunHandle` interface, which `follow-run.ts` implements, and the requests that need a
- * response from a worker: controls and short workflows.
- */
-
 /** Limits how long a method waits. Neither option stops the run or release train. */
 export interface WaitOptions {
   /** The maximum time to wait, in milliseconds. By default, there is no limit. */

@@ -16,12 +16,6 @@ import type { RunHandle } from './run-handle.js';
 import type { Session, SessionSource } from './session.js';
 import { launchMemoOf, nameInWorkflowId, nestedWorkflowId } from '../core/api/launch.js';
 
-/*
- * Lists runs from Temporal's visibility store, using their search attributes and memos. A run is the workflow
- * of one operation on a cluster, and has the workflow ID `rollgate/<cluster>`. `kindsOfRuns` maps workflow
- * types to kinds of operation.
- */
-
 /** Selects the runs that {@link RollgateClient.list} returns. */
 export interface RunFilter {
   /** Includes only runs on this cluster. */
@@ -133,7 +127,6 @@ async function toListing(
   };
 }
 
-/** Reads the phase from the state of a run that was started without search attributes. */
 async function readPhase(run: RunHandle): Promise<string> {
   try {
     return phaseOf(await run.status());

@@ -16,13 +16,6 @@ import { type RunStart, startRun } from '../temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
 
-/*
- * Defines the public input for each kind of run, and starts runs on behalf of the client. A run is the
- * Temporal workflow of one operation on a cluster. Its workflow ID is derived from the cluster name, so a
- * cluster has at most one run at a time. A `RunStart` holds the workflow type, the input and the metadata for
- * listings.
- */
-
 interface ExpectedPlan {
   /** The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes. */
   readonly expectPlan?: string;
@@ -83,12 +76,11 @@ export async function submitRun(session: Session, run: RunStart): Promise<RunKey
     .catch(async (error: unknown) => {
       if (!lacksSearchAttribute(error)) throw error;
       // Workers register the attributes at startup. If a worker is running, it was unable to register them,
-      // so start the run without them. `missing` makes `startRun` store their values in the memo instead.
+      // so start the run without them.
       await requireWorker(session);
       return startRun({ ...session, missing: Object.values(searchAttributes) }, run);
     })
     .catch(rethrowFor(workflowId));
-  // `startRun` returns undefined if a workflow with this ID is already open.
   if (runId !== undefined) return { cluster, workflowId, runId };
   throw new RollgateError(
     'RUN_ALREADY_RUNNING',

@@ -15,7 +15,6 @@ import proto from '@temporalio/proto';
  * instead of waiting indefinitely.
  */
 
-/** An open Temporal connection, with the namespace and task queue that runs use. */
 export interface Session {
   readonly client: Client;
   readonly connection: Connection;

@@ -3,16 +3,6 @@ import { replicationDirection } from '../core/kinds/major-upgrade/phases.js';
 import { activeRun } from './follow-run.js';
 import type { RunHandle } from './run-handle.js';
 
-/*
- * Checks the preconditions of `rollgate major validate` and `major discard`. In stored names, `migration` is
- * the major upgrade and `destination` is its target cluster.
- *
- * A major upgrade is a run (a Temporal workflow) that replicates a PostgreSQL cluster to a cluster on the new
- * version and then cuts over. `validate` compares their rows on demand in a separate workflow, at a
- * consistency point for which writes pause briefly. `discard` cleans up an abandoned upgrade, so it requires
- * that no run is in progress.
- */
-
 /**
  * Each validation names its consistency point with up to four random base-36 digits, so that concurrent
  * validations are unlikely to collide.
@@ -74,7 +64,6 @@ export function validationInput(
   };
 }
 
-/** Throws `RUN_ALREADY_RUNNING` if the cluster has a run in progress. */
 export async function requireNoRun(
   get: (cluster: string) => Promise<RunHandle>,
   cluster: string,

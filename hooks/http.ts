@@ -4,8 +4,6 @@ import { messageOf, type SecretResolver } from '../core/index.js';
 import { clipText } from '../core/train/text.js';
 import { timeoutSignal } from '../util/timeout-signal.js';
 
-/* Sends the HTTP requests of checks and notifications. */
-
 const defaultTimeoutMs = 10_000;
 const maxBodyBytes = 2 ** 20;
 const maxRetryAfterMs = 3_600_000;

@@ -22,7 +22,6 @@ export const hasEntry = (entries: readonly Entry[], entry: Entry): boolean =>
 const entriesOf = (kind: Entry['kind'], values: readonly unknown[] = []): Entry[] =>
   values.map((value) => ({ kind, value }));
 
-/** Returns the checks and notification targets of a document. */
 export function hooksOf(document: object): Entry[] {
   const { checks, notify } = document as { checks?: unknown[]; notify?: unknown[] };
   return [...entriesOf('check', checks), ...entriesOf('notification target', notify)];

@@ -7,7 +7,6 @@ import { readFiles } from '../spec/read-files.js';
 import { SpecError } from '../spec/spec-error.js';
 import { type Definitions, definitionsOf } from './definitions.js';
 
-/** Returns the current definitions in the inventory. */
 export type ReadInventory = () => Promise<Definitions>;
 
 /**

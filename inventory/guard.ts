@@ -94,7 +94,6 @@ function withListedArtifacts(input: Input, trusted: ClusterSpec | undefined): In
   return { ...input, cluster: { ...cluster, artifacts: Object.fromEntries(listed) } };
 }
 
-/** Checks the documents in the input of a run's workflow. */
 async function admitRun(input: Input, scope: Scope): Promise<void> {
   for (const [key, rule] of Object.entries(runSpecRules))
     if (input[key] !== undefined) await rule(input[key], `input.${key}`, { ...scope, use: useInPlan(input) });

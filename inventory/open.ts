@@ -18,7 +18,7 @@ interface InventoryOptions {
   readonly logger: Logger;
 }
 
-/** Loads the inventory and its key when a worker starts. Returns undefined if the worker has no inventory. */
+/** Returns undefined if the worker has no inventory. */
 export async function openInventory(options: InventoryOptions): Promise<Inventory | undefined> {
   const { clusters, inventoryKey, artifacts, plugins, logger } = options;
   if (clusters !== undefined)

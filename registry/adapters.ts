@@ -31,9 +31,8 @@ interface Adapters {
 }
 
 /**
- * Returns the lookups for all systems, hosts and routers (connection poolers and load balancers), both built
- * in and from plugins. Plugins that use the `Host` interface of release 0.1.0, the "released" interface, are
- * converted to and from the current interfaces here.
+ * Plugins that use the `Host` interface of release 0.1.0, the "released" interface, are converted to and from
+ * the current interfaces here.
  */
 export function createAdapters(options: AdapterOptions): Adapters {
   const { secrets, plugins = noPlugins, scratch, effect, onSlow } = options;

@@ -10,7 +10,7 @@ interface HostDependencies {
   readonly scratch?: string;
 }
 
-/** The built-in host kinds. To add a kind, register it here and its schema in settings.ts. */
+/** To add a kind, register it here and its schema in settings.ts. */
 const builtInHosts = (
   deps: HostDependencies,
 ): Readonly<Record<keyof typeof hostSettings, () => HostLookup>> => ({
@@ -19,10 +19,7 @@ const builtInHosts = (
   kubernetes: createKubernetesHost,
 });
 
-/**
- * Returns a lookup from a node to its host, selected by `host.kind` in the cluster file. The lookup throws
- * SPEC_INVALID for an unknown kind or invalid settings.
- */
+/** The lookup throws SPEC_INVALID for an unknown kind or invalid settings. */
 export function createHosts(
   deps: HostDependencies = {},
   pluginKinds: PluginKinds<HostLookup> = {},

@@ -9,8 +9,8 @@ import {
 } from '../core/index.js';
 
 /*
- * Validates the host kinds of plugins, which may be untyped JavaScript. A host kind returns one group of methods
- * (a port) for each concern. Without this check, a missing `start` would be noticed only after a node was stopped.
+ * The host kinds of plugins may be untyped JavaScript. Without this validation, a missing `start` would be
+ * noticed only after a node was stopped.
  */
 
 const requiredPorts: readonly PortName[] = ['lifecycle', 'software', 'lock'];

@@ -4,8 +4,6 @@ import { type Plugin, pluginProtocol } from './plugin-api.js';
 import { routingSettings } from './settings.js';
 import { loadModule, moduleUrl } from './load-module.js';
 
-/* Loads and validates the modules specified with `--plugin`. plugin-api.ts defines what a plugin exports. */
-
 /** The systems, host kinds and proxy integrations of all loaded plugins, keyed by name. */
 export interface Plugins
   extends Required<Pick<Plugin, 'systems' | 'hosts' | 'routers'>>, Pick<Plugin, 'hostKinds'> {
@@ -74,7 +72,6 @@ async function loadPlugin(file: string): Promise<Plugin> {
   );
 }
 
-/** Returns the first problem with a plugin's default export, or undefined if the export is valid. */
 function whyInvalid(plugin: unknown): string | undefined {
   const parsed = PluginSchema.safeParse(plugin);
   const [issue] = parsed.error?.issues ?? [];

@@ -10,10 +10,9 @@ import { chainRouters } from '../routers/chain.js';
 import { createNoRouter } from '../routers/none.js';
 import { checkUndeclaredRouters } from '../routers/undeclared.js';
 
-/** Creates the router for one `routing` entry of a cluster file. */
 export type RouterFactory = (settings: unknown) => Router;
 
-/** The built-in router kinds. To add a kind, register it here and its schema in settings.ts. */
+/** To add a kind, register it here and its schema in settings.ts. */
 const builtInRouters = (
   scriptsOn: ReturnType<typeof createScripts>,
 ): Readonly<Record<keyof typeof routingSettings, () => RouterFactory>> => ({
@@ -33,9 +32,8 @@ const builtInRouters = (
 });
 
 /**
- * Returns a lookup from a cluster to its router, which controls the connection pooler or load balancer in
- * front of the cluster. Several `routing` entries are combined into one router. The lookup throws
- * SPEC_INVALID for an unknown kind or invalid settings.
+ * Several `routing` entries are combined into one router. The lookup throws SPEC_INVALID for an unknown kind
+ * or invalid settings.
  */
 export function createRouters(
   pluginKinds: PluginKinds<RouterFactory> = {},

@@ -16,7 +16,6 @@ import { VaultSettings } from '../systems/vault/settings.js';
  * database driver, so that the client can validate cluster files quickly.
  */
 
-/** The schema of `spec.settings` for each value of `spec.system`. */
 export const systemSettings: Readonly<Record<string, ZodType>> = {
   postgres: PostgresSettings,
   etcd: EtcdSettings,
@@ -28,14 +27,12 @@ export const systemSettings: Readonly<Record<string, ZodType>> = {
 
 type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;
 
-/** The schema of a node's `host` entry for each kind. */
 export const hostSettings = {
   local: LocalHostSettings,
   installed: InstalledHostSettings,
   kubernetes: KubernetesHostSettings,
 } as const satisfies Settings;
 
-/** The schema of a cluster's `routing` entry for each kind. */
 export const routingSettings = {
   none: z.strictObject({
     kind: z

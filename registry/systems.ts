@@ -8,7 +8,7 @@ import { createVaultSystem } from '../systems/vault/system.js';
 
 type Systems<S = DataSystem> = Readonly<Record<string, (deps: SystemDependencies) => S>>;
 
-/** The built-in systems. To add a system, register it here and its schema in settings.ts. */
+/** To add a system, register it here and its schema in settings.ts. */
 export const builtInSystems: Systems<BuiltInSystem> = {
   postgres: createPostgresSystem,
   etcd: createEtcdSystem,

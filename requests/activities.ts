@@ -16,7 +16,6 @@ interface LaunchDeps extends Omit<ResolveContext, 'inventory'> {
   readonly readInventory?: () => Promise<readonly ClusterSpec[]>;
 }
 
-/** Creates the activities of a launcher, which is the workflow that starts a run for an outside caller. */
 export const createLaunchActivities = (deps: LaunchDeps): LaunchActivities => ({
   async resolveRequest({ operation, request }) {
     const inventory = await deps.readInventory?.();

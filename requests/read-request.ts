@@ -6,7 +6,6 @@ import { apiVersion, RollgateError } from '../core/index.js';
 import { kindName } from '../spec/former-spellings.js';
 import type { Source } from '../spec/read-documents.js';
 
-/** A workflow input, separated into its parts. */
 export interface RequestParts {
   readonly options: z.infer<typeof RequestOptions>;
   /** The complete documents in the input. */

@@ -18,13 +18,6 @@ import { kindName } from './former-spellings.js';
 import { didYouMean } from './problems.js';
 import type { TrainSpecs } from './train-problems.js';
 
-/*
- * Selects the document to run from the loaded files, together with the clusters that it refers to. A document
- * is a YAML or JSON resource that describes either a cluster or an operation, and `Specs` holds the validated
- * documents by kind and name. `StorageMigration` is the stored kind of a MajorUpgrade, and `kindName` returns
- * the name that users see.
- */
-
 /**
  * Returns the document with the given name, or the only document of its kind if no name is given.
  * @param hint - Additional advice for the case that there is no document of this kind.
@@ -60,7 +53,6 @@ function selectDocument<D>(
   return document;
 }
 
-/** Selects a document like {@link selectDocument}, and also returns its cluster. */
 function selectRun<D extends { readonly name: string; readonly cluster: string }>(
   { clusters }: Specs,
   kind: Kind,
@@ -271,11 +263,9 @@ export function checkInPlaceUpgrade(
   return { cluster, inPlace: document };
 }
 
-/** Returns the MajorUpgrade documents of both methods. */
 export const majorUpgrades = ({ migrations, inPlaceUpgrades }: Specs) =>
   new Map<string, StorageMigrationSpec | InPlaceUpgradeSpec>([...migrations, ...inPlaceUpgrades]);
 
-/** Selects a MajorUpgrade document of either method, and its clusters. */
 export function checkMajorUpgrade(specs: Specs, name?: string) {
   const document = selectDocument('StorageMigration', majorUpgrades(specs), name);
   return (document.method === 'pg-upgrade' ? checkInPlaceUpgrade : checkMigration)(specs, document.name);

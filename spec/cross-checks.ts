@@ -16,11 +16,7 @@ import type { Path } from './document-schemas.js';
 import { didYouMean } from './problems.js';
 import { unknownTask } from '../core/kinds/maintenance/plan.js';
 
-// These checks compare several values or documents, which a schema cannot do. The configuration parser runs
-// them after schema validation. A Cluster document lists the nodes, and the other documents describe
-// operations on it: a growth adds or rebuilds nodes, a formation converts a standalone node (the seed) to a
-// cluster, a migration is a major upgrade to a second cluster, and a pipeline runs other documents in order
-// as its stages.
+// These checks compare several values or documents, which a schema cannot do.
 
 /** A problem in a parsed document. The path is relative to `spec`. */
 export interface Mistake {
@@ -36,7 +32,6 @@ type NodeReference = Pick<Mistake, 'path' | 'onKey'> & { readonly id: string };
 /** Matches settings that map each node ID to its peer address, as those of etcd do. */
 const Peers = z.looseObject({ peers: z.record(z.string(), z.string()) });
 
-/** Finds IDs, addresses and directories that two nodes share, and mismatches in `settings.peers`. */
 export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
   const peers = Peers.safeParse(cluster.settings).data?.peers;
   const owners = new Map<string, string>();
@@ -94,11 +89,7 @@ function* peerMistakes(cluster: ClusterSpec, peers: readonly string[]): Iterable
     };
 }
 
-/**
- * Rejects an upgrade that replaces each member with a new node (`by-membership`) and leaves the installation
- * to the user's tools (`by-caller`). A new member starts from an empty directory, which those tools cannot
- * arrange.
- */
+/** A new member starts from an empty directory, which the user's own installation tools cannot arrange. */
 export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Iterable<Mistake> {
   if (strategy === 'by-membership' && install === 'by-caller')
     yield {
@@ -163,7 +154,6 @@ export function* formationMistakes({
     };
 }
 
-/** Finds the nodes and the version that a formation refers to but its cluster does not define. */
 export function* formationMismatches(
   formation: ClusterFormationSpec,
   cluster: ClusterSpec,
@@ -179,13 +169,11 @@ export function* formationMismatches(
     };
 }
 
-/** Returns the node IDs in the given keys of `spec`, with the path of each. */
 export const nodeReferences = (keys: Readonly<Record<string, string | readonly string[]>>): NodeReference[] =>
   Object.entries(keys).flatMap(([key, ids]): NodeReference[] =>
     typeof ids === 'string' ? [{ path: [key], id: ids }] : ids.map((id, i) => ({ path: [key, i], id })),
   );
 
-/** Returns the old and new nodes in `spec.replacements`, with the path of each. */
 export const replacementReferences = ({ replacements }: RollingUpgradeSpec): NodeReference[] =>
   Object.entries(replacements).flatMap(([old, replacement]) => [
     { path: ['replacements', old], id: old, onKey: true },
@@ -205,7 +193,6 @@ export function unknownNodes(references: readonly NodeReference[], cluster: Clus
     }));
 }
 
-/** The documents that pipeline stages can refer to. */
 interface StageDocuments {
   readonly upgrades: ReadonlyMap<string, RollingUpgradeSpec>;
   readonly switches: ReadonlyMap<string, VersionSwitchSpec>;

@@ -30,11 +30,6 @@ import {
 } from './cross-checks.js';
 import { trainProblems } from './train-problems.js';
 
-/*
- * Describes, for each kind of configuration document, where the parser stores it and which checks follow
- * schema validation.
- */
-
 /** The parsed documents from a set of files. Each map is keyed by `metadata.name`. */
 export interface Specs {
   /** The Cluster documents. */
@@ -62,7 +57,6 @@ export interface Specs {
 }
 
 interface DocumentKind<D> {
-  /** The map in `Specs` that holds documents of this kind. */
   readonly collection: keyof Specs;
   /** The keys of the document that contain cluster names. */
   readonly clusters: readonly (keyof D & string)[];

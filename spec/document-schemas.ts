@@ -26,13 +26,8 @@ import type { SpecProblem } from './spec-error.js';
 import { pairsOf, resolveAlias } from './yaml-keys.js';
 
 /*
- * Builds the schemas of configuration documents, and maps key paths in a document to lines and columns for
- * error messages.
- *
- * A document has the Kubernetes-style keys `apiVersion`, `kind`, `metadata` and `spec`. The imported `…Spec`
- * schemas describe the flattened result of parsing, so `name` and `labels` are moved from them to `metadata`.
- * Plugins can add systems (databases or services), host kinds (ways to manage a node's software) and routers
- * (proxies).
+ * The imported `…Spec` schemas describe the flattened result of parsing, so `name` and `labels` are moved
+ * from them to `metadata`.
  */
 
 /**
@@ -208,7 +203,6 @@ export function formatPath(path: Path): string {
   }, '');
 }
 
-/** Returns the value at a path, or undefined if the path does not exist. */
 export function valueAt(value: unknown, path: Path): unknown {
   let current = value;
   for (const part of path) {

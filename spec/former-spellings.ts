@@ -108,7 +108,6 @@ interface Conflict {
   readonly remedy: string;
 }
 
-/** Converts a parsed document to the stored spellings. */
 export function withStoredSpellings(document: unknown): { value: unknown; conflicts: Conflict[] } {
   const conflicts: Conflict[] = [];
   if (!isMap(document) || typeof document['kind'] !== 'string') return { value: document, conflicts };

@@ -1,5 +1,3 @@
-/* Loads and validates configuration files, and selects the documents to run. */
-
 export {
   checkCluster,
   checkFormation,

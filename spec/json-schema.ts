@@ -17,8 +17,8 @@ import { withValueForms } from './normalize.js';
 export type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 /**
- * Returns the JSON Schema (draft 2020-12) that `rollgate schema` prints for one document kind. Without a
- * kind, the schema is a union from which editors select by the `kind` key.
+ * Returns a JSON Schema of draft 2020-12. Without a kind, the schema is a union from which editors select by
+ * the `kind` key.
  */
 export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchema {
   return inputSchema('file', kind, plugins);
@@ -40,10 +40,8 @@ export function inputSchema(input: 'file' | 'value', kind: Kind | undefined, plu
 }
 
 /**
- * Returns the JSON Schema of the adapter protocol. An adapter is a user's executable through which rollgate
- * controls a custom service. Each verb (operation) has a `request` and a response (`answer`), which is a
- * result, a rejection without any effect (`Refusal`), or an unknown outcome. Verbs that an adapter need not
- * implement are optional properties.
+ * Each verb has a `request` and a response (`answer`), which is a result, a rejection without any effect
+ * (`Refusal`), or an unknown outcome. Verbs that an adapter need not implement are optional properties.
  */
 export function adapterSchema(): JsonSchema {
   const verbs = Object.keys(responses) as Verb[];

@@ -14,11 +14,6 @@ import { showValue } from './show-value.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
 import { shortList } from '../core/train/text.js';
 
-/*
- * Loads rollgate's configuration. Each document has the keys `apiVersion`, `kind`, `metadata` and `spec`, and
- * describes either a cluster or an operation, such as an upgrade, that refers to clusters by name.
- */
-
 /**
  * Parses and validates YAML or JSON documents from strings.
  *
@@ -118,9 +113,7 @@ function collectSpecs(
         // `schemas[kind]` validated the whole document, including plugin settings. `kinds[kind]` parses
         // the flattened form that the rest of rollgate uses.
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
-        // `clusters` lists the keys that name a cluster. `check` needs only this document. `checkAgainst`
-        // needs the named cluster and `checkFleet` needs all clusters, so both are deferred to the second
-        // pass.
+        // `checkAgainst` and `checkFleet` need other documents, so both are deferred to the second pass.
         const { collection, clusters, check, checkAgainst, checkFleet } = documentKinds[kind];
         const parsed = kinds[kind].parse(value) as AnyDocument;
         const locate = (mistakes: Iterable<Mistake> = []): SpecProblem[] =>
@@ -163,7 +156,6 @@ const partOf = (document: SourceDocument, key: 'metadata' | 'spec'): object => {
 
 const isKind = (kind: string): kind is Kind => Object.hasOwn(kinds, kind);
 
-/** Returns the kind of a document, or the problems with its `apiVersion` or `kind`. */
 function readKind(document: SourceDocument): Kind | SpecProblem[] {
   const { value } = document;
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {

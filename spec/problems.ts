@@ -6,17 +6,11 @@ import { addSpellings, spellingsOf } from './former-spellings.js';
 import { looksSecret, showKey, showValue } from './show-value.js';
 import type { SpecProblem } from './spec-error.js';
 
-/*
- * Converts Zod validation issues to problems with a file location and a suggested fix. Messages never include
- * a value that could be a secret.
- *
- * The input is a YAML or JSON configuration document. Some keys also have a deprecated name: `addSpellings`
- * adds both names to a JSON Schema, and `spellingsOf(path)[0]` is the current name, which suggestions use.
- */
+/* Messages never include a value that could be a secret. */
 
 type Issue = z.core.$ZodIssue;
 
-/** Converts one Zod issue. `parent` is the path of the enclosing issue, if any. */
+/** `parent` is the path of the enclosing issue, if any. */
 export function problemsOfIssue(
   document: SourceDocument,
   schema: ZodType,
@@ -274,7 +268,6 @@ const keysOf = (schema: Schema): string[] =>
     typeof child === 'object' && child.deprecated === true ? [] : [key],
   );
 
-/** Returns all paths at which the schema allows the key. */
 function findKeyPaths(schema: Schema, key: string, path: Path): Path[] {
   const here = schema.properties?.[key] === undefined ? [] : [[...path, spellingsOf([...path, key])[0]]];
   const below = Object.entries(schema.properties ?? {}).flatMap(([name, child]) =>
@@ -286,7 +279,6 @@ function findKeyPaths(schema: Schema, key: string, path: Path): Path[] {
   return [...here, ...below, ...options];
 }
 
-/** Suggests the closest known word, if the given word looks like a misspelling of it. */
 export function didYouMean(word: string, known: readonly string[]): string | undefined {
   const near = nearestWord(word, known);
   return near === undefined ? undefined : `Did you mean "${near}"?`;

@@ -13,13 +13,7 @@ export interface Source {
   readonly isGenerated?: boolean;
 }
 
-/**
- * Splits a YAML or JSON configuration file into documents, before schema validation. If the file has a syntax
- * error, only problems are returned.
- *
- * Keys that were renamed between releases are accepted under both names, and are converted to the name that
- * rollgate uses internally (the stored spelling). A map that sets both names is reported as a conflict.
- */
+/** If the file has a syntax error, only problems are returned. */
 export function readDocuments({ file, text, isGenerated }: Source): {
   documents: readonly SourceDocument[];
   problems: readonly SpecProblem[];

@@ -5,7 +5,6 @@ import type { Path } from './document-schemas.js';
 const secretWords =
   /pass(word|wd|phrase)?|pwd|secret|token|credential|key|private|auth|salt|notify|webhook|url/i;
 
-/** Returns whether a key in the path suggests that the value is a secret. */
 export const looksSecret = (path: Path): boolean =>
   path.some((part) => typeof part === 'string' && secretWords.test(part));
 

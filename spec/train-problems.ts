@@ -6,13 +6,6 @@ import type { TrainDocuments } from '../core/train/state.js';
 import { shortList } from '../core/train/text.js';
 import { packTrain } from '../temporal/train-payload.js';
 
-/*
- * A release train upgrades many clusters (its fleet) in waves, coordinated by one Temporal workflow.
- * `packTrain` builds the input of that workflow: the train's `spec`, a summary of the fleet, and the
- * compressed Cluster documents. The train and each cluster can have a calendar of maintenance windows, and an
- * upgrade step starts only while both are open.
- */
-
 /** The input for a release train. Use {@link checkTrain} to build it from configuration files. */
 export interface TrainSpecs {
   /** The parsed ReleaseTrain document. */

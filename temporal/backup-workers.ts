@@ -5,8 +5,7 @@ import type { AttemptStatus, ReadAttemptStatus } from '../activities/switchover/
 import { workerIdentity, workerName } from './worker-identity.js';
 
 /*
- * Selects backup workers (`standBy` in stored names) and reports the status of a switchover to them. Writes
- * are blocked between fencing and promotion, so if the worker that runs `settlePrimary` stops sending
+ * Writes are blocked between fencing and promotion, so if the worker that runs `settlePrimary` stops sending
  * heartbeats, a backup worker takes over before Temporal would retry the activity. The same applies to
  * `fenceSide`, the cutover of a major upgrade, which counts as a switchover here.
  */
@@ -53,7 +52,6 @@ export async function listBackupQueues(
   return latest.length < 2 ? [] : latest.map(({ identity }) => backupQueue(taskQueue, identity ?? ''));
 }
 
-/** Creates the function with which a `standBy` activity reads the status of its workflow's switchover. */
 export const attemptStatusReader =
   (connection: Connection, namespace: string): ReadAttemptStatus =>
   async () => {
@@ -88,7 +86,6 @@ export function attemptStatusOf(ownId: number, pending: readonly Pending[], work
       a.lastWorkerIdentity !== switchover.lastWorkerIdentity,
   );
   return {
-    // `silent` is the worker that would be replaced, and `by` is the one that would take over.
     workers: { silent: workerName(switchover.lastWorkerIdentity), by: workerName(worker) },
     heardAt: Math.max(
       ...[switchover, ...backups].flatMap((a) => [toMs(a.lastStartedTime), toMs(a.lastHeartbeatTime)]),

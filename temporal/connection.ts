@@ -5,8 +5,6 @@ import { messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { grpcCode, grpcErrorIn } from './errors.js';
 import proto from '@temporalio/proto';
 
-/* Connects clients and workers to Temporal, and registers the search attributes by which runs are listed. */
-
 /** Allows for a TLS handshake with a distant server, but fails before a command appears to hang. */
 const connectTimeoutMs = 5000;
 
@@ -162,7 +160,6 @@ export async function missingSearchAttributes(
   return missing;
 }
 
-/** Returns the commands with which an administrator can register the search attributes. */
 export function registrationCommands(namespace: string, names: readonly string[]): string {
   const flags = names.map((name) => `--name ${name} --type Keyword`).join(' ');
   const cloudFlags = names.map((name) => `--search-attribute ${name}=Keyword`).join(' ');

@@ -7,8 +7,6 @@ import {
 import { ApplicationFailure, TerminatedFailure, CancelledFailure, TimeoutFailure } from '@temporalio/common';
 import { errorCatalogue, messageOf, RollgateError, type ErrorCode } from '../core/index.js';
 
-/* Converts errors from the Temporal SDK and gRPC to a `RollgateError` with a code and a suggested fix. */
-
 /** The gRPC status codes. See https://grpc.io/docs/guides/status-codes/. */
 export const grpcCode = {
   cancelled: 1,
@@ -25,7 +23,6 @@ export const grpcCode = {
 export const causeChain = (error: unknown): unknown[] =>
   error instanceof Error && error.cause !== undefined ? [error, ...causeChain(error.cause)] : [error];
 
-/** Returns the gRPC error that caused an SDK error, if any. */
 export const grpcErrorIn = (error: unknown): { code: number; details: string } | undefined =>
   causeChain(error).find(isGrpcServiceError);
 
@@ -52,7 +49,6 @@ export function asRollgateError(error: unknown, subject: string): RollgateError 
   return fallbackError(error, subject);
 }
 
-/** Returns a rejection handler that converts an SDK error with {@link asRollgateError}. */
 export const rethrowFor =
   (subject: string) =>
   (error: unknown): never => {

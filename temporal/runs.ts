@@ -29,13 +29,12 @@ export const kindsOfRuns: ReadonlyMap<string, RunState['kind'] | 'Pipeline'> = n
 
 const keyword = (name: string) => defineSearchAttributeKey(name, 'KEYWORD');
 
-/** Reads a search attribute of a run. Returns undefined if the run was started without search attributes. */
+/** Returns undefined if the run was started without search attributes. */
 export const attributeOf = (
   run: { readonly typedSearchAttributes: TypedSearchAttributes },
   name: keyof typeof searchAttributes,
 ): string | undefined => run.typedSearchAttributes.get(keyword(searchAttributes[name]));
 
-/** The workflow type and input of a run, and the metadata that Temporal displays for it. */
 export interface RunStart {
   readonly type: string;
   readonly cluster: ClusterSpec;
@@ -63,10 +62,6 @@ export function runStartOf(input: RunSpec & CommonInput & { readonly rollback?: 
   return { type, cluster, target, summary: `${cluster.name}: ${cluster.system} ${aim}`, memo, input };
 }
 
-/**
- * Describes the run of a pipeline, which executes several upgrades (stages) in one workflow. The `target` of
- * a stage is its target version or a short description of its goal.
- */
 export function pipelineRun({ cluster, pipeline, stages, expectPlan }: PipelineInput): RunStart {
   const targets = stages.map((stage) => kindOfSpec(stage).start(stage).target);
   const goals = targets.join(', then ');
@@ -97,11 +92,7 @@ export interface StartDrainInput {
   readonly accept?: readonly string[];
 }
 
-/**
- * Describes the run that takes a node out of service for maintenance. A drain has no configuration document,
- * so its settings are built here. `timeouts.gate` limits each wait for health checks, `soak` is how long the
- * node must stay healthy after it rejoins, and `probe` controls the test writes that detect data loss.
- */
+/** A drain has no configuration document, so its settings are built here. */
 export function drainRun({
   cluster,
   node,

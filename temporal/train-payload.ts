@@ -22,7 +22,6 @@ export const packTrain = (spec: ReleaseTrainSpec, clusters: readonly ClusterSpec
     pack: (batch) => brotliCompressSync(JSON.stringify(batch), { params }).toString('base64'),
   });
 
-/** Decompresses one batch of Cluster documents from {@link packTrain}. */
 export const unpack = (pack: string): readonly ClusterSpec[] =>
   JSON.parse(brotliDecompressSync(Buffer.from(pack, 'base64')).toString('utf8')) as ClusterSpec[];
 

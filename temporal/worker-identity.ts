@@ -11,7 +11,6 @@ const { version: packageVersion } = JSON.parse(
   readFileSync(createRequire(import.meta.url).resolve('rollgate/package.json'), 'utf8'),
 ) as { version: string };
 
-/** The version of the rollgate package. */
 export const version = packageVersion;
 
 /** Returns the SDK's default identity, `<pid>@<host>`, followed by any inventory key fingerprint and the rollgate version. */

@@ -5,18 +5,11 @@ import { firstRunIdOf, type Holder, workflowIdOf } from '../core/index.js';
 import { grpcCode } from './errors.js';
 import { kindsOfRuns } from './runs.js';
 
-/*
- * A run (the workflow of one cluster operation) locks each node with a file that names the run as its
- * `Holder`. A terminated run leaves its locks behind, so only Temporal can tell whether a lock is still in
- * use.
- */
+/* A terminated run leaves its node locks behind, so only Temporal can tell whether a lock is still in use. */
 
 const requestTimeoutMs = 10_000;
 
-/**
- * Creates the lookup with which activities detect stale node locks. `otherRunning` returns the workflow ID of
- * the lock holder if that is a different run and is still open. It throws if Temporal does not respond.
- */
+/** `otherRunning` throws if Temporal does not respond. */
 export function createWorkflowLookup(
   connection: Connection,
   namespace: string,

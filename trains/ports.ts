@@ -5,11 +5,7 @@ import { unpack } from '../temporal/train-payload.js';
 import { createMetric } from '../hooks/prometheus.js';
 import { createTrainRuns } from './runs.js';
 
-/**
- * Creates the dependencies with which a release train (an upgrade of many clusters in waves) controls runs,
- * queries metrics and sends notifications. The worker supplies the Temporal client, because the client in the
- * activity context is experimental.
- */
+/** The worker supplies the Temporal client, because the client in the activity context is experimental. */
 export const createTrainPorts = ({
   secrets,
   ...temporal

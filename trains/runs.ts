@@ -16,9 +16,8 @@ import { attributeOf, runStartOf, type StartContext, startRun } from '../tempora
 import { poll } from '../util/poll.js';
 
 /*
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. All runs of a
- * cluster share one workflow ID. If the response to a start request is lost, the train knows only the time of
- * that request (`since`), and must find the run to avoid starting it twice.
+ * All runs of a cluster share one workflow ID. If the response to a start request is lost, the train knows
+ * only the time of that request (`since`), and must find the run to avoid starting it twice.
  */
 
 const requestTimeoutMs = 15_000;
@@ -32,7 +31,6 @@ const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }
   markOf(run).trainId === trainId && markOf(run).attempt === attempt;
 
 /**
- * Creates the interface through which a release train observes (`look`), starts and controls (`steer`) its runs.
  * The train recognizes a run by a mark in its memo, and also adopts an open run of an earlier train with the
  * same name and target version.
  *
@@ -75,7 +73,6 @@ export function createTrainRuns(
     look: ({ cluster, runId, since }, mark) =>
       withTimeout(async (): Promise<RunObservation> => {
         const latest = await describe(cluster);
-        // `busy` means that an unrelated run is in progress on the cluster.
         const noTrainRun = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
           const known = latest && firstRunIdOf(latest) === runId ? latest : await describe(cluster, runId);
@@ -120,9 +117,7 @@ export function createTrainRuns(
   };
 }
 
-/**
- * Summarizes a run for the train. The outcome `cut-off` means that the workflow closed without a final state.
- */
+/** The outcome `cut-off` means that the workflow closed without a final state. */
 async function observeRun(
   client: Client,
   cache: WaitCache,
@@ -179,7 +174,6 @@ async function readWait(
   return wait;
 }
 
-/** Describes what a run is waiting for, or returns undefined if it is not waiting. */
 function describeWait(state: RunState): RunWait | undefined {
   const phase = phaseOf(state);
   if (!waitingPhases.includes(phase)) return undefined;

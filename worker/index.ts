@@ -1,7 +1,5 @@
 import { runWorkerProcess, type WorkerOptions } from './run.js';
 
-/* The entry point of `rollgate/worker`. */
-
 export { testAdapter, type CheckResult as Tried } from '../conformance/index.js';
 export {
   type Discovered,

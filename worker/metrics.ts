@@ -142,7 +142,7 @@ function outcomeLabel(run: WorkflowExecutionInfo): string {
   return phase === 'aborted' || phase === 'rolled-back' ? phase : 'failed';
 }
 
-/** Returns the `phase` label of a run. The phase is unknown if the run has no search attributes. */
+/** The phase is unknown if the run has no search attributes. */
 const phaseLabel = (phase: string | undefined): string =>
   phase === undefined ? 'unknown' : (waitingPhases.find((waiting) => waiting === phase) ?? 'working');
 

@@ -111,7 +111,6 @@ interface Embedding {
   onStarted(): void;
 }
 
-/** Returns the payload conversion, interceptors and workflow code, which depend on the codec and on authentication. */
 async function loadSdkSettings({ codec, interceptors }: WorkerOptions, auth: RequestAuth | undefined) {
   const payloadCodecs = codec === undefined ? undefined : await loadCodec(codec);
   const dataConverter = payloadCodecs && {
@@ -132,7 +131,6 @@ async function loadSdkSettings({ codec, interceptors }: WorkerOptions, auth: Req
   };
 }
 
-/** Implements `runWorker`. */
 export async function runWorkerProcess(options: WorkerOptions, embedding?: Embedding): Promise<void> {
   const plugins = await loadPlugins(options.plugins ?? []);
   const { dataConverter, interceptors, clientInterceptors, bundle } = await loadSdkSettings(
@@ -156,7 +154,6 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
     const deps = {
       ...wireDependencies({ artifacts, plugins, temporal }),
       workflows: createWorkflowLookup(connection, namespace),
-      // Lists the task queues of the backup workers.
       standBys: () => listBackupQueues(connection, namespace, taskQueue),
     };
     const client = new Client({ connection, namespace, dataConverter, interceptors: clientInterceptors });

@@ -25,12 +25,6 @@ interface WiringOptions {
   readonly historyChecker?: string;
 }
 
-/**
- * Creates the dependencies of all Temporal activities when a worker starts. `system`, `host` and `router`
- * look up the adapters for a cluster's database, a node's host, and the proxy in front of a cluster. `probe`
- * controls the write probe, a separate process that writes to the cluster during a run to detect downtime and
- * lost writes.
- */
 export function wireDependencies(options: WiringOptions): ActivityDependencies {
   const directory = resolve(options.artifacts);
   const checker = options.historyChecker ?? process.env['ROLLGATE_HISTORY_CHECKER'] ?? '';
@@ -56,8 +50,7 @@ export function wireDependencies(options: WiringOptions): ActivityDependencies {
     secrets,
     temporal: options.temporal,
     writeArtifacts: (state) => writeArtifacts(state, directory),
-    // Returns the path for a new backup. The directory is private, because backups contain the cluster's
-    // data.
+    // The directory is private, because backups contain the cluster's data.
     backupFile: async (runId, name) => {
       const backups = join(directory, runId, 'backups');
       await mkdir(backups, { recursive: true, mode: 0o700 });

@@ -118,7 +118,6 @@ async function requireFullPlan(run: Run<StageRunState>, input: PipelineInput): P
   run.target = { ...run.target, cluster: state.spec.cluster };
 }
 
-/** The kinds of run that can be a stage. */
 const kinds: { readonly [K in StageRunState['kind']]: Stage<Extract<StageRunState, { kind: K }>> } = {
   RollingUpgrade: upgradeStage,
   VersionSwitch: switchStage,

@@ -14,8 +14,8 @@ import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';
 import { act, actToPlan } from './engine/activities.js';
 
 /*
- * Read-only workflows that return a plan or an observation. The client connects only to Temporal, so it uses
- * these workflows to have a worker query the nodes.
+ * The client connects only to Temporal, so it uses these read-only workflows to have a worker query the
+ * nodes.
  */
 
 const runIdentity = () => ({ runId: workflowInfo().runId });

@@ -3,7 +3,6 @@ import { checkInPlace, makeInPlacePlan } from './checks.js';
 import { cutOver, reconcile } from './cutover.js';
 import { facetOf, jobOf } from './job.js';
 
-/** Creates the activities of an in-place major upgrade. */
 export const createInPlaceActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {
     makeInPlacePlan: (input, ctx) => makeInPlacePlan(deps, input, ctx),

@@ -29,7 +29,6 @@ export async function inspectMaintenance(
   return { facts, maintenance, restarts, task };
 }
 
-/** Creates the read-only activities of rolling restarts and maintenance tasks. */
 export const createMaintenanceActivities = (deps: ActivityDependencies) =>
   reading(deps, {
     makeMaintenancePlan: async ({ cluster, maintenance }, ctx) => {

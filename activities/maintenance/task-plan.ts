@@ -47,7 +47,6 @@ export function observeDcs(
   return observed(async () => (await dcs?.members(cluster, node, ctx)) ?? [], ctx);
 }
 
-/** Runs the preflight checks of a task for the given nodes, and describes its effects. */
 export async function inspectTask(
   deps: ActivityDependencies,
   cluster: ClusterSpec,

@@ -16,7 +16,7 @@ import { inspectTask, observeDcs, taskOf } from './task-plan.js';
 import { awaitHost, awaitJob, describeOutput, NotYet, retryUntil } from './task-waits.js';
 import { enforceRisks } from '../../core/plan/enforce-risks.js';
 
-/** Creates the activities that run a maintenance task on one host. `workflows/maintenance/task.ts` has their order. */
+/** `workflows/maintenance/task.ts` has the order of these activities. */
 export const createTaskActivities = (
   deps: ActivityDependencies,
 ): TaskReadingActivities & TaskChangingActivities => ({

@@ -28,7 +28,6 @@ export async function tryReadFacts(
   return { id, facts: {}, unread: [{ what: `the settings of ${id}`, reason: result.reason }] };
 }
 
-/** Returns the entries of the "not verified" list. */
 export const describeUnread = (
   { secrets }: SafetyDependencies,
   sources: readonly { readonly unread?: readonly Unread[] }[],

@@ -147,7 +147,7 @@ async function isPastFence(
   const canPauseClients = deps.router(cluster).hold !== undefined;
   return nodes.some(({ node, kind, guard }) => {
     if (node !== move?.from) return kind === 'primary';
-    // `closed` means that the old primary has shut down cleanly. Its guard is written just before clients are paused.
+    // The old primary's guard is written just before clients are paused.
     return kind === 'closed' || (kind === 'primary' && guard !== undefined && canPauseClients);
   });
 }

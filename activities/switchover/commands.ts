@@ -18,17 +18,6 @@ import type { Clients } from '../clients.js';
 import { sleep } from '../effect.js';
 import { type Journal, recordEvent, timestamped } from './journal.js';
 
-/*
- * Performs the side effects that the state machine in `core/switchover/reducer.ts` requests. The steps are
- * described in `core/switchover/next-step.ts`.
- *
- * A switchover pauses the clients at the proxy (`hold`), fences the primary by stopping it cleanly, promotes
- * a candidate (`heir`) that has reached the primary's final position, resumes the clients (`release`), and
- * rejoins the other nodes as replicas. In a `handover`, a cluster manager such as Patroni stops and promotes
- * instead. An epoch is a timeline in PostgreSQL. `switchover` is the database's implementation, and `journal`
- * collects the events (`did`) and timings for the workflow.
- */
-
 export interface SwitchoverDeps {
   readonly switchover: FencedSwitchover;
   readonly clients: Clients;
@@ -46,7 +35,6 @@ interface CommandDeps extends SwitchoverDeps {
   readonly resumedAfterMs: number;
 }
 
-/** The result of each command that recovers from a failed or interrupted switchover. */
 const recoveryEvents = {
   abandon: (node: NodeId) => `Forced ${node} to stop because its clean shutdown did not complete`,
   revive: (node: NodeId) => `Restarted ${node} to complete its interrupted promotion`,
@@ -54,14 +42,12 @@ const recoveryEvents = {
   restrain: (node: NodeId) => `Stopped ${node} to cancel its pending promotion`,
 };
 
-/** Executes one command of the switchover reducer, and records the changes in the journal. */
 export async function execute(
   deps: CommandDeps,
   command: Exclude<SwitchoverCommand, { kind: 'finish' }>,
 ): Promise<Observation | CommandResult> {
   const { switchover, clients, input, ctx } = deps;
   if (command.kind === 'observe') {
-    // `quick` selects short timeouts, and `known` holds cached node states.
     const { quick, known } = command;
     const nodes = await switchover.look(input.cluster, input.group, { quick, known }, ctx);
     return {
@@ -118,14 +104,11 @@ async function applyChange(
   const { switchover, input, ctx, journal } = deps;
   const { cluster, asides: nonPromotable } = input;
   if (command.kind === 'prepare') {
-    // `quicken` applies temporary optimizations, such as TCP quickack.
     journal.did.push(...timestamped(await switchover.quicken?.(cluster, ctx)));
     // This comes last so that its checks of the candidate are still valid at the fence.
     await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
   } else if (command.kind === 'clean-up') {
     await Promise.all(
-      // `tidy` removes leftovers such as unused slots. `reconcile` then updates other references to the
-      // primary, such as repmgr's metadata.
       command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(nonPromotable))),
     );
     journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
@@ -165,7 +148,6 @@ async function changeNode(
       break;
     }
     case 'promote': {
-      // `wasInterrupted` means that an earlier promotion of this node may already have started a new epoch.
       const { old, begun: wasInterrupted } = command;
       const options = { ...limits, begun: wasInterrupted, staying: cascadingReplicas(nonPromotable) };
       // Fencing is idempotent, so after a crash it returns the existing fence.

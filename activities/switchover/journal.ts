@@ -1,9 +1,6 @@
 import type { NodeChange, NodeId, ReconcileResult } from '../../core/index.js';
 
-/**
- * The events (`did`) and timings of a switchover attempt. The journal is updated in place, so that it can be
- * reported even if the attempt throws.
- */
+/** The journal is updated in place, so that it can be reported even if the attempt throws. */
 export interface Journal {
   readonly did: NodeChange[];
   /** When the old primary stopped accepting writes, and its final replication position. */
@@ -13,16 +10,11 @@ export interface Journal {
   clientsWaitedMs?: number;
 }
 
-/**
- * The workflow receives events only when the activity returns, so each event carries its own time.
- *
- * `isSentence` means that the text is printed without the node's name in front of it.
- */
+/** The workflow receives events only when the activity returns, so each event carries its own time. */
 export function recordEvent(journal: Journal, node: NodeId, text: string): void {
   journal.did.push({ node, text, isSentence: true, at: new Date().toISOString() });
 }
 
-/** Adds the current time to the changes that a system has just reported. */
 export const timestamped = (changes: readonly NodeChange[] = []): NodeChange[] =>
   changes.map((change) => ({ ...change, at: change.at ?? new Date().toISOString() }));
 

@@ -6,18 +6,13 @@ import { recordEvent, reportOf } from './journal.js';
 
 /**
  * Runs one attempt of the state machine in `core/switchover/reducer.ts`, which makes every decision.
- *
- * The state machine leaves a replication group with one primary, after the switchover in `attempt.move` if
- * there is one. This loop executes each command (observe, sleep or change a node) and feeds the result back.
- * `progress` is saved in the Temporal heartbeat, from which a retry receives it as `ctx.resumed`. `journal`
- * collects the events and timings for the workflow.
+ * `progress` is saved in the Temporal heartbeat, from which a retry receives it as `ctx.resumed`.
  */
 export async function runSwitchover(deps: SwitchoverDeps, attempt: Attempt): Promise<ReconcileResult> {
   const { ctx, journal } = deps;
   const startedAt = performance.now();
   const elapsedMs = (): number => performance.now() - startedAt;
-  // A retry counts the earlier attempts toward the clients' pause. A backup worker, which takes over from an
-  // unresponsive worker before Temporal retries, does not.
+  // A retry counts the earlier attempts toward the clients' pause. A backup worker does not.
   const resumedAfterMs = attempt.move && !attempt.isBackupWorker ? attempt.earlierAttemptsMs : 0;
   if (attempt.move && resumedAfterMs > 0) {
     const text = `Resuming the switchover from ${attempt.move.from} after ${resumedAfterMs} ms because the previous attempt failed or its worker stopped responding`;

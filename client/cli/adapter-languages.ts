@@ -1,4 +1,4 @@
-/** The template for each language. `program` is the command line that runs the adapter. */
+/** `program` is the command line that runs the adapter. */
 export const templates = {
   python: { file: 'adapter.py', program: ['adapter.py'] },
   bash: { file: 'adapter.sh', program: ['adapter.sh'] },

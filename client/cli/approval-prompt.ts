@@ -4,7 +4,6 @@ import type { RunHandle } from '../run-handle.js';
 import type { Invocation } from './cli.js';
 import { currentUser } from '../current-user.js';
 
-/** Identifies the approval that a run is waiting for. */
 export function approvalKey(state: RunState): string | undefined {
   const approval = isOver(state) ? undefined : awaitedApproval(state);
   return approval && `${approval.step} ${approval.since}`;

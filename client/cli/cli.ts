@@ -6,36 +6,29 @@ import type { RollgateClient } from '../rollgate-client.js';
 import type { ConnectEmbedded } from '../session.js';
 
 /*
- * The infrastructure that all commands share: output helpers, interrupt handling, and wrappers that turn the
- * body of a command into a Commander action. `program.ts` assembles the commands.
- *
  * Every execution loads `commands/`, which declares the arguments and help texts, so those modules must not
  * import Temporal, Zod or `core/index.ts`. The bodies are in `actions/`, and only the selected one is loaded.
  */
 
-/** The global options and output helpers for one execution of a command. */
 export interface LocalInvocation extends GlobalOptions {
   readonly context: CliContext;
   /**
-   * The paths of the plugin modules. Commands load them only when needed, so that a broken plugin does not
-   * prevent an operator from monitoring a run.
+   * Commands load these modules only when needed, so that a broken plugin does not prevent an operator from
+   * monitoring a run.
    */
   readonly plugins: readonly string[];
   /** Colors text for standard output. */
   readonly paint: Paint;
   /** Prints a result to standard output: `value` in the JSON output formats, and `text` otherwise. */
   data(value: unknown, text: string): void;
-  /** Writes a line of text to standard output. */
   print(line: string): void;
   /** Prints items as a table, as a JSON array, or as one JSON document per line. */
   table<T>(items: readonly T[], head: readonly string[], row: (item: T) => readonly string[]): void;
-  /** Writes a value to standard output as one line of JSON. */
   jsonLine(value: unknown): void;
   /** Writes a progress message or warning to standard error. */
   log(line: string): void;
 }
 
-/** The invocation of a command that uses Temporal. */
 export interface Invocation extends LocalInvocation {
   readonly client: RollgateClient;
 }

@@ -1,4 +1,3 @@
-/** The examples shown in the help, by command or subcommand. */
 export const examples: Readonly<Record<string, string>> = {
   init: 'rollgate init postgres://postgres@db-1 --admin-user admin',
   completion: 'rollgate completion bash > ~/.local/share/bash-completion/completions/rollgate',

@@ -2,12 +2,6 @@ import { RollgateError } from '../../core/index.js';
 import { waitForWorkflow } from '../follow-workflow.js';
 import { Interrupted, type Invocation } from './cli.js';
 
-/*
- * The polling loop and event output that the CLI uses to watch both runs and release trains. Each is a
- * Temporal workflow whose state `S` is read with `handle.status()`: a run operates on one cluster, and a
- * train upgrades many.
- */
-
 /** Whether events are the output of the command (`watch`) or progress messages (`start --wait`). */
 export type EventRole = 'data' | 'log';
 
@@ -41,7 +35,6 @@ interface Follower<S> {
 export function follow<S>(follower: Follower<S>): Promise<S> {
   const { handle } = follower;
   let isOutage = false;
-  // The callback repeats every `pollMs` while it returns undefined, until the timeout or an interrupt.
   return waitForWorkflow({ ...follower, workflowId: handle.workflowId }, async (signal) => {
     try {
       // Do not display a response that arrives after the wait has ended.

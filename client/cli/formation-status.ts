@@ -17,17 +17,9 @@ import type { Paint } from './cli.js';
 import { type FileOptions, stateWithFiles, withFiles } from './options.js';
 import { renderView, linesOf } from './run-frame.js';
 
-/*
- * Builds and renders the output of `rollgate form status`. A cluster formation converts a standalone etcd
- * node (the seed) to a cluster, and records its progress as a mode and a checkpoint in a file on the seed's
- * host. The mode advances from `standalone` (no file) through `preparing` (the cluster's data is being built)
- * and `seeded` (the data is in place) to `cluster` (the seed is a member). The checkpoint is the last
- * milestone reached, such as `snapshot-saved`.
- */
-
 /**
- * A member of the new cluster. `hosted` is true if the member is a node in the cluster file, and `started` if
- * its process has ever joined the cluster.
+ * `hosted` is true if the member is a node in the cluster file, and `started` if its process has ever joined
+ * the cluster.
  */
 interface MemberStatus {
   readonly id: string;
@@ -77,21 +69,11 @@ export interface FormationStatus {
   /** The problems found in the cluster that would block a run, each with its fix. */
   readonly obstacles: readonly Obstacle[];
   readonly unknown: readonly { readonly what: string; readonly reason: string }[];
-  /** The run in progress. */
   readonly run: RunState | null;
 }
 
 export type ObservedRun = Observed<RunState | undefined>;
 
-/**
- * Combines the observations of the nodes and of the active run (a Temporal workflow) into a status. Each
- * observation is either a known value or the reason that it is unknown.
- *
- * `view.mode` is the contents of the progress file. Once the cluster exists, `view.members` is the leader's
- * member list and `view.view` is what each member reports. The latter uses terms that apply to every
- * database: for etcd, there is one replication group, its primary is the leader, `epoch` is the Raft term,
- * and `position` is the applied index.
- */
 export function formationStatus(input: {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
@@ -182,7 +164,6 @@ function appliedIndexOf({ view }: FormationView, member: Member): Observed<numbe
   return node.position.kind === 'known' ? known(node.position.value.offset) : node.position;
 }
 
-/** Renders the text output of `form status`. */
 export function formationFrame(status: FormationStatus, paint: Paint): string {
   const sections: ViewLine[][] = [
     headerLines(status),

@@ -25,11 +25,8 @@ import { describeRisk, openRisks, withAcknowledged } from './risks.js';
 import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
 
-// Every command that plans or starts a run uses this module: plan, confirm, start and watch. A run is one
-// operation on a cluster, executed as a Temporal workflow. A run that receives a plan hash stops without
-// changes if its own plan differs.
+// A run that receives a plan hash stops without changes if its own plan differs.
 
-/** The options of commands that show a plan and prompt before they start a run. */
 export interface ConfirmOptions {
   readonly accept?: readonly string[];
   readonly approveBefore?: readonly string[];
@@ -46,12 +43,7 @@ export const loadCluster = async (invocation: Invocation, file: string, kind: Ki
     `Pass a file with exactly one Cluster, or write a ${kindName(kind)} document that specifies the cluster and run it with "rollgate start".`,
   );
 
-/**
- * The documents of a run that has a single plan, unlike a pipeline, which has one per stage. The key that is
- * present identifies the operation: `upgrade` (rolling upgrade), `formation` (standalone node to cluster),
- * `migration` (major upgrade), `growth` (add or rebuild nodes), `storageChange`, or `versionSwitch` (change
- * of the cluster-wide compatibility version).
- */
+/** The documents of a run that has a single plan, unlike a pipeline, which has one per stage. */
 type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
 export type Launchable = Operation | StartPipelineInput;
 
@@ -78,7 +70,6 @@ function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
   return client.startSwitch(input);
 }
 
-/** Prints the plan of a run and returns the exit code. */
 export async function printPlan(
   invocation: Invocation,
   input: Launchable,
@@ -156,10 +147,7 @@ export interface LaunchOptions extends FollowOptions {
   readonly planHash?: string;
 }
 
-/**
- * Starts a run, then watches it (`--wait`) or prints the commands that monitor it. Returns the exit code.
- * @param files - The file arguments to repeat in suggested commands. Only `rollgate form` passes them.
- */
+/** @param files - The file arguments to repeat in suggested commands. Only `rollgate form` passes them. */
 export async function launch(
   invocation: Invocation,
   input: Launchable,

@@ -2,11 +2,6 @@
 import { exitCodes } from './print-error.js';
 import { runCli } from './program.js';
 
-/*
- * The entry point of the `rollgate` executable. It connects the CLI to the signals and streams of the
- * process.
- */
-
 const interrupt = new AbortController();
 function trapSignals(): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {

@@ -7,11 +7,6 @@ import { durationMs, durationPattern, durationRules, maxDurationMs } from '../..
 import { formerMajorUpgradeFlag, storedStep } from '../../spec/former-spellings.js';
 import { shellQuote } from './shell-quote.js';
 
-/*
- * Options and argument parsers that several commands share, and helpers that repeat the user's arguments in
- * suggested commands.
- */
-
 export const fileOption = (contents: string): Option =>
   new Option('-f, --file <file>', `File or directory containing ${contents}; repeatable`).argParser<string[]>(
     (file, files) => [...(Array.isArray(files) ? files : []), file],
@@ -35,7 +30,6 @@ export const pluginOption = (): Option =>
 export const durationOption = (flags: string, description: string): Option =>
   new Option(flags, description).argParser(parseDurationMs);
 
-/** The operator name and reason that a control request records in the history. */
 export interface AuditOptions {
   readonly by: string;
   readonly reason?: string;
@@ -65,10 +59,7 @@ export const timeoutOption = (): Option =>
     'Stop waiting after this duration, such as 30m, and exit with code 124',
   );
 
-/**
- * Creates the repeatable `--stage` option of `rollgate form plan`, which plans a formation (the conversion of
- * a standalone etcd node to a cluster). The selected stages are sorted into execution order.
- */
+/** The selected stages are sorted into execution order. */
 export const stageOption = (): Option =>
   new Option('--stage <stage>', `Plan only this stage (${formationStages.join(', ')}); repeatable`)
     .default(formationStages, 'all')
@@ -98,7 +89,6 @@ export function parseCount(text: string): number {
   return count;
 }
 
-/** The files and formation name from the command line, which suggested commands repeat. */
 export interface FileOptions {
   readonly file: readonly string[];
   readonly formation?: string;
@@ -118,10 +108,6 @@ export function fileArguments({ file, formation }: FileOptions): string {
 export const withFiles = (hint: string, files: FileOptions): string =>
   hint.replace(/-f FILE\b(?: \(the files of cluster [^)]*\))?/g, () => fileArguments(files));
 
-/**
- * Returns a copy of the state in which suggested commands name the user's files. `resumeHint` is the command
- * that continues the run, and `leftUndone` lists the cleanup that the operator must complete manually.
- */
 export const stateWithFiles = (state: RunState, files: FileOptions): RunState => ({
   ...state,
   resumeHint: withFiles(state.resumeHint, files),
@@ -142,14 +128,12 @@ export const planHashOption = (): Option =>
     'Hash of the plan that you reviewed; if the plan has changed, the run stops without making changes',
   );
 
-/** Adds the options that control whether and how long a command watches the run that it starts. */
 export const addFollowOptions = (command: Command): Command =>
   command
     .option('--wait', 'Watch the run until it finishes, including while it waits for approval')
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'With --wait, exit with code 5 when a step is waiting for approval');
 
-/** Adds the options that affect a plan or its display. */
 export const addPlanOptions = (command: Command): Command =>
   command
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')

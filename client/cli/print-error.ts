@@ -7,8 +7,6 @@ import { outcomeOf, awaitedApproval } from '../../core/run/status.js';
 import { describeProblem, SpecError, type SpecProblem } from '../../spec/spec-error.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
-/* Prints errors, and maps errors, plans and run outcomes to the exit codes of the CLI. */
-
 /**
  * Prints an error to standard error, and also to standard output in the JSON formats. Returns the exit code.
  */
@@ -66,7 +64,7 @@ function toErrorReport(error: unknown): ErrorReport {
   };
 }
 
-/** The exit codes of the CLI. A `RollgateError` takes its exit code from `errorCatalogue`. */
+/** A `RollgateError` takes its exit code from `errorCatalogue`. */
 export const exitCodes = {
   done: 0,
   failed: 1,
@@ -81,12 +79,8 @@ export const exitCodes = {
 } as const;
 
 /**
- * Returns the exit code for a run (one operation on a cluster, or a pipeline of several). A run in progress
- * counts as success unless it is waiting for approval.
- *
- * Incomplete cleanup takes precedence over the outcome: either a failed undo action (`leftUndone`) or a
- * setting that is still overridden (`borrowed`). `chaptersOf` returns the state of every pipeline stage that
- * ran, or only the run itself outside a pipeline.
+ * A run in progress counts as success unless it is waiting for approval. Incomplete cleanup takes precedence
+ * over the outcome: either a failed undo action or a setting that is still overridden.
  */
 export function exitCodeOf(state: RunState): number {
   const outcome = outcomeOf(state);

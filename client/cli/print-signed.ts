@@ -6,7 +6,6 @@ export interface PrintSignedOptions {
   readonly printSigned?: boolean;
 }
 
-/** Implements `--print-signed` and returns the exit code. */
 export async function printSigned(
   invocation: Invocation,
   sign: (keyFile: string) => Promise<object>,

@@ -33,9 +33,7 @@ import { pluginOption } from './options.js';
 import { exitCodes, printError } from './print-error.js';
 import { maintainCommand, restartCommand } from './commands/maintain.js';
 
-/* Assembles the commands, global options and help of the `rollgate` CLI. */
-
-/** Runs a command and returns its exit code. `argv` excludes the name of the executable. */
+/** `argv` excludes the name of the executable. */
 export async function runCli(argv: readonly string[], context: CliContext): Promise<number> {
   const { program, cli } = buildProgram(context);
   try {

@@ -11,7 +11,6 @@ export function openRisks({ refusals }: Plan, input: RunSpec): readonly string[]
   return names.length === refusals.length ? [...new Set(names)] : [];
 }
 
-/** Renders the failed checks that one risk name acknowledges. */
 export function describeRisk({ refusals }: Plan, name: string): string {
   const checks = refusals.filter(({ acceptAs }) => acceptAs === name);
   const lines = new Set([

@@ -5,8 +5,6 @@ import { buildRunView } from '../../core/run/view.js';
 import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 
-/* Renders a view, which consists of blocks of lines and tables, as colored terminal text (a frame). */
-
 const colors: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
   title: 'bold',
   quiet: 'dim',
@@ -16,7 +14,6 @@ const colors: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
   bad: 'red',
 };
 
-/** The size of the terminal area that is available for a frame. */
 export interface Screen {
   readonly rows: number;
   readonly columns: number;
@@ -25,7 +22,6 @@ export interface Screen {
 }
 
 /**
- * Renders the state of a run for `status` and `watch`.
  * @param now - The current time, in ISO 8601 format.
  * @param screen - If given, the least important blocks are omitted until the frame fits.
  */
@@ -45,7 +41,6 @@ export function runFrame(
 
 type Lines = readonly ViewLine[];
 
-/** Renders all blocks of a view, without a height limit. */
 export const renderView = (blocks: readonly ViewBlock[], paint: Paint): string =>
   paintBlocks(blocks.map(linesOf), paint, '\n\n');
 
@@ -57,7 +52,6 @@ function paintBlocks(blocks: readonly Lines[], paint: Paint, separator: string):
   return blocks.map((lines) => lines.map(paintLine).join('\n')).join(separator);
 }
 
-/** Lays out a block as lines of text. */
 export function linesOf(block: ViewBlock): Lines {
   if (block.kind === 'lines') return block.lines;
   const cells = block.rows.map((row) => row.cells);

@@ -6,16 +6,9 @@ import { writesText } from '../../core/run/view.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { type DataProgress, percentOf } from '../../core/run/progress.js';
 
-/*
- * Formats the events, control replies and outcome of a run as single lines of text. A run is one operation on
- * a cluster, or a pipeline of several (stages). The CLI polls the state of the run's Temporal workflow, and
- * each response repeats the timeline of events.
- */
-
 /** Returns all events of a run, including those of earlier pipeline stages. */
 export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state).flatMap((c) => c.timeline);
 
-/** An event of a run or release train, or a progress message of the CLI. */
 type PrintableEvent = Omit<TimelineEvent, 'kind'> & { readonly kind: string };
 
 /** The display names of two stored event kinds: major upgrade events and undo actions. */
@@ -29,17 +22,11 @@ export function eventLine({ at, kind, step, node, text }: PrintableEvent): strin
   return `${at}  ${(eventLabels[kind] ?? kind).padEnd(10)}  ${scope.length === 0 ? '' : `[${scope.join(' ')}] `}${text}`;
 }
 
-/** Confirms a control request, such as `pause`, and states when it takes effect. */
 export const acceptedText = (action: string, { effect }: ControlReply): string =>
   effect === 'already'
     ? `The ${action} request is already in effect.`
     : `Accepted the ${action} request. It takes effect ${effect.replace(/^at once/, 'immediately')}.`;
 
-/**
- * Summarizes the status or outcome of a run in one line. `brief` is a progress summary specific to the kind
- * of operation. `writes` holds the results of the test writes that rollgate sends during the run to detect
- * data loss.
- */
 export function outcomeLine(state: RunState): string {
   const { run, status, writes } = state;
   const parts = [`${run.cluster}: ${phaseOf(state)}`];

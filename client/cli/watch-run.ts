@@ -32,12 +32,6 @@ import {
 } from './run-lines.js';
 import { asStale, progressText } from '../../core/run/progress.js';
 
-/*
- * Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. A run
- * is one operation on a cluster, or a pipeline of several (stages), executed as a Temporal workflow whose
- * state is polled. `kindOf(state)` supplies the texts that are specific to the operation.
- */
-
 /** Receives the updates of a watched run. `end` receives undefined if watching failed or was interrupted. */
 interface RunDisplay {
   state(state: RunState): void;
@@ -45,11 +39,7 @@ interface RunDisplay {
   end(state: RunState | undefined): void;
 }
 
-/**
- * Watches a run in the selected output format and returns the exit code for its last state.
- * @param role - Whether events are the output of the command (`data`) or progress messages (`log`).
- * @param files - The user's file arguments, which replace the `-f FILE` placeholder in suggested commands.
- */
+/** @param files - The user's file arguments, which replace the `-f FILE` placeholder in suggested commands. */
 export async function watchRun(
   invocation: Invocation,
   handle: RunHandle,
@@ -181,10 +171,6 @@ function eventStream(invocation: Invocation, role: EventRole): RunDisplay {
   };
 }
 
-/**
- * Returns the last record of a JSON event stream. `writes` counts the test writes that rollgate sent during
- * the run to detect data loss.
- */
 const endRecord = (state: RunState): Record<string, unknown> => ({
   type: 'end',
   run: { ...state.run, kind: state.kind, endedAt: endedAtOf(state), outcome: outcomeOf(state) },
@@ -199,10 +185,7 @@ const endRecord = (state: RunState): Record<string, unknown> => ({
   exitCode: exitCodeOf(state),
 });
 
-/**
- * Explains what the run is waiting for, and which commands resolve it: an approval, a pause, a maintenance
- * window, or a failure that blocks the run. `key` identifies the wait, so that it is printed once.
- */
+/** `key` identifies the wait, so that it is printed once. */
 function describeWait(state: RunState): { readonly key: string; readonly lines: readonly string[] } {
   const command = approveCommand(state);
   const decision = decisionText(state);

@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of etcd upgrades and cluster formation. */
 export const etcdCodes = {
   FOREIGN_MEMBER: {
     means: 'The member list contains a member that is not declared in the cluster file.',

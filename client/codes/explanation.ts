@@ -1,6 +1,4 @@
-/**
- * The meaning and fix that `rollgate explain` prints for a code. The texts can contain Markdown code spans.
- */
+/** The texts can contain Markdown code spans. */
 export interface CodeExplanation {
   readonly means: string;
   readonly help: string;

@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of hosts. */
 export const hostCodes = {
   HOST_RIGHTS: {
     means:

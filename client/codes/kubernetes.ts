@@ -2,7 +2,6 @@ import type { Codes } from './explanation.js';
 
 const see = 'docs/kubernetes.md';
 
-/** The `rollgate explain` entries for StatefulSets. */
 export const kubernetesCodes = {
   OPERATOR_OWNED: {
     means:

@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of PostgreSQL major upgrades. */
 export const majorUpgradeCodes = {
   NO_MIGRATION: {
     means:

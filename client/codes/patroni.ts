@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of clusters that Patroni manages. */
 export const patroniCodes = {
   PATRONI_UNKNOWN: {
     means: 'The Patroni REST API of a node is unreachable, or Patroni cannot reach its DCS.',

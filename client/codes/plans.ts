@@ -1,8 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/**
- * The `rollgate explain` entries for plan checks that apply to every system. These checks precede any change.
- */
 export const planCodes = {
   NODE_UNREACHABLE: {
     means:

@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of PostgreSQL clusters. */
 export const postgresCodes = {
   PG_PRIVILEGES: {
     means: 'The role that rollgate connects as is not a superuser.',

@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of connection poolers and load balancers. */
 export const routingCodes = {
   ROUTER_LACKS_NAME: {
     means:

@@ -3,10 +3,6 @@ import type { CodeExplanation } from './explanation.js';
 import { taskErrorCodes } from './tasks.js';
 import { kubernetesCodes } from './kubernetes.js';
 
-/**
- * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
- * `errorCatalogue`.
- */
 export const runCodes = {
   ...kubernetesCodes,
   SPEC_UNREADABLE: {

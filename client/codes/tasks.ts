@@ -3,7 +3,6 @@ import type { Codes } from './explanation.js';
 const failures = 'docs/maintenance-tasks.md#failures';
 const sharedHosts = 'docs/maintenance-tasks.md#other-services-on-the-host';
 
-/** The `rollgate explain` entries for the errors of maintenance tasks. */
 export const taskErrorCodes = {
   TASK_UNSUPPORTED: {
     means:
@@ -36,7 +35,6 @@ export const taskErrorCodes = {
   },
 } as const satisfies Codes;
 
-/** The entries for the failed checks of maintenance tasks. */
 export const taskCodes = {
   HOST_SHARED: {
     means:

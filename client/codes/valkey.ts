@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of Valkey and Redis. */
 export const valkeyCodes = {
   TOPOLOGY_MISMATCH: {
     means:

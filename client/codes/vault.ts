@@ -1,6 +1,5 @@
 import type { Codes } from './explanation.js';
 
-/** The `rollgate explain` entries for failed checks of Vault. */
 export const vaultCodes = {
   VAULT_STORAGE: {
     means: 'A Vault node does not use integrated storage (Raft).',

@@ -13,12 +13,6 @@ import { nameInWorkflowId } from '../../core/api/launch.js';
 import { requireUnsignedStarts } from '../../core/train/signed-start.js';
 import { unpack } from '../../temporal/train-payload.js';
 
-/*
- * A release train is a Temporal workflow that upgrades many clusters in ordered groups (waves). It starts a
- * separate workflow (a run) for each cluster, and halts if too many runs fail or a write is lost. The handle
- * queries the train's state and sends controls, such as `pause`, as updates.
- */
-
 /** The operator name and reason to record with a request to a release train. */
 export type TrainAsker = Pick<TrainControlInput, 'by' | 'reason'>;
 
@@ -72,7 +66,6 @@ export interface TrainHandle {
   update(input: TrainAsker & TrainSpecs): Promise<ControlReply>;
 }
 
-/** Creates the handle for the release train whose first workflow execution is `runId`. */
 export function createTrainHandle(
   sessions: SessionSource,
   name: string,
@@ -118,10 +111,7 @@ export function createTrainHandle(
   };
 }
 
-/**
- * Returns a handle to an existing release train.
- * @throws `RUN_NOT_FOUND` if there is no such train.
- */
+/** @throws `RUN_NOT_FOUND` if there is no such train. */
 export async function getTrain(
   sessions: SessionSource,
   nameOrId: string,
@@ -143,7 +133,6 @@ const listRemedy = 'Use "rollgate train list" to list the release trains in this
 
 /** Marks a train as aborted after its workflow was closed externally. The runs that it started continue. */
 function markTerminated(train: Train, { status, closeTime }: WorkflowExecutionDescription): Train {
-  // `wanted` contains the state that operators requested, and `progress` the actual state.
   const { wanted, progress } = train;
   if (progress.endedAt !== undefined) return train;
   const at = (closeTime ?? new Date()).toISOString();

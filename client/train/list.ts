@@ -4,11 +4,6 @@ import { listWorkflows } from '../run-list.js';
 import type { Session } from '../session.js';
 import { nameInWorkflowId } from '../../core/api/launch.js';
 
-/*
- * Implements the listing for `rollgate train list`. A release train is a Temporal workflow that upgrades many
- * clusters. It has the workflow ID `rollgate-train/<name>` and keeps a summary in its memo.
- */
-
 /** A summary of a release train from Temporal's workflow list. Listing trains does not require a worker. */
 export interface TrainListing {
   /** The name of the release train. */

@@ -11,13 +11,6 @@ import type { TrainSpecs } from '../../spec/train-problems.js';
 import { validateAndPack } from './start.js';
 import { runSettingsOf, trainTarget } from '../../core/train/operation.js';
 
-/*
- * Plans a release train, which upgrades many clusters in waves. The client requests a plan for each cluster,
- * then simulates the schedule to estimate start times. A soak period is a configured wait after a node or
- * wave is upgraded. A wave's `apart` lists anti-affinity labels: clusters with the same value are never
- * upgraded concurrently.
- */
-
 /** The summary of the plan for one cluster. */
 interface Verdict {
   /**
@@ -106,7 +99,6 @@ const maxConcurrentPlans = 8;
 
 export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Date.now): Promise<TrainPlan> {
   const documents = validateAndPack(specs);
-  // `fleet` contains only the clusters that the train selects, each with its wave and number of nodes.
   const { spec, fleet } = documents;
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, spec.waves.find((w) => w.name === c.wave)]));
   const queue = specs.clusters.filter((c) => waveOf.has(c.name));
@@ -123,9 +115,7 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   await Promise.all(Array.from({ length: maxConcurrentPlans }, planQueued)).finally(() => queue.splice(0));
 
   const now = clock();
-  // `forecast` schedules the upgrades within the waves and maintenance windows, and returns the start
-  // (`from`) and end (`to`) of each. The times are infinite if no window opens. An undefined duration skips a
-  // cluster.
+  // The times are infinite if no window opens. An undefined duration skips a cluster.
   const simulate = (durationMs: (cluster: TrainCluster) => number) =>
     forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : durationMs(c)));
   const earliest = simulate((c) => c.nodes * runSettingsOf(spec).soak);
@@ -207,7 +197,6 @@ async function planCluster(planner: Planner, run: TrainRunSpec): Promise<Verdict
     const { kind, refusals, steps } = plan;
     return {
       verdict: kind,
-      // This supplies `from` and `risks`.
       ...approvalTerms(plan),
       refusals: refusals.map(({ code, message, remedy }) => ({
         code,

@@ -7,15 +7,8 @@ import type { Session } from '../session.js';
 import { formatPath } from '../../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../../spec/train-problems.js';
 
-/*
- * Starts a release train, which is a Temporal workflow that upgrades many clusters to one version in waves.
- * Its input holds the train's settings (`spec`), a summary of the selected clusters (`fleet`), and their
- * Cluster documents, which are compressed to fit Temporal's payload limit.
- */
-
 /**
- * Validates the specs of a release train and packs them as workflow input. Specs that were built in code have
- * not passed the checks of `loadSpecs`.
+ * Specs that were built in code have not passed the checks of `loadSpecs`.
  * @throws `SPEC_INVALID` if the train is not valid for the clusters.
  */
 export function validateAndPack(specs: TrainSpecs): TrainDocuments {

@@ -17,8 +17,6 @@ import {
 import { verifyStart } from './signatures.js';
 import { hasEffect } from '../../core/plan/step-types.js';
 
-/* Applies a policy to the result of a plan activity, and issues the grant of a run. */
-
 type Planner = Exclude<Extract<keyof Activities, `make${string}Plan` | 'makePlan'>, 'makePipelinePlan'>;
 
 const documentKeys: Readonly<Record<string, string>> = {

@@ -9,8 +9,6 @@ import type { GuardedCall } from '../guarded-call.js';
 import { authorizationOf, type Grant, policiesOf, readGrant, sealGrant } from './grant.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
 
-/* Verifies signed starts and control requests against the keys in the worker's inventory. */
-
 const validForMs = 3_600_000;
 const maxClockSkewMs = 300_000;
 
@@ -61,7 +59,6 @@ export async function verifyStart(
   return problem === undefined ? { starter: { names: signers.map((s) => s.name), signedAt } } : { problem };
 }
 
-/** Implements the `verifyRequest` activity. */
 export async function verifyRequest(call: GuardedCall): Promise<RequestVerdict> {
   const { action, payload: request } = call.input as { action: string; payload: ControlInput };
   const grant = await readGrant(call);

@@ -18,8 +18,6 @@ import {
   word,
 } from './rule.js';
 
-/* Classifies the keys of the parsed documents that describe a run. */
-
 type DocumentKey = Exclude<KeysOf<RunSpec>, 'cluster' | 'destination' | 'stages'>;
 type DocumentIn<S> = S extends unknown ? S[DocumentKey & keyof S] : never;
 

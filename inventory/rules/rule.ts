@@ -4,8 +4,6 @@ import type { Entry } from '../definitions.js';
 import type { GuardedCall } from '../guarded-call.js';
 import { unexpectedInput } from '../rejections.js';
 
-/* The building blocks of the tables that classify activity inputs. */
-
 export interface Scope extends Admission, Pick<GuardedCall, 'caller' | 'sealer'> {
   readonly use: ClusterUse;
 }

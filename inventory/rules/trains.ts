@@ -21,7 +21,6 @@ async function admitRun(spec: TrainDocuments['spec'], cluster: unknown, scope: S
   await document(asJson(documentOf(run)), `spec.${wordsOf(spec).noun}`, scope);
 }
 
-/** Checks all documents of a train that is about to start. */
 export async function admitTrain({ spec, packs }: TrainDocuments, scope: Scope): Promise<void> {
   await listOf(entry('metric check'))(spec.halt.metrics, 'spec.halt.metrics', scope);
   await listOf(entry('notification target'))(spec.notify, 'spec.notify', scope);

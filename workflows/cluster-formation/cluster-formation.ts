@@ -32,26 +32,18 @@ import { stageTypes } from '../../core/kinds/cluster-formation/plan.js';
 import { verifyJointRestart } from '../engine/node-facts.js';
 
 /*
- * The workflow of `rollgate form`. The seed's mode determines the next stage:
+ * The seed's mode determines the next stage:
  *
  *   mode        seed's data             next stage                              can roll back
  *   standalone  original, no mode file  init                                    yes
  *   preparing   being converted         init (repeated)                         yes
  *   seeded      converted               serve                                   no
  *   cluster     in use by the member    expand, transfer-leader, remove-member  no
- *
- * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
- * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
- * locks the nodes and starts the write probe, a process that detects downtime and lost writes. `targetNodes`
- * changes `run.target`, so that later activities see only the given nodes. `undefined` selects all configured
- * nodes.
  */
 
 /**
- * Converts a standalone node (the seed) into a cluster. The stages convert its data, start it as the only
- * member, add members, transfer leadership and remove members. Each iteration selects the next requested
- * stage from the member list and the mode file, which records the progress next to the seed's data. A
- * rollback is possible until the data is converted. See R-FORM in test/RULES.md.
+ * Each iteration selects the next requested stage from the member list and the mode file. A rollback is
+ * possible until the data is converted. See R-FORM in test/RULES.md.
  */
 export async function clusterFormation(input: FormationInput): Promise<RunState> {
   const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
@@ -158,16 +150,12 @@ const titles = {
   'remove-member': (node: string) => `Remove ${node}`,
 } as const;
 
-/** Runs the final approval and health checks after the last requested stage. */
 const verify = (run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> =>
   attemptFinish(run, async () => {
     if (valueOf(view.mode)?.mode === 'cluster') await verifyMembers(run, view);
   });
 
-/**
- * Copies the observed progress into the run state. The mode file is authoritative, even if another run wrote
- * it.
- */
+/** The mode file is authoritative, even if another run wrote it. */
 function recordProgress(run: FormationRun, view: FormationView): void {
   const { formation: state } = run.state;
   const record = valueOf(view.mode);
@@ -229,10 +217,6 @@ const remainingWork = ({ state: { spec, formation, resumeHint } }: FormationRun)
   { what: `${spec.formation.seed} was left in formation mode "${formation.mode}"`, command: resumeHint },
 ];
 
-/**
- * The hooks for the shared engine. While `isHalfDone` is true, steps do not wait for a maintenance window.
- * `remainingWork` is reported if an automatic rollback fails.
- */
 const formationProcedure: Procedure<FormationRunState> = {
   rollBack,
   remainingWork,

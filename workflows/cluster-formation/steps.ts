@@ -17,16 +17,12 @@ import { addMember, moveLeader, removeMember } from '../nodes/membership.js';
 import { checkJointRestart, verifyJointRestart } from '../engine/node-facts.js';
 
 /*
- * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
- * records checkpoints in the mode file next to the node's data, so that a later run can resume.
+ * Each stage records checkpoints in the mode file next to the node's data, so that a later run can resume.
  *
  *   stage       seed's mode                                result
  *   init        standalone (no file) → preparing → seeded  stopped, with the converted data in place
  *   serve       seeded → cluster                           running as the only member
  *   the others  cluster                                    only the seed's checkpoint name changes
- *
- * `targetNodes` restricts later activities (`run.target`) to the given nodes. `startChange` postpones the
- * step if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 export type FormationRun = Run<FormationRunState>;
@@ -73,10 +69,7 @@ async function saveCheckpoint(
 
 const preparing = { mode: 'preparing', from: ['standalone', 'preparing'], next: 'init' } as const;
 
-/**
- * Stops the standalone node, restores its snapshot as a cluster member, verifies the result, and swaps the
- * data directories. Every operation is idempotent, and the original data is unchanged until the swap.
- */
+/** Every operation is idempotent, and the original data is unchanged until the swap. */
 export async function initSeed(run: FormationRun): Promise<void> {
   const state = run.state.formation;
   const { seed, version } = run.state.spec.formation;
@@ -127,7 +120,6 @@ export async function initSeed(run: FormationRun): Promise<void> {
     `Replace the data directory of ${seed} with the restored data`,
     input,
   );
-  // `kept` is the location to which the original data was moved.
   state.kept = kept;
   await saveCheckpoint(run, {
     mode: 'seeded',
@@ -140,7 +132,6 @@ export async function initSeed(run: FormationRun): Promise<void> {
 
 const cluster = { mode: 'cluster', from: ['cluster'] } as const;
 
-/** Starts the seed as a single-member cluster. */
 export async function serveSeed(run: FormationRun): Promise<void> {
   const { seed, version } = run.state.spec.formation;
   targetNodes(run, [seed]);
@@ -193,7 +184,6 @@ export async function shrinkCluster(
   await saveCheckpoint(run, { ...cluster, name: `member-removed/${node}`, next: 'remove-member' });
 }
 
-/** Verifies that every member is healthy, runs the expected version and contains the same data. */
 export async function verifyMembers(run: FormationRun, view: FormationView): Promise<void> {
   const { formation: spec } = run.state.spec;
   const members = membersOf(view);

@@ -40,19 +40,13 @@ import { isSeedDown, restoreSeedAtEnd, stepSeed } from './seed.js';
 import { verifyWritesInRollback } from '../engine/proof.js';
 
 /*
- * The workflow of `rollgate grow`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
- * `attempt` executes one step and handles its failure, in which case it returns a string that tells the loop
- * how to continue. The `prepare` step locks the nodes and starts the write probe, a process that detects
- * downtime and lost writes.
+ * The lists `state.members` and `state.open` determine the state of each node:
  *
  *   in members  in open  direction `forward`                 direction `back` (rollback)
  *   no          yes      waiting to join, or joining         partially joined, to be removed
  *   yes         yes      admitted, with checks remaining     added by this run, to be removed
  *   yes         no       original (`joins: 'no'`) or joined  stays in the cluster
  *   no          no       -                                   removed, or never started
- *
- * `targetNodes` restricts later activities to the given nodes. `primaryStays` limits the restart test to the
- * new nodes. Reconciling ensures one writable primary, and may promote or restart nodes.
  */
 
 /**
@@ -68,7 +62,6 @@ export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   return workflowResult(run.state);
 }
 
-/** Executes a cluster growth, either as its own workflow or as a pipeline stage. */
 async function runGrowth(run: GrowthRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const earlyEnding = await ensurePlan(run, () => planRun(run, expectedHash));
@@ -128,7 +121,6 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
     return result;
   };
   let result = await makePlan();
-  // `cutOff` lists the groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
@@ -167,7 +159,6 @@ function stepResume(run: GrowthRun): Promise<StepResult> | undefined {
   );
 }
 
-/** A join in progress has an undo action (compensation) of kind `withdraw-node`. */
 const isJoinStarted = (run: GrowthRun, node: NodeId): boolean =>
   run.state.members.includes(node) || hasCompensation(run, joinerId(node));
 
@@ -288,7 +279,6 @@ async function recordRestartTests(run: GrowthRun): Promise<void> {
   );
 }
 
-/** The hooks that the shared engine calls for rollbacks, undo actions and cleanup. */
 const growthProcedure: Procedure<GrowthRunState> = {
   rollBack(run) {
     const { state } = run;

@@ -3,12 +3,10 @@ import type { Run } from '../engine/run.js';
 
 export type GrowthRun = Run<GrowthRunState>;
 
-/** Whether the plan has this step and the run has not completed it. */
 export const isStepPending = ({ state }: GrowthRun, id: string): boolean =>
   state.plan?.steps.some((s) => s.id === id) === true &&
   !state.steps.some((s) => s.id === id && s.result === 'done');
 
-/** Returns the command that resumes this work in a new run. */
 export function resumeCommand({ state }: GrowthRun): string {
   const { seed, rebuild, add, synchronous, accept } = state.spec.growth;
   const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, values]) =>

@@ -21,8 +21,7 @@ import { recordExpansion } from './seed.js';
 import { acceptedRisks } from '../nodes/accepted-risks.js';
 
 /*
- * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
- * a rollback.
+ * A joining node passes through these states:
  *
  *   state of the node                in state.members  undo action if the run ends here
  *   not started                      no                none
@@ -32,21 +31,13 @@ import { acceptedRisks } from '../nodes/accepted-risks.js';
  *
  * The node stays in `state.open` until `joinNode` returns. It is also in `state.inherited` if an earlier run
  * left it partially joined.
- *
- * `targetNodes` restricts later activities (`run.target`) to the given nodes. `startChange` throws `Deferred`
- * if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 export const joinMethod = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
   state.spec.growth.rebuild.includes(node) ? 'rebuild' : 'add';
 
-/** Returns the ID of the `withdraw-node` undo action, which calls {@link removeJoiner}. */
 export const joinerId = (node: NodeId): string => `joiner/${node}`;
 
-/**
- * Builds the input of the join activities. `before` is the original cluster state that the plan recorded for
- * a rollback, and `maxRate` throttles the copy.
- */
 function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
   const { before = {}, removesPrimary } = run.state.plan?.growth ?? {};
@@ -59,10 +50,7 @@ function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   };
 }
 
-/**
- * Copies the data to a node, starts it, waits for it to catch up, admits it as a member, and enables client
- * traffic. A retry resumes from the checkpoint on the host and does not repeat a finished copy.
- */
+/** A retry resumes from the checkpoint on the host and does not repeat a finished copy. */
 export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const { growth } = state.spec;
@@ -76,8 +64,8 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
       await repeatPreflight(run, step.to);
       await recordExpansion(run, { target: node });
       targetNodes(run, [...state.members, node]);
-      // Activities verify each node's recorded (pinned) identity. This node's data is about to be replaced, so
-      // forget the identity of its database server until `pinIdentities` records the new one.
+      // This node's data is about to be replaced, so forget the identity of its database server until
+      // `pinIdentities` records the new one.
       unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
       await initializeData(run, node, step.to);
     }
@@ -91,7 +79,6 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
     gates: gates.started,
   });
   await pinIdentities(run, run.target.cluster);
-  // Verify replication, enable client traffic, and monitor the node for the soak period.
   await rejoin(run, step);
 }
 
@@ -267,7 +254,7 @@ export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> 
   });
 }
 
-/** Reports where a node's data was moved (`kept`). The node's progress retains the first location. */
+/** The node's progress retains the first location. */
 function recordPreservedData(run: GrowthRun, node: NodeId, { kept }: { readonly kept?: string }): void {
   const progress = progressOf(run, node);
   if (kept === undefined || kept === progress.kept) return;

@@ -33,7 +33,6 @@ interface Callable {
   executeWithOptions(options: ActivityOptions, args: readonly unknown[]): unknown;
 }
 
-/** Creates a function that calls activities with these options, merged over the defaults. */
 export function callerWith({ retry, ...options }: ActivityOptions): Call {
   const proxies = proxyActivities<AllActivities>({ ...base, ...options, retry: { ...base.retry, ...retry } });
   return (name, summary, input) => {
@@ -46,7 +45,6 @@ export function callerWith({ retry, ...options }: ActivityOptions): Call {
   };
 }
 
-/** Calls an activity with the default timeouts and retry policy. */
 export const act = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '3s' });
 /**
  * Calls an activity that needs the probe's host. Workers on other hosts reject it, so the retries last about five

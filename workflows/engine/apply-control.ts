@@ -14,8 +14,6 @@ import { changeStatus, runningStatus } from './status.js';
 import { isRejoining, ownerOf, printable } from './control-rejections.js';
 import { duration } from '../../core/format.js';
 
-/* Applies validated control requests to a run, and records all requests in its state. */
-
 export function acceptRequest(
   run: Run,
   action: ControlAction,

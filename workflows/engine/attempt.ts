@@ -30,10 +30,9 @@ import { skipNodeCheck } from './node-facts.js';
  *   Interrupted      an operator's request           interrupted  roll back or abort
  *   anything else    failure                         failed       apply `onFailure`
  *
- * `Deferred` extends `StepObsolete`. A node's status in an upgrade advances through `pending`, `draining`,
- * `drained`, `upgrading`, `rejoining` and `complete`. Up to `drained`, the step's undo actions
- * (`state.compensations`) return it to `pending`. Later, a failure leaves it drained and `failed`. A rollback
- * changes `direction` from `forward` to `back`. `run.procedure` holds the hooks of the operation.
+ * A node's status in an upgrade advances through `pending`, `draining`, `drained`, `upgrading`, `rejoining`
+ * and `complete`. Up to `drained`, the step's undo actions return it to `pending`. Later, a failure leaves it
+ * drained and `failed`.
  */
 
 /** Attempts with these IDs are recorded as steps only if the plan lists them. */
@@ -105,7 +104,6 @@ export const attemptObserve = <T extends object>(
   observe: () => Promise<T>,
 ): Promise<StepResult | T> => attempt(run, { id: 'observe', type: 'background', title: 'Observe' }, observe);
 
-/** Executes the last step of a run. */
 export const attemptFinish = (run: Run, verify: () => Promise<void>): Promise<StepResult | 'complete'> =>
   attempt(run, { id: 'finish', type: 'background', title: 'Finish', start: 'in-body' }, async () => {
     await awaitStepApproval(run, 'finish', 'Finish');
@@ -114,7 +112,6 @@ export const attemptFinish = (run: Run, verify: () => Promise<void>): Promise<St
     return 'complete';
   });
 
-/** Runs `body`, records the progress of the step and handles its failure. */
 async function execute(
   run: Run,
   { id, type, title, node }: StepDetails,
@@ -142,8 +139,8 @@ async function execute(
     // A long wait may have stopped the run's test writes. Forward steps restart them in `awaitWindow`.
     if (isStep && state.direction === 'back') await tryReactivate(run);
     const value = await body();
-    // `proceeding` is an operator's override of the maintenance window. It lasts for one step, but survives
-    // if that step is only selected again.
+    // An override of the maintenance window lasts for one step, but survives if that step is only selected
+    // again.
     if (isProceeding(state, id)) state.proceeding = undefined;
     if (isStep) expireSkips(run);
     progress.endedAt = now();
@@ -222,8 +219,7 @@ async function handleFailure(
   if (!failure) return (await applyInterrupt(run)) ? 'done' : 'abort';
   // Without a plan, there are no steps to retry or roll back.
   if (step.id === 'plan') return 'give-up';
-  // A failure during the rollback ends the run. Before a rollback, `unblockWrites` relaxes the settings that
-  // block commits, such as a wait for a stopped synchronous replica.
+  // A failure during the rollback ends the run.
   if (rollsBackAutomatically(run)) {
     if (state.direction === 'back') return giveUp(run);
     await unblockWrites(run);

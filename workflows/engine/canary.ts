@@ -7,12 +7,6 @@ import { requirePass } from './gates.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
 
-/*
- * Tests replication end to end with a canary: a unique value that is written on the primary and read on
- * replicas.
- */
-
-/** Writes a canary on `from` and waits for it to appear on each of `replicas`. */
 export const sendCanary = (run: Run, name: string, from: NodeId, replicas: NodeId[]): Promise<GateVerdict> =>
   act('proveReplication', `Verify replication from ${from} to ${replicas.join(', ')}`, {
     ...run.target,
@@ -37,8 +31,7 @@ export const needsInitialCanary = ({ state }: Run): boolean =>
 /**
  * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster
  * whose replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the
- * health checks (gates) of later steps. Special-purpose replicas (`aside`), such as delayed ones, are
- * excluded.
+ * health checks of later steps. Special-purpose replicas, such as delayed ones, are excluded.
  */
 export async function testInitialReplication(run: Run): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status', run.target);

@@ -14,8 +14,6 @@ import { addEvent } from './record.js';
 import { interruptible, type Run } from './run.js';
 import { setFailure } from './status.js';
 
-/* Executes custom checks between the steps of any kind of run. */
-
 export type Iteration<R extends Run> = (run: R) => Promise<StepResult | 'complete'>;
 
 /** Returns an iteration of the control loop that executes a check if one is due, and calls `iterate` otherwise. */

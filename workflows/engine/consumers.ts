@@ -8,12 +8,6 @@ import { addUnverified } from './follow-ups.js';
 /*
  * Checks at the end of a run that the consumers of the primary's WAL (archiving and logical subscribers)
  * survived its switchovers.
- *
- * `state.consumers` is `undefined` until the preparation of the first switchover records the consumers that
- * are working. An empty list means that there were none.
- *
- * `settings.accept` names the risks that the operator acknowledged with `--accept`. A subscriber is abandoned
- * if its replication slot stays behind on the previous primary.
  */
 
 /** A rollback does not wait for consumers. */

@@ -136,7 +136,7 @@ export function invalidField(action: ControlAction, input: ControlInput): string
   return usesOwner && input.owner === '' ? '"owner" must not be empty' : undefined;
 }
 
-/** Returns the request's owner. A JSON `null` counts as no owner. */
+/** A JSON `null` counts as no owner. */
 export const ownerOf = ({ owner }: ControlInput): string | undefined =>
   typeof owner === 'string' ? printable(owner) : undefined;
 
@@ -158,7 +158,6 @@ function whyCannotRejoin(
 ): string | undefined {
   if (typeof (withinMs ?? 0) !== 'number' && (channel === 'update' || patched('rejoin-limit-is-a-number')))
     return '"withinMs" must be a number of milliseconds';
-  // `withCaller` is set while a node is under external maintenance.
   const waitingNode = state.nodes.find((n) => n.withCaller !== undefined)?.id;
   if (waitingNode === undefined || (drainedNode(state) === undefined && !isRejoining(state))) {
     return `no node is waiting to rejoin (current phase: ${phaseOf(state)})`;

@@ -4,12 +4,9 @@ import type { RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import type { ParkedWait } from '../../core/run/state.js';
 
-/* The errors that end a step of a run early. `attempt.ts` catches them and decides how the run continues. */
-
 /** Returns the current workflow time, which the Temporal sandbox keeps identical on replay. */
 export const now = (): string => new Date().toISOString();
 
-/** A step failed. `failure` contains the error code, message and remedy for the operator. */
 class StepFailure extends Error {
   override readonly name = 'StepFailure';
   constructor(readonly failure: RunFailure) {
@@ -48,7 +45,6 @@ export function failStep(code: Code, message: string, remedy: string, node?: Nod
   throw new StepFailure({ code, message, remedy, node, at: now() });
 }
 
-/** Converts any error thrown by a step to a `RunFailure`. */
 export function toRunFailure(error: unknown, node?: NodeId): RunFailure {
   if (error instanceof StepFailure) return error.failure;
   const cause = error instanceof ActivityFailure ? error.cause : error;

@@ -33,11 +33,7 @@ import { isVerifying } from './signed-requests.js';
 import { verifyEarlierRestart } from './node-facts.js';
 
 /*
- * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
- * throughout the run and records each acknowledged write.
- *
- * The control loop proposes an ending (`completed`, `rolled-back`, `aborted` or `failed`), which cleanup can
- * change only to `failed`:
+ * The control loop proposes an ending, which cleanup can change only to `failed`:
  *
  *   finding                                             endings that become `failed`
  *   lost writes, or a history that is not linearizable  all
@@ -50,7 +46,7 @@ import { verifyEarlierRestart } from './node-facts.js';
  * Verifies on the live cluster that all members are healthy and run their target versions. A node without an
  * entry in `targets` must run its original version.
  *
- * @param level The expected feature level (cluster-wide protocol version), or `undefined` to skip that check.
+ * @param level The expected feature level, or `undefined` to skip that check.
  */
 export async function verifyFinalState(
   run: Run,
@@ -87,11 +83,7 @@ const stallFailure = ({ what: message, causes }: Stall): Omit<RunFailure, 'at'> 
     'Make sure that each replication group has a primary and a quorum, and check the server log on the primary.',
 });
 
-/**
- * Ends a run, regardless of its outcome. Restarts stopped nodes, stops the probe and verifies its writes,
- * tries a final write, runs the remaining undo actions, and writes the report. A lost write always fails the
- * run.
- */
+/** Ends a run, regardless of its outcome. A lost write always fails the run. */
 export async function finish(run: Run, ending: Ending): Promise<void> {
   const { state } = run;
   setWork(state, 'finishing');
@@ -99,7 +91,6 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     let outcome = ending;
     run.ending = ending;
     await restoreNodes(run);
-    // `borrowed` lists the temporary changes that are still in effect.
     if (state.borrowed.some((b) => b.kind === 'probe')) {
       try {
         const place = state.probePlace;

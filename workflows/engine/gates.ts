@@ -11,18 +11,7 @@ import { failStep, now, StepObsolete } from './failure.js';
 import { recordChanges, recordVerdicts, recordView } from './record.js';
 import { interruptible, type Run } from './run.js';
 
-/*
- * Waits for gates, which are health conditions such as low replication lag or an intact quorum. The
- * `awaitGates` activity polls the cluster and returns intermediate verdicts, so that the run's status can
- * show them.
- *
- * Each gate's verdict is `pass`, `hold` (not met) or `unknown`. One call of the activity ends as `passed`
- * (all gates pass), `timed-out`, or `ask-again` (the verdicts changed, or the attempt is about to time out).
- *
- * The `no-obstacles` gate requires that the database reports no blockers other than the `accepted` ones.
- * `state.borrowed` lists the run's temporary changes: drained nodes (`routing`) and overridden settings,
- * where `opens` names the blocker that an override causes.
- */
+/* The `awaitGates` activity returns intermediate verdicts, so that the run's status can show them. */
 
 interface GateOptions {
   /** Completes "wait until …" in the Temporal UI and in the timeout error. */
@@ -59,8 +48,8 @@ export async function passGates(run: Run, options: GateOptions): Promise<Cluster
     if (wait.result === 'passed') return wait.view;
     if (wait.result === 'timed-out') failOnTimeout(run, wait, options);
     // If a group has lost its primary or a replica has the wrong upstream, abandon the step. The next loop
-    // iteration fixes the roles and selects it again. A critical section (`shielded`), such as a switchover,
-    // is never abandoned.
+    // iteration fixes the roles and selects it again. A critical section, such as a switchover, is never
+    // abandoned.
     const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
     if (reason !== undefined) throw new StepObsolete(reason);
     for (const group of sealedGroups(wait.view)) await unseal(run, group);
@@ -80,7 +69,7 @@ export async function unseal(run: Run, group: GroupId): Promise<void> {
   recordChanges(run, 'step', changes, scheduledAt);
 }
 
-/** Builds the input of the `awaitGates` activity. With `timeoutMs: 0`, the activity checks only once. */
+/** With `timeoutMs: 0`, the activity checks only once. */
 export const buildGateInput = (
   run: Run,
   { gates, timeoutMs = run.settings.timeouts.gate, on }: Pick<GateOptions, 'gates' | 'timeoutMs' | 'on'>,
@@ -92,7 +81,6 @@ export const buildGateInput = (
       ? {
           ...gate,
           accepted: [...gate.accepted, ...expectedBlockers(run)],
-          // Set if the run adds nodes without a switchover.
           primaryStays: run.state.plan?.growth?.primaryStays,
           ...(run.state.kind === 'Maintenance' && { appliesSettings: true as const }),
         }

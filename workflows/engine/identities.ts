@@ -6,18 +6,17 @@ import type { Run } from './run.js';
 
 /*
  * Prevents a floating address from redirecting a change to the wrong node. Before its first change, a run
- * (the workflow of one cluster operation) records, or pins, the identity of each node: its `host`, and its
- * database `server` with the system identifier. Every activity receives the identities in `run.target`, and
- * the host and database adapters verify them.
+ * records, or pins, the identity of each node: its `host`, and its database `server` with the system
+ * identifier. Every activity receives the identities in `run.target`, and the host and database adapters
+ * verify them.
  *
  * A step that replaces a node's data or host unpins that part first, and pins the new identity when it is
  * done.
  */
 
-/** Records the host and server identities that are not yet pinned. */
 export async function pinIdentities(run: Run, cluster: ClusterSpec): Promise<void> {
   if (!patched('identities-are-pinned')) return;
-  // A major upgrade (stored as `StorageMigration`) does not need access to every host.
+  // A major upgrade does not need access to every host.
   const input = { ...run.target, cluster, accessibleOnly: run.state.kind === 'StorageMigration' };
   store(run, await act('identifyNodes', `Record the identity of each node in ${cluster.name}`, input));
 }

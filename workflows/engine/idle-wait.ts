@@ -8,9 +8,6 @@ import type { Run } from './run.js';
 /*
  * Keeps the cluster writable while a run waits between steps, for example for a maintenance window. The run
  * monitors replication roles and reconciles the primary and its replicas when they change.
- *
- * To reconcile is to ensure one writable primary from which the replicas replicate. The operation
- * (`run.procedure`) supplies that function, and can wrap the wait with its own monitoring in `duringWait`.
  */
 
 /**

@@ -9,13 +9,9 @@ import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
 
 /**
- * The control loop of every kind of run. Calls `iterate`, which observes the cluster and executes one step,
- * until the run completes, fails or is aborted. Pause, rollback and abort requests are applied between
- * iterations, and custom checks run as iterations of their own.
- *
- * `work` labels its status. `iterate` returns `done` after a step, `complete` if no step remains, and
- * `give-up` after an unrecoverable failure. Meanwhile, `withProbeMonitor` reports if the run's continuous
- * test writes stall.
+ * Calls `iterate`, which observes the cluster and executes one step, until the run completes, fails or is
+ * aborted. Pause, rollback and abort requests are applied between iterations, and custom checks run as
+ * iterations of their own. `iterate` returns `complete` if no step remains.
  */
 export const loop: typeof runIterations = (run, work, iterate) =>
   withProbeMonitor(run, () => runIterations(run, work, withChecks(run, iterate)));
@@ -24,11 +20,9 @@ async function runIterations<R extends Run>(run: R, work: Work, iterate: Iterati
   const { state } = run;
   for (;;) {
     try {
-      // Waits during a pause, may continue as new, and throws `Interrupted` for a rollback or abort request.
       await safePoint(run, state.direction === 'forward' ? work : 'rolling-back');
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
-      // A rollback sets `direction` to `back`, and the same loop then executes its steps.
       if (!(await applyInterrupt(run))) return 'aborted';
       continue;
     }

@@ -1,7 +1,5 @@
 import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
 
-/* Helpers for monitors, which are background tasks that run concurrently with a part of a workflow. */
-
 /**
  * Runs `monitor` until `body` finishes, then cancels and awaits it. The monitor must handle its own
  * cancellation error.

@@ -9,11 +9,9 @@ import { outcomeTexts } from '../../core/run/wording.js';
  * it.
  */
 export function workflowResult(state: RunState): RunState {
-  // A pipeline executes several runs in one workflow, and its outcome overrides that of the last run.
+  // The outcome of a pipeline overrides that of its last run.
   const ending = state.pipeline?.outcome ?? outcomeOf(state);
   if (ending === 'completed') return state;
-  // `cause` is the failure that triggered an automatic rollback. A stall means that writes are still blocked,
-  // according to the database (`stall`) or to the run's test writes (`probeStall`).
   const reasons = [(currentFailure(state) ?? state.cause)?.message, (state.stall ?? state.probeStall)?.what];
   const reason = [...new Set(reasons)].filter(Boolean).join('; ');
   const summary = `the run ${ending === 'running' ? 'did not finish' : outcomeTexts[ending]}`;

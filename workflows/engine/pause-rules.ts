@@ -6,9 +6,6 @@ import type { NodeId } from '../../core/view.js';
 import type { Run } from './run.js';
 
 /*
- * Decides whether a pause or maintenance window may delay the next step of a run. A pause with an owner was
- * requested by automation, such as a release train.
- *
  * Windows and automation must not leave a cluster degraded for hours, so they yield to unfinished changes. An
  * operator's pause (owner `undefined`) always applies.
  *
@@ -19,7 +16,6 @@ import type { Run } from './run.js';
  *   otherwise                                        yes             yes
  */
 
-/** `withCaller` is set while the node is drained for maintenance by an operator or external tool. */
 const isOutOfService = ({ status, withCaller }: NodeProgress): boolean =>
   withCaller !== undefined || status === 'joining' || outOfService.includes(status);
 
@@ -32,7 +28,7 @@ export const cannotWait = (run: Run, node: NodeId | undefined): boolean =>
   run.procedure.isHalfDone?.(run) === true ||
   run.state.nodes.some((n) => n.id === node && isOutOfService(n));
 
-/** Returns whether the run must pause before its next step. An operator's pause applies to every step. */
+/** An operator's pause applies to every step. */
 export const mustPause = (run: Run): boolean => isPausedBy(run.state, undefined) || mustPauseForOwner(run);
 
 /**

@@ -15,17 +15,6 @@ import { trackChange, manualUndo } from './saga.js';
 import { setFailure } from './status.js';
 import { storeAuthorization } from './authorization.js';
 
-/*
- * The first two steps of every run: planning and preparation. Preparation creates scratch objects (temporary
- * tables or keys) and starts the probe, a process that writes to them throughout the run to detect lost
- * writes.
- *
- * A run is the workflow of one operation on a cluster, such as an upgrade. Its plan is `possible`, `done`
- * (nothing to change) or `refused` (a check failed). `attempt` executes a step and handles its failure.
- * `trackChange` records a temporary change before it is made, with an automatic undo action and manual
- * instructions (`giveBack`). A canary is a single write that must appear on the replicas.
- */
-
 /** A rollback never prepares. It uses the existing scratch objects and probe, if there are any. */
 export const needsPrepare = ({ state }: Run): boolean =>
   state.direction === 'forward' && !state.steps.some((s) => s.id === 'prepare' && s.result === 'done');
@@ -33,10 +22,6 @@ export const needsPrepare = ({ state }: Run): boolean =>
 export const attemptPrepare = (run: Run): Promise<StepResult> =>
   attempt(run, { id: 'prepare', type: 'prepare', title: 'Prepare', start: 'in-body' }, () => prepare(run));
 
-/**
- * Locks the nodes, fetches packages, takes a backup if supported, and starts the test writes. User data is
- * not changed.
- */
 async function prepare(run: Run): Promise<void> {
   await lockNodes(run);
   await fetchArtifacts(run);
@@ -130,7 +115,6 @@ export function acceptPlan(run: Run, result: Plan, expectedHash: string | undefi
   addEvent(run, 'step', `Plan ${plan.hash} ${planVerdicts[state.plan.kind]}`);
 }
 
-/** Creates the progress record of a planned node. */
 export function initialProgress({ id, group, from, to, role }: PlanNode, isComplete = false): NodeProgress {
   return { id, group, from, to, roleBefore: role, status: isComplete ? 'complete' : 'pending' };
 }

@@ -10,15 +10,7 @@ import { type Run, writableCluster } from './run.js';
 import { compensate } from './saga.js';
 import { watcherOf } from './watch.js';
 
-/*
- * Detects that a cluster has stopped accepting writes. During a run, the evidence comes from the probe, a
- * process that writes continuously (`probePlace` is its location). At the end, the run attempts one more
- * write.
- *
- * A stall is stored in `state.probeStall`, and fails the run if it persists at the end. Test writes go to
- * scratch objects (temporary tables or keys). Compensations are the run's undo actions, which execute newest
- * first.
- */
+/* A stall is stored in `state.probeStall`, and fails the run if it persists at the end. */
 
 /** The threshold for a stall, which is longer than a normal switchover or leader election. */
 const stallAfterMs = 5000;
@@ -75,7 +67,6 @@ export async function tryFinalWrite(run: Run): Promise<void> {
   const { state } = run;
   const scratch = state.compensations.findIndex(({ kind }) => kind === 'drop-scratch');
   if (scratch < 0 || !patched('final-write')) return;
-  // The second argument lists the undo actions to keep for later.
   await compensate(run, state.compensations.slice(0, scratch + 1));
   try {
     const { stall } = await act('tryWrites', 'Verify that the cluster accepts writes', {

@@ -8,7 +8,7 @@ export function publish(state: RunState): void {
   setCurrentDetails(renderRunMarkdown(state));
 }
 
-/** Renders a run as Markdown. The most important lines come first, because the UI may cut off the rest. */
+/** The most important lines come first, because the UI may cut off the rest. */
 export const renderRunMarkdown = (state: RunState): string =>
   buildRunView(state).map(toMarkdown).join('\n\n');
 

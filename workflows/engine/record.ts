@@ -13,14 +13,7 @@ import { nodeCompletedBy, typeOf } from '../../core/plan/step-types.js';
 import { currentFailure } from '../../core/run/status.js';
 import type { RunState } from '../../core/run/state.js';
 
-/*
- * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
- * report are rendered. The lists are bounded, because the state must fit in a Temporal
- * payload.
- *
- * A gate is a health condition that a step waits for. `publish` refreshes the run's display in the Temporal
- * UI.
- */
+/* The lists in the run state are bounded, because the state must fit in a Temporal payload. */
 
 const maxTimeline = 1500;
 
@@ -28,7 +21,7 @@ const maxRecords = 500;
 
 const maxSamples = 900;
 
-/** Adds an event to the timeline. Pass `at` (ISO 8601) if an activity reports the event after it happened. */
+/** Pass `at` (ISO 8601) if an activity reports the event after it happened. */
 export function addEvent(
   run: Run,
   kind: TimelineEvent['kind'],
@@ -101,7 +94,6 @@ export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['stat
   progress.status = status;
   progress.reason = reason;
   progress.startedAt ??= now();
-  // `swappedAt` is the time at which the run first started to change the node's software.
   if (status === 'upgrading') progress.swappedAt ??= now();
   if (status === 'complete' || status === 'failed') progress.endedAt = now();
   const text = statusText(run, node, status);
@@ -135,7 +127,6 @@ function upgradeVerb(state: Run['state'], node: NodeId): string {
   return isDowngrade ? 'Downgrading' : 'Upgrading';
 }
 
-/** Records the versions, roles, feature levels and lag from an observation. */
 export function recordView(run: Run, view: ClusterView): void {
   const { state } = run;
   for (const node of nodesOf(view)) {

@@ -14,23 +14,16 @@ import { withOnly } from '../../core/with-only.js';
 import { Interrupted, now } from './failure.js';
 
 /*
- * Defines the in-memory context of a run and the hooks through which each kind of run customizes the shared
- * engine. The helpers at the end determine which waits an operator's rollback or abort can cancel.
- *
- * A run is one operation on a cluster, such as an upgrade. A request stays in `run.interrupt` until the
- * control loop applies it. Its effect on a wait depends on `run.shielded` (set during a critical section) and
- * `state.stall` (set while client writes are blocked):
+ * A rollback or abort request stays in `run.interrupt` until the control loop applies it. Its effect on a
+ * wait depends on `run.shielded` and `state.stall`:
  *
  *   wait                         scope stored in    canceled        then
  *   interruptible, not shielded  interruptibleWait  always          throws Interrupted
  *   interruptible, shielded      shieldedWait       during a stall  throws Interrupted
  *   unlessInterrupted            interruptibleWait  always          returns undefined
  *   unlessStalled                shieldedWait       during a stall  returns undefined
- *
- * The ledger (`state.borrowed`) lists temporary changes, and `state.compensations` holds their undo actions.
  */
 
-/** An operator request that interrupts the current step. */
 type Interrupt = 'rollback' | 'abort';
 
 /** An operator's decision for a run that a failed step has blocked. */
@@ -145,7 +138,6 @@ export function targetOf(run: Run, node: NodeId | undefined): Target {
   return cluster ? { ...run.target, cluster } : run.target;
 }
 
-/** Returns the cluster that currently accepts writes. */
 export const writableCluster = (run: Run): ClusterSpec =>
   run.procedure.writableCluster?.(run) ?? run.target.cluster;
 
@@ -166,7 +158,6 @@ export const createRun = <S extends RunState>(
   shielded: false,
 });
 
-/** Creates the initial state fields that all kinds of run share. */
 export function newState<S extends RunState>(
   spec: S['spec'],
 ): RunRecord & { readonly kind: S['kind']; readonly spec: S['spec'] } {
@@ -189,7 +180,6 @@ export function newState<S extends RunState>(
     nodes: [],
     gates: [],
     switchovers: [],
-    // Changes of the feature level (cluster-wide protocol version).
     switches: [],
     backups: [],
     borrowed: [],
@@ -199,14 +189,12 @@ export function newState<S extends RunState>(
     samples: [],
     approved: [],
     skipped: [],
-    // The cleanup that an operator must do manually.
     leftUndone: [],
     faults: [],
     resumeHint: '',
   };
 }
 
-/** Throws `Interrupted` if an operator has requested a rollback or abort. */
 export function checkInterrupt(run: Run): void {
   if (run.interrupt !== undefined) throw new Interrupted(run.interrupt);
 }

@@ -7,21 +7,7 @@ import { addEvent, recordVerdicts } from './record.js';
 import type { Run } from './run.js';
 import { pushUndo } from './saga.js';
 
-/*
- * The precautions that a run takes before its first change and repeats after a long wait: node locks, the
- * write probe (a process that detects lost writes), data comparison and backups.
- *
- * `plan.means.backup` is `false` or unset if the database has no backups, and `unrestored` if it cannot test
- * them. Otherwise, `saveBackup` includes a test restore.
- *
- * A comparison's verdict is `pass`, `hold` (the data differs) or `unknown`. `probePlace` records where the
- * probe runs, so that any worker can find it.
- */
-
-/**
- * Locks every node until the run ends, and records the identity of its host and server for later activities
- * to verify. The undo action is registered first, so that a partial lock is released too.
- */
+/** The undo action is registered first, so that a partial lock is released too. */
 export async function lockNodes(run: Run): Promise<void> {
   pushUndo(run, { id: 'data-lock', kind: 'release-data' });
   const { cluster } = run.state.spec;
@@ -44,8 +30,8 @@ export async function ensureProbe(run: Run, summary: string): Promise<void> {
 }
 
 /**
- * Fails the step unless all nodes contain the same data. Does nothing if the system's capabilities (`means`)
- * do not include comparison.
+ * Fails the step unless all nodes contain the same data. Does nothing if the system's capabilities do not
+ * include comparison.
  */
 export async function compareCopies(run: Run): Promise<void> {
   const { state, target } = run;

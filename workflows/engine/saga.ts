@@ -12,36 +12,27 @@ import { type Run, targetOf, targetWith } from './run.js';
 import { routersOf } from '../../core/plan/input.js';
 
 /*
- * Tracks and reverts a run's temporary changes (the saga pattern). The ledger, `state.borrowed`, lists the
- * changes that are in effect, each with manual undo instructions (`giveBack`). The stack
- * `state.compensations` contains the undo actions that run automatically when a step fails or the run ends.
- * Entries for the same change share an ID.
+ * The ledger, `state.borrowed`, lists the temporary changes that are in effect, each with manual undo
+ * instructions (`giveBack`). The stack `state.compensations` contains the undo actions that run automatically
+ * when a step fails or the run ends. Entries for the same change share an ID.
  *
  *   ledger  stack  after                    meaning
  *   yes     yes    trackChange with `undo`  possibly in effect, and reverted automatically
  *   yes     no     dropUndo, or no `undo`   left to an operator or to another undo action
  *   no      yes    pushUndo                 reverted automatically, but not listed as a change
  *   no      no     forgetChange             reverted or permanent
- *
- * `staysOut` marks a node that was drained before the run and must stay drained.
- *
- * A major upgrade replicates (`stream`) between a source and a target cluster, and fences one of them
- * (`side`) for the cutover. The operation itself implements such specific undo actions in `procedure.undo`.
  */
 
 export const hasCompensation = ({ state }: Run, id: string): boolean =>
   state.compensations.some((c) => c.id === id);
 
-/** Whether the temporary change with this ID has been recorded and not yet restored. */
 export const isInLedger = ({ state }: Run, id: string): boolean => state.borrowed.some((b) => b.id === id);
 
-/** Returns the ID under which the ledger and the compensation stack record that a node is drained. */
 export const routingId = (node: NodeId): string => `routing/${node}`;
 
-/** Returns whether the cluster has a connection pooler or load balancer that rollgate controls. */
 export const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
-/** Returns the instructions for ending a drain manually. Without a proxy, a drain changes no routing. */
+/** Without a proxy, a drain changes no routing. */
 export function manualReturn(run: Run, node: NodeId, staysDrained = false): string {
   return [
     `make sure that ${node} is running and healthy`,
@@ -310,7 +301,6 @@ async function undo(
   }
 }
 
-/** The event that reports a successful undo action. */
 function undoneText(compensation: Compensation): string {
   const change = describeChange(compensation.id) ?? compensation.id;
   switch (compensation.kind) {
@@ -342,7 +332,6 @@ function undoneText(compensation: Compensation): string {
   }
 }
 
-/** Returns the instructions for an operator who has to perform a compensation manually. */
 export function manualUndo(compensation: Exclude<Undo, { kind: 'restore-routing' }>): string {
   switch (compensation.kind) {
     case 'remove-learner':

@@ -6,12 +6,6 @@ import type { RunFailure, RunStatus, Work } from '../../core/run/status.js';
 import { currentFailure, isPauseRequested, phaseOf } from '../../core/run/status.js';
 import { publish } from './publish.js';
 
-/*
- * Updates the status of a run, the workflow of one operation on a cluster. `kind` tells whether the run is
- * running, waiting or ended, and `work` tells what it is doing, such as `planning` or `rolling-back`. The
- * phase condenses the status into one keyword by which runs are listed.
- */
-
 const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
 
 /** Sets the status of a run. If its phase changes, also updates the search attribute and the Temporal UI. */
@@ -35,10 +29,9 @@ export const runningStatus = (state: RunState): Extract<RunStatus, { kind: 'runn
   failure: currentFailure(state),
 });
 
-/** Marks the run as running the given kind of work. */
 export const setWork = (state: RunState, work: Work): void =>
   changeStatus(state, { ...runningStatus(state), work });
 
-/** Marks the run as running and sets its failure. `undefined` clears the failure. */
+/** `undefined` clears the failure. */
 export const setFailure = (state: RunState, failure: RunFailure | undefined): void =>
   changeStatus(state, { ...runningStatus(state), failure });

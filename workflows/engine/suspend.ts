@@ -8,16 +8,14 @@ import { isPreliminary } from '../../core/plan/step-types.js';
 
 /*
  * Suspends a run during a long pause or a wait for a maintenance window, and reactivates it afterward.
- * `state.restingSince` is set while the run is suspended.
  *
  *   state                            restingSince  hasWaited  write probe       package update timers
  *   active                           unset         not true   running           stopped
  *   after a short wait for a window  unset         true       may have expired  stopped
  *   suspended                        set           any        stopped           running
  *
- * The probe is a process that writes continuously and journals each acknowledged write. The `prepare` step
- * starts it and locks the nodes, which stops the timers. The pending undo actions (compensations) `probe` and
- * `data-lock` show which of these have happened.
+ * The `prepare` step starts the probe and locks the nodes, which stops the timers. The pending undo actions
+ * `probe` and `data-lock` show which of these have happened.
  */
 
 /** A run is suspended for waits longer than this. The write probe's lease would expire after a day. */

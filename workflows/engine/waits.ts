@@ -42,7 +42,6 @@ export async function waitWhilePaused(run: Run, work: Work, isAtLimit = isHistor
   const showPaused = (): void => {
     if (mustPause(run)) changeStatus(state, { kind: 'paused', work, failure: currentFailure(state) });
   };
-  // A pause by automation, such as a release train, has an owner. An operator's pause has none.
   const byOperator = (): boolean => isPausedBy(state, undefined);
   const isOver = orHistoryLimit(() => !mustPause(run) || run.interrupt !== undefined, isAtLimit);
   const wasPaused = state.status.kind === 'paused';
@@ -59,8 +58,7 @@ export async function waitWhilePaused(run: Run, work: Work, isAtLimit = isHistor
       await (duringWait && patched('pauses-limit-commits') ? duringWait(run, wait) : wait());
       continue;
     }
-    // Keep a writable primary during the pause. If it outlasts `longWaitMs`, stop the run's test writes and
-    // re-enable automatic package updates on the hosts.
+    // Keep a writable primary during the pause.
     if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs))
       await suspend(run);
     if (isAtLimit()) return;

@@ -17,18 +17,14 @@ import { supportsIdleWaits, isHistoryCritical, isHistoryLong, orHistoryLimit } f
 import { nextCheck } from '../../core/hooks/check-steps.js';
 
 /*
- * Enforces maintenance windows and change freezes. A step that affects clients starts with `awaitWindow`,
- * then waits for its gates (health checks), and makes its first change through `startChange`, which checks
- * the window again. After that change, the step continues even if the window closes.
+ * A step that affects clients starts with `awaitWindow`, then waits for its gates, and makes its first change
+ * through `startChange`, which checks the window again. After that change, the step continues even if the
+ * window closes.
  *
  *   run.deferrable  when                                     the step is postponed by
  *   untouched       after awaitWindow                        a closed window or an owner's pause
  *   drained         after a drain that affected no client    a closed window
  *   undefined       after startChange, or in an exempt step  nothing
- *
- * `state.calendars` is a schedule that a `reschedule` request substituted. An owner's pause comes from
- * automation, such as a release train. `suspend` stops the run's test writes (the write probe) and re-enables
- * package updates for a long wait, and `reactivate` reverts that.
  */
 
 type Closed = Extract<CalendarStatus, { kind: 'closed' }>;
@@ -167,7 +163,6 @@ async function waitUntilOpen(run: Run, first: Closed, isAtLimit: () => boolean):
       const window = describeWait({ ...wait, from: waitingSince(state, wait) }, title, schedule);
       const opensAt = schedule.opens?.at ?? Infinity;
       if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await suspend(run);
-      // `restingSince` and `rested` record that the run was suspended, with its write probe stopped.
       if (state.restingSince !== undefined) wait.rested = true;
       if (window.text !== lastText) addEvent(run, 'step', window.text);
       lastText = window.text;

@@ -6,13 +6,6 @@ import { type Run, writableCluster, cancelIfStalled } from './run.js';
 import { overrideSettings } from './saga.js';
 import { isIdle, watcherOf } from './watch.js';
 
-/*
- * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
- * synchronous replica.
- *
- * `state.stall` describes the blocked writes and their causes, and is unset while writes succeed.
- */
-
 /** The delay before the monitor restarts after a non-retryable failure. */
 const retryMs = { active: 10_000, idle: 60_000 };
 
@@ -69,7 +62,6 @@ export async function unblockWrites(run: Run): Promise<void> {
   const { relief } = run.state.stall ?? {};
   if (!relief) return;
   try {
-    // `borrow` lists the overrides, and `price` describes their consequence.
     await overrideSettings(run, relief.borrow, true);
     addEvent(run, 'step', `Unblocked writes: ${relief.price}`);
   } catch (error) {

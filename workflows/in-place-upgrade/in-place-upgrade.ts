@@ -50,7 +50,6 @@ import { hasBackupTool, verifyOldBackups } from '../engine/backups.js';
  * left the upgrade unfinished.
  */
 
-/** Upgrades a cluster to a new major version on its existing hosts, with one outage. */
 export async function inPlaceUpgrade(input: InPlaceInput): Promise<RunState> {
   const spec = { cluster: input.cluster, inPlace: input.inPlace };
   const state: InPlaceRunState = input.state ?? {

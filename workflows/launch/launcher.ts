@@ -39,13 +39,12 @@ import type { Train } from '../../core/train/state.js';
 import { renderRunMarkdown } from '../engine/publish.js';
 
 /*
- * A launcher is the workflow that a parent workflow, a Schedule or the Temporal UI starts. It validates the input and
- * starts the actual run (or release train) as its child, for two reasons:
+ * A launcher starts the actual run (or release train) as its child, for two reasons:
  *
- * - The caller chooses the launcher's ID. The run's ID is derived from the cluster name, so Temporal allows only one
- *   run per cluster, and commands can find it.
- * - The caller may terminate the launcher at any time, for example through its parent close policy. Temporal then
- *   only cancels the run, which completes its current step, cleans up and ends as aborted.
+ * - The caller chooses the launcher's ID. The run's ID is derived from the cluster name, so Temporal allows
+ *   only one run per cluster, and commands can find it.
+ * - The caller may terminate the launcher at any time, for example through its parent close policy. Temporal
+ *   then only cancels the run, which completes its current step, cleans up and ends as aborted.
  *
  * The launcher forwards controls to the run, and passes on its progress and its result.
  */

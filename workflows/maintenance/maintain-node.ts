@@ -12,7 +12,6 @@ import { afterTask, beforeTask, requireStartable, runTask } from './task.js';
 
 export type MaintenanceRun = Run<MaintenanceRunState>;
 
-/** Drains and stops a replica, runs the task if there is one, and returns the replica to service. */
 export async function maintainNode(run: MaintenanceRun, work: NodeWork, view: ClusterView): Promise<void> {
   const { kind, node } = work;
   run.state.current = { ...work, stage: 'draining' };

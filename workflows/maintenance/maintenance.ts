@@ -51,7 +51,6 @@ import { verifyRestart } from '../engine/node-facts.js';
  * A rollback cannot undo a restart or a task, so it only omits steps 2 and 3.
  */
 
-/** Restarts the nodes one at a time, and runs the requested task on each while it is stopped. */
 export async function maintenance(input: MaintenanceInput): Promise<RunState> {
   const spec = { cluster: input.cluster, maintenance: input.maintenance };
   const run = createRun(input.state ?? initialState(spec), procedure, (state) => ({ ...spec, state }));

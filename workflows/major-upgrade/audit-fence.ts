@@ -10,10 +10,9 @@ import { type MigrationRun, migrationParts, mayBeFenced, toTarget } from './migr
 import { watcherOf } from '../engine/watch.js';
 
 /*
- * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
- * audits that cluster alongside all steps, even while the run is paused or blocked, and stores its latest
- * result in `fenceAudit`. `withFenceAudit` ends a wait on a violation, and `requireFenceIntact` audits
- * again before a decision.
+ * A monitor audits the fenced cluster alongside all steps, even while the run is paused or blocked, and
+ * stores its latest result in `fenceAudit`. `withFenceAudit` ends a wait on a violation, and
+ * `requireFenceIntact` audits again before a decision.
  *
  *   phase                                              accepts writes (`authority`)  audited
  *   dual-writing to cutting-over (before the cutover)  source                        target
@@ -21,14 +20,12 @@ import { watcherOf } from '../engine/watch.js';
  *   cut-back (after a rollback)                        source                        target
  *   any other (no replication)                         either                        neither
  *
- * An audit decodes the WAL. Its result is `intact`, `bypassed` (data was written, or the fence was lifted),
- * or `unverified` (the check was impossible). Only `bypassed` fails a step.
+ * Only the result `bypassed` fails a step.
  */
 
 /** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */
 function fencedSide(run: MigrationRun): Side | undefined {
   const { state } = migrationParts(run);
-  // `shielded` marks a critical section, such as moving the writes.
   if (run.shielded || run.state.direction === 'back') return undefined;
   // An unfinished cutover has fenced the source, and the target may already accept writes.
   if (state.authority === 'source' && mayBeFenced(run, 'source')) return undefined;

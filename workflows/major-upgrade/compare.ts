@@ -48,9 +48,9 @@ import {
 import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js';
 
 /*
- * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
- * a pair of snapshots, one per cluster, that reflect the same source transactions. Taking them during
- * replication pauses writes briefly. A failed step releases them through the undo action of `trackChange`.
+ * The comparison uses a pair of snapshots, one per cluster, that reflect the same source transactions. Taking
+ * them during replication pauses writes briefly. A failed step releases them through the undo action of
+ * `trackChange`.
  */
 
 /** A table that is truncated or rewritten after the snapshots were taken requires another attempt. */
@@ -66,8 +66,6 @@ export async function compareNewSnapshots(
   direction: Direction | undefined,
 ): Promise<void> {
   const { spec, state, pairInput } = migrationParts(run);
-  // While `deferrable` is set, `startChange` postpones the step outside a maintenance window, and passes the
-  // latest start time as `limit`. The flag is cleared once the step has affected clients.
   const { deferrable } = run;
   for (let attempt = 1; ; attempt++) {
     const pairName = attempt === 1 ? name : `${name}.${attempt}`;
@@ -278,7 +276,6 @@ const mismatchRemedies = {
     'The target is accepting writes. Save any rows that exist only on the source, because finalization retires the source. Fix the mismatches before you retry or roll back, because a rollback returns clients to the data on the source.',
 };
 
-/** Waits until logical replication in the given direction has caught up. */
 export async function awaitStream(run: MigrationRun, direction: Direction): Promise<void> {
   const { spec, pair } = migrationParts(run);
   await passGates(run, {

@@ -33,13 +33,8 @@ import {
 import { createBatchMeter } from '../../core/kinds/major-upgrade/batch-meter.js';
 
 /*
- * The steps that seed the target cluster of a major upgrade by copying rows: export a snapshot, copy the
- * data, validate the copy, and start logical replication. `standby-start.ts` implements the alternative based
- * on `pg_upgrade`.
- *
  * Each step ends by entering the phase that selects the next: `exporting`, `bootstrapping` (the copy),
  * `validating-export`, and `dual-writing` (replication).
- * `trackChange` lists a temporary object in the run state until `forgetChange`.
  */
 
 /**
@@ -189,8 +184,7 @@ const maxRestarts = 3;
 
 /**
  * Returns to the export phase after MIGRATION_RESTART, which means that the copy is unusable, for example
- * because the source lost the snapshot or slot. `StepObsolete` makes the run select its next step without
- * failing. Any other error is rethrown.
+ * because the source lost the snapshot or slot. Any other error is rethrown.
  */
 export function restartCopyOrThrow(run: MigrationRun, error: unknown): never {
   const { code, message } = toRunFailure(error);

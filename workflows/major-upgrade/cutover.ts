@@ -30,9 +30,8 @@ import { act } from '../engine/activities.js';
 import { requireArchiving, requireBackup } from '../engine/proof.js';
 
 /*
- * The steps of a major upgrade that validate the target cluster and move writes to it. Until then, the target
- * is fenced against clients. The stored phase selects the step, so entering `validating-cutover` before
- * throwing makes the run resume with the validation.
+ * The stored phase selects the step, so entering `validating-cutover` before throwing makes the run resume
+ * with the validation.
  */
 
 export async function requireTargetArchiving(

@@ -16,7 +16,7 @@ export async function lockClusters(run: MigrationRun): Promise<void> {
   await onBothClusters(run, 'holdData', 'Lock');
 }
 
-/** Releases the locks. The next run on a cluster takes over any lock that remains. */
+/** The next run on a cluster takes over any lock that remains. */
 export const unlockClusters = (run: MigrationRun): Promise<void> =>
   onBothClusters(run, 'releaseData', 'Unlock');
 

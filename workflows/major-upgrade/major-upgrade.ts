@@ -37,18 +37,13 @@ import { discardUpgrade, failBack, finishFailback, validateFailback } from './ro
 import { type Situation, situationOf } from './situation.js';
 import { handOverBackups } from '../engine/backups.js';
 
-/**
- * Performs a major upgrade by migrating a live source cluster to a target cluster. The run copies the data,
- * starts logical replication, validates both clusters, cuts over, monitors the target, and finalizes. Until
- * then, reverse replication allows a failback to the source. See R-MIG in test/RULES.md.
- */
+/** See R-MIG in test/RULES.md. */
 export async function storageMigration(input: MigrationInput): Promise<RunState> {
   const run = createMigrationRun(input, migrationProcedure);
   await runMigration(run, input.expectPlan);
   return workflowResult(run.state);
 }
 
-/** Executes a major upgrade, either as its own workflow or as a pipeline stage. */
 async function runMigration(run: MigrationRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const ending = await ensurePlan(run, () => planRun(run, expectedHash));
@@ -64,7 +59,6 @@ async function planRun(run: MigrationRun, expectedHash: string | undefined): Pro
   acceptPlan(run, result, expectedHash, 'plan');
 }
 
-/** Executes one step. If it fails, `attempt` undoes its tracked changes and applies the failure policy. */
 function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
   const situation = situationOf(run);
   if (situation === 'finalized' || situation === 'discarded') return Promise.resolve('complete');
@@ -164,7 +158,6 @@ const afterApproval = (...[id, type, title, body]: Step): Step => [
 ];
 
 async function prepare(run: MigrationRun): Promise<void> {
-  // Record each node's host and server identity, so that later activities detect a replaced node.
   await pinIdentities(run, run.state.spec.cluster);
   await pinIdentities(run, run.state.spec.destination);
   const { pairInput } = migrationParts(run);

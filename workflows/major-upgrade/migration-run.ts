@@ -18,14 +18,6 @@ import { checkInterrupt, newState, type Procedure, type Run, createRun } from '.
 import { isInLedger, type LedgerEntry } from '../engine/saga.js';
 import type { StepType } from '../../core/plan/step-types.js';
 
-/*
- * Shared helpers for the steps of a major upgrade (stored as `migration`): creating the run, changing phases,
- * and parallel work. The ledger entries describe the temporary objects that the upgrade must remove later.
- *
- * The ledger is the list of temporary changes in the run state, and an entry's `giveBack` tells the operator
- * how to revert it manually.
- */
-
 export type MigrationRun = Run<MigrationRunState>;
 
 /** The stored names of the directions in which changes are replicated or writes are moved. */
@@ -44,7 +36,6 @@ export type Step = readonly [
 /** Numbers the ID of a step that repeats after a failback: `cutover`, then `cutover/2`. */
 export const numberedStep = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);
 
-/** Creates the run. `input.state` is set after continue-as-new, whose input the callback builds. */
 export function createMigrationRun(
   input: MigrationInput,
   procedure: Procedure<MigrationRunState>,
@@ -54,10 +45,6 @@ export function createMigrationRun(
   return createRun(state, procedure, (next) => ({ cluster, destination, migration, state: next }));
 }
 
-/**
- * Creates the initial state of a major upgrade. `authority` is the cluster that accepts writes, `course`
- * tells whether the upgrade is proceeding or rolling back, and `switches` records each cutover and failback.
- */
 export const newMigration = (spec: MigrationRunSpec): MigrationRunState => ({
   ...newState<MigrationRunState>(spec),
   migration: {
@@ -78,7 +65,6 @@ interface MigrationParts {
   readonly pairInput: PairTarget;
 }
 
-/** Returns the parts of the run that most steps need. */
 export function migrationParts({
   state: { spec, migration, run, identities },
 }: MigrationRun): MigrationParts {
@@ -179,7 +165,6 @@ export const snapshotEntry = (): LedgerEntry =>
   objectEntry(snapshotId, 'the source snapshot for the initial copy');
 
 export const fenceId = (direction: Direction): string => `fence/${direction}`;
-/** Returns the ledger entry for the fence that blocks client access to `cluster`. */
 export const fenceEntry = (direction: Direction, cluster: string): LedgerEntry => ({
   id: fenceId(direction),
   kind: 'fence',

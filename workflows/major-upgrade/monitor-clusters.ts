@@ -16,11 +16,6 @@ import { watcherOf } from '../engine/watch.js';
 /*
  * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
  * not cover, and keep synchronous reverse replication from blocking commits on the target after the cutover.
- *
- * Reverse replication runs from the target (`destination`) to the source. It is made
- * synchronous by a temporary override, which is listed in `state.borrowed` until `restoreSettings` reverts
- * it. A gate is a named check, whose verdict (`pass`, `hold` for a failure, or `unknown`) appears in the
- * status. `withMonitor(monitor, wait)` cancels the monitor when `wait` finishes.
  */
 
 const retryMs = 10_000;
@@ -109,7 +104,6 @@ async function watchCommits(run: MigrationRun): Promise<void> {
   }
 }
 
-/** Lets the target acknowledge commits without waiting for the source. */
 async function switchToAsynchronous(run: MigrationRun, reason: string): Promise<void> {
   const { spec, state, pair } = migrationParts(run);
   await CancellationScope.nonCancellable(() => restoreSettings(run));

@@ -96,10 +96,6 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
   await startChange(run, undefined, (limit) => switchClusters(run, direction, validation, limit));
 }
 
-/**
- * Records and performs the move. `shielded` defers operator requests and cancellation until it ends.
- * @param limit The latest start that the maintenance window allows, as determined by `startChange`.
- */
 async function switchClusters(
   run: MigrationRun,
   direction: Direction,

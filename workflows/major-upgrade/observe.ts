@@ -29,11 +29,6 @@ import type { FollowUp } from '../../core/ports/consumers.js';
 import { requireBackup, requireProof } from '../engine/proof.js';
 import { hasBackupTool, tryBackup, verifyOldBackups } from '../engine/backups.js';
 
-/*
- * The steps after the cutover of a major upgrade: validating and monitoring the target cluster, and
- * finalizing. Meanwhile, the source is fenced against clients and receives the target's changes.
- */
-
 /** Enforces `observe.maxCommitWait` during a wait in which earlier releases did not. */
 const limitingCommitWaits = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
   patched('all-waits-limit-commits') ? withCommitMonitor(run, wait) : wait();
@@ -100,7 +95,7 @@ async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
   state.observedUntil = now();
 }
 
-/** Finalizes the upgrade and retires the source. This is the point of no return. */
+/** This is the point of no return. */
 export async function finalizeUpgrade(run: MigrationRun, approval: () => Promise<void>): Promise<void> {
   const { state, pair, pairInput } = migrationParts(run);
   let tasks: readonly FollowUp[] = [];

@@ -29,11 +29,6 @@ import { undoInMigration } from './undo.js';
 import { withCommitMonitor } from './monitor-clusters.js';
 import { resumeUpgrade, type Situation, situationOf } from './situation.js';
 
-/*
- * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
- * and `discard`. The cutover moves writes from the source cluster to the target, and a failback returns them.
- */
-
 /** The situations in which a failure must neither start a rollback nor end the run. */
 const situationsNeedingOperator: readonly Situation[] = [
   // Ending the run would remove reverse replication while the target may accept writes.
@@ -93,8 +88,7 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
 }
 
 /**
- * The hooks through which the generic run engine handles a major upgrade. Where a hook returns no cluster,
- * the engine uses the one on which the run was started, which is the source.
+ * Where a hook returns no cluster, the engine uses the one on which the run was started, which is the source.
  */
 export const migrationProcedure: Procedure<MigrationRunState> = {
   rollBack(run, cause) {
@@ -141,7 +135,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
       ? [{ what: 'the temporary test data on the target cluster', cluster: spec.destination }]
       : []),
   ],
-  // The write probe, rollgate's test client, searches both clusters for the writable primary.
+  // The write probe searches both clusters for the writable primary.
   probeTarget: ({ state }) => ({ also: state.spec.destination }),
 
   skip: {
@@ -152,14 +146,14 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     apply: (run) => skipAction(run)?.(),
   },
 
-  // Returns why a rollback or abort request is rejected. The last two reasons apply only to an abort.
+  // The last two reasons apply only to an abort.
   whyRejected(run, request) {
     if (isPastPointOfNoReturn(run)) return 'the upgrade is being finalized and can no longer be rolled back';
     if (request === 'rollback') return undefined;
     if (isTargetActive(run)) {
       return 'the target cluster is already accepting writes, so either roll back to the source or approve the finalize step';
     }
-    // `shielded` is set during an uninterruptible section, here from fencing until the target accepts writes.
+    // `shielded` is set from fencing until the target accepts writes.
     return run.shielded ? 'a cutover is in progress, so wait for it to finish and then roll back' : undefined;
   },
 };

@@ -12,11 +12,6 @@ import { requireFullyReplicable, withCommitMonitor } from './monitor-clusters.js
 import { leaveRollback, resumeUpgrade, situationOf } from './situation.js';
 import { verifyOldBackups } from '../engine/backups.js';
 
-/*
- * The steps that roll back a major upgrade, in order. The failback returns writes from the target cluster to
- * the source, which reverse replication has kept current.
- */
-
 export async function failBack(run: MigrationRun): Promise<void> {
   await requireBothClusters(run);
   // Clients write to the target until it is fenced, and their commits must not hang if the source fails.

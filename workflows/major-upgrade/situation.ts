@@ -4,8 +4,7 @@ import { mayBeFenced, type MigrationRun, streamId, toSource } from './migration-
 
 /*
  * Reduces the stored fields of a major upgrade to one named state, its situation, which selects the next step
- * and the permitted operator requests. The cutover moves writes from the source cluster to the target, and a
- * failback returns them. Each first fences the active cluster, which locks out its clients.
+ * and the permitted operator requests.
  */
 
 export type Situation = ReturnType<typeof situationOf>;

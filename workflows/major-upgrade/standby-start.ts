@@ -27,10 +27,8 @@ import { requireReplicas } from './move-writes.js';
 import { handOverBackups } from '../engine/backups.js';
 
 /*
- * Seeds the target cluster of a major upgrade from a physical standby instead of copying rows. The steps
- * clone the source, promote the clone and run `pg_upgrade` on it, start logical replication, check the
- * indexes, validate the data, and create the replicas. A spare standby (`untouched`) allows a restart without
- * a new base backup.
+ * Seeds the target cluster from a physical standby. A spare standby (`untouched`) allows a restart without a
+ * new base backup.
  *
  * The phase and the last milestone, `standby.reached`, select the step:
  *
@@ -72,11 +70,11 @@ const standbyOf = (run: MigrationRun): StandbyProgress =>
   failInternal('the run state does not identify the physical standby to upgrade');
 
 async function cloneSource(run: MigrationRun): Promise<void> {
-  // Activities verify each node against its recorded (pinned) system identifier. pg_upgrade assigns a new
-  // one, so forget the target's until `addReplicas` records them again.
+  // pg_upgrade assigns a new system identifier, so forget the target's identities until `addReplicas` records
+  // them again.
   unpinIdentities(run, run.state.spec.destination, 'server');
   const { spec, state, pair, pairInput } = migrationParts(run);
-  // List the replication objects among the run's temporary changes before any is created.
+  // List the replication objects in the ledger before any is created.
   trackChange(run, streamEntry(toTarget));
   const [node, spare] = await whileCopying(run, () =>
     actLong('followSource', `Create physical standbys of ${pair.source.name}`, {

@@ -9,11 +9,6 @@ import { enterPhase, type MigrationRun, migrationParts, stopStream } from './mig
 import { unfenceSender } from './move-writes.js';
 import { addFollowUps } from '../engine/follow-ups.js';
 
-/*
- * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
- * step fails or the run ends.
- */
-
 /** The undo actions that discarding makes unnecessary. The node locks must still be released afterward. */
 const migrationUndoKinds: readonly Compensation['kind'][] = [
   'discard-migration',
@@ -45,7 +40,6 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
   }
 }
 
-/** The ID of the rollback step that discards the upgrade. */
 export const discardStep = 'discard';
 
 /** Removes the copied data from the target and rollgate's objects from both clusters. */
@@ -70,7 +64,6 @@ export async function discard(run: MigrationRun): Promise<void> {
   forgetMigration(run);
 }
 
-/** Removes the upgrade's objects and fences from the ledger of temporary changes and from the undo stack. */
 export function forgetMigration({ state }: Run): void {
   state.borrowed = state.borrowed.filter((b) => b.kind !== 'migration' && b.kind !== 'fence');
   state.compensations = state.compensations.filter((c) => !migrationUndoKinds.includes(c.kind));

@@ -31,13 +31,7 @@ import { sameVersionStep } from '../nodes/restarts.js';
 import { reconcileGroups, planWithRecovery } from '../nodes/reconcile.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 
-/*
- * The workflow of `rollgate drain`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
- * `attempt` executes one step and handles its failure, in which case it returns a string that tells the loop
- * how to continue. The `prepare` step locks the nodes. Maintenance windows do not apply to a
- * drain. `reconcileGroups` ensures that each replication group has a writable primary, and
- * `confirmSwitchover` resolves a switchover whose outcome is unknown.
- */
+/* Maintenance windows do not apply to a drain. */
 
 type DrainRun = Run<DrainRunState>;
 
@@ -138,9 +132,8 @@ function movePrimary(run: DrainRun, { node, group }: NodeStep, view: ClusterView
 }
 
 /**
- * The hooks for the shared engine. At the end of the run, `restoreNodes` reports a node that is still under
- * maintenance instead of restarting it. `gateRemedy` is the advice after a health check times out.
- * `isByCaller` means that an operator or external tool performs the maintenance.
+ * At the end of the run, `restoreNodes` reports a node that is still under maintenance instead of restarting
+ * it.
  */
 const drainProcedure: Procedure<DrainRunState> = {
   rollBack: (run) =>

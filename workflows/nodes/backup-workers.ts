@@ -21,12 +21,8 @@ import type { Run } from '../engine/run.js';
 import { withAuthorization } from '../engine/authorization.js';
 
 /*
- * Schedules backup workers for a switchover or a major upgrade's cutover. Writes are blocked between fencing
- * and promotion, so a backup worker takes over from a crashed worker sooner than Temporal's heartbeat timeout
- * would allow. `standBy` is the stored activity name and does not refer to a database standby.
- *
- * A backup worker is another rollgate worker process, reached through its private task queue. `withMonitor`
- * runs the backup activities until the switchover returns, and then cancels them.
+ * Writes are blocked between fencing and promotion, so a backup worker takes over from a crashed worker
+ * sooner than Temporal's heartbeat timeout would allow.
  */
 
 /** Backup workers are optional, so their activities are not retried. */

@@ -1,8 +1,6 @@
 import { reconcilesPrimary } from '../../core/plan/capabilities.js';
 import type { Run } from '../engine/run.js';
 
-/* Reads the database's capabilities, which the plan of a run stores as `means`. */
-
 /** Whether rollgate must ensure that each group has a primary, as in PostgreSQL but not in etcd. */
 export const managesPrimary = ({ state }: Run): boolean => reconcilesPrimary(state.plan?.means);
 

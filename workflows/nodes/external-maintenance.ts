@@ -27,16 +27,13 @@ import { checkReload } from '../engine/node-facts.js';
 /*
  * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
  * service after `rollgate rejoin`. Node drains use this module, as do upgrades in which the caller installs
- * the software. The node's `withCaller` field is set in between.
+ * the software.
  *
  *   period                                withCaller  drain in the ledger  undone automatically
  *   drained                               unset       yes                  yes
  *   after handOver, or a failed rejoin    set         yes                  no
  *   `rejoin` has restored client traffic  set         no                   -
  *   back in service                       unset       no                   -
- *
- * The ledger (`state.borrowed`) lists the run's temporary changes, with the drain under `routingId`.
- * Activities verify the recorded (pinned) identity of each host and server.
  */
 
 /** The delay before a failed attempt to drain the node again is retried. */

@@ -17,15 +17,8 @@ import { levelChangeGates } from '../../core/gates/level-change-gates.js';
 import { requireProof } from '../engine/proof.js';
 
 /*
- * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
- * format version, such as etcd's cluster version. It can rise automatically with the last upgraded node, and
- * must be lowered before a downgrade.
- *
- * `how` is `by-last-node` (the automatic rise), `lower` (start a downgrade) or `cancel` (cancel one). Each
- * change has a record in `state.switches` that survives retries.
- *
- * `awaitWindow` and `startChange` throw `Deferred` to postpone the step until a maintenance window, whose
- * deadline is `limit`.
+ * During a rolling upgrade, the feature level can rise automatically with the last upgraded node, and must be
+ * lowered before a downgrade. Each change has a record in `state.switches` that survives retries.
  */
 
 type LevelChangeStep = Extract<NextStep, { kind: 'switch' }>;
@@ -184,7 +177,6 @@ export async function awaitLevel(
   recordLevelReached(run, level, members);
 }
 
-/** Records that all members were observed at the feature level. */
 export function recordLevelReached(
   run: Run,
   level: string,
@@ -205,9 +197,6 @@ export function recordLevelReached(
 export const approvedGroups = ({ switches }: RunState, level: string | undefined): GroupId[] =>
   switches.filter((s) => s.how === 'by-last-node' && isInitiated(s) && s.to === level).map((s) => s.group);
 
-/**
- * Returns the feature level (cluster-wide protocol version) for the run's direction, or `undefined` if the
- * plan does not change it.
- */
+/** Returns the feature level for the run's direction, or `undefined` if the plan does not change it. */
 export const targetLevel = (state: RunState): string | undefined =>
   state.direction === 'forward' ? state.plan?.levels?.to : state.plan?.levels?.from;

@@ -15,25 +15,19 @@ import { trackDrain } from './upgrade-node.js';
 import { switchOver } from './switchover.js';
 
 /**
- * Steps that change the member list of a consensus cluster, one verified change at a time. Cluster formation
- * and upgrades by membership use them. See R-FORM 4 and R-ROLL 11 in test/RULES.md.
+ * Steps that change the member list of a consensus cluster, one verified change at a time. See R-FORM 4 and
+ * R-ROLL 11 in test/RULES.md.
  *
  *   new node                       undo action if the run ends here
  *   being installed, or a learner  remove-learner
  *   voter without client traffic   restore-routing (only behind a proxy)
  *   voter with client traffic      none
- *
- * `targetNodes` restricts later activities to the given nodes. `startChange` postpones a step's first change
- * if the maintenance window has closed, and otherwise passes its deadline as `limit`.
  */
 
 /**
- * Adds a node as a nonvoting learner and promotes it when it has caught up. Until the promotion, an undo
- * action removes the learner.
- *
- * `learnerLag` is the maximum lag for the promotion. `level` is the feature level (cluster-wide protocol
- * version) that a downgrade requires first, and `plan.understands` lists the levels that each version
- * supports. On a retry, the node may already be in the member list.
+ * Adds a node as a learner and promotes it when it has caught up. On a retry, the node may already be in the
+ * member list. `learnerLag` is the maximum lag for the promotion, and `level` is the feature level that a
+ * downgrade requires first.
  */
 export async function addMember(
   run: Run,
@@ -84,7 +78,6 @@ export async function addMember(
     node,
     gates: gates.member,
   });
-  // A test write (canary) on the leader must reach the new member.
   if (leader !== undefined)
     requireCanary(run, await sendCanary(run, `member/${node}`, leader, [node]), leader, node);
   await enableTraffic(run, node);

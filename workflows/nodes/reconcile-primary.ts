@@ -13,7 +13,7 @@ import { managesPrimary } from './capabilities.js';
 import { isHistoryCritical } from '../engine/history.js';
 
 interface ReconcileOptions {
-  /** The switchover to perform. `epoch` is the PostgreSQL timeline or Raft term before it. */
+  /** `epoch` is the epoch before the switchover. */
   readonly switchover?: Move & { readonly epoch: number };
   /** The stopped nodes that a later step restarts. */
   readonly outOfService?: readonly NodeId[];
@@ -22,9 +22,8 @@ interface ReconcileOptions {
 }
 
 /**
- * Ensures that a group has one primary from which all replicas replicate, and performs a switchover if one
- * is given. While the group has no primary, keeps trying until the run is aborted or ends. A pending rollback
- * or abort request is in `run.interrupt`.
+ * Ensures that a group has one primary from which all replicas replicate, and performs a switchover if one is
+ * given. While the group has no primary, keeps trying until the run is aborted or ends.
  */
 export async function reconcilePrimary(
   run: Run,

@@ -19,8 +19,8 @@ import { reconcilePrimary } from './reconcile-primary.js';
 
 /*
  * Reconciles replication groups, so that each has one writable primary from which its replicas replicate.
- * Runs do this before selecting a step, after a failure, and when they end.
- * Operator requests are deferred (`shielded`) while a group is being reconciled.
+ * Runs do this before selecting a step, after a failure, and when they end. Operator requests are deferred
+ * while a group is being reconciled.
  */
 
 /**
@@ -102,7 +102,6 @@ export async function planWithRecovery(run: Run, makePlan: () => Promise<Plan>):
   return makePlan();
 }
 
-/** Reconciles the groups, resolves any unfinished switchover, and returns a fresh observation. */
 export async function reconcileAndObserve(run: Run): Promise<ClusterView> {
   await reconcileGroups(run);
   await confirmSwitchover(run);

@@ -27,11 +27,6 @@ import { acceptedRisks } from './accepted-risks.js';
 /*
  * The restart test at the end of a run verifies that each node can start from its on-disk state. It restarts
  * the replicas, switches over to restart the primary, and switches back. See R-PROOF 3 in test/RULES.md.
- *
- * The run's control loop calls these functions with a fresh observation (`view`), and each call executes at
- * most one step. `attempt` handles the step's failure, and waits for approval and a
- * maintenance window. `takeOutOfService` drains a node, and `rejoin` restores its traffic after it has caught
- * up. Special replicas, such as delayed ones, are never promoted.
  */
 
 /**

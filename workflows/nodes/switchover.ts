@@ -29,11 +29,6 @@ import { checkNodeFacts, comparesNodes, verifyRestart } from '../engine/node-fac
 import { switchoverRestartsPrimary } from '../../core/plan/capabilities.js';
 
 /*
- * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
- * `settlePrimary` activity, and verifies the new primary. That activity fences, promotes and rejoins, or
- * transfers leadership in a consensus system. `election.ts` replaces it for a service that can do neither.
- * An epoch is a PostgreSQL timeline or a Raft term.
- *
  * A record in `state.switchovers` starts as `in-progress`, and becomes:
  * - `done` once the new primary is verified.
  * - `restored` if the switchover failed and `from` is still the primary.
@@ -45,10 +40,7 @@ import { switchoverRestartsPrimary } from '../../core/plan/capabilities.js';
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
 
-/**
- * Switches over from `step.from` to one of the candidates and records the result. See R-ROLL 7 in
- * test/RULES.md.
- */
+/** See R-ROLL 7 in test/RULES.md. */
 export async function switchOver(
   run: Run,
   step: Switchover,
@@ -133,7 +125,6 @@ function recordResult(
   if (promotedAt !== undefined) record.promotedAt = promotedAt;
 }
 
-/** Returns the gates for a switchover during an in-place upgrade. */
 export function upgradeSwitchoverGates(run: Run<UpgradeRunState>, step: Switchover): Gate[] {
   const first = run.state.nodes.find((n) => n.id === step.candidates[0]);
   const version = (run.state.direction === 'forward' ? first?.to : first?.from) ?? run.state.spec.upgrade.to;
@@ -249,10 +240,7 @@ async function verifyPrimary(
   );
 }
 
-/**
- * Writes a test value (canary) on `from` and requires it to appear on all given nodes except delayed
- * replicas.
- */
+/** Requires a canary written on `from` to appear on all given nodes except delayed replicas. */
 async function verifyReplication(
   run: Run,
   token: string,

@@ -37,15 +37,9 @@ import { acceptedRisks } from './accepted-risks.js';
 import { checkNodeFacts, verifyRestart } from '../engine/node-facts.js';
 
 /*
- * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
- * restore traffic and soak. Gates (health conditions) are checked between the operations. Restarts, drains
- * and storage changes reuse the individual parts.
- *
- * The node's status advances through `pending`, `draining`, `drained`, `upgrading`, `rejoining` (catch up,
- * restore traffic, and stay healthy for the soak period) and `complete`.
- *
- * Until the step first affects clients, `run.deferrable` is set, and `startChange` postpones the step if the
- * maintenance window has closed (`limit` is its deadline).
+ * Upgrades one replica in place (the stored step name is `replace`). The node's status advances through
+ * `pending`, `draining`, `drained`, `upgrading`, `rejoining` (catch up, restore traffic, and stay healthy for
+ * the soak period) and `complete`.
  */
 
 export type NodeStep = Extract<NextStep, { kind: 'replace' }>;
@@ -83,11 +77,9 @@ export function requireReversible(run: Run, node: NodeId): void {
   );
 }
 
-/** Returns the replicas that the plan excludes from promotion, such as delayed replicas. */
 export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas =>
   specialReplicasOf(state.plan?.nodes);
 
-/** Returns whether an operator or external tool performs the maintenance on drained nodes. */
 export const isMaintainedExternally = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
 
 const drainRecord = ({ state }: Run, node: NodeId) => state.borrowed.find((b) => b.id === routingId(node));
@@ -234,10 +226,7 @@ export function trackDrain(run: Run, node: NodeId, { staysDrained = false } = {}
   trackChange(run, entry, { kind: 'restore-routing', node, ...(staysDrained && { staysOut: true }) });
 }
 
-/**
- * Returns the gates for each phase of the step. `since` is the time of the drain, which only the `draining`
- * gates need.
- */
+/** `since` is the time of the drain, which only the `draining` gates need. */
 export const nodeGates = (run: Run, step: NodeStep, since = '') =>
   nodeUpgradeGates(
     {
@@ -291,7 +280,6 @@ async function reinstall(run: Run, step: NodeStep): Promise<void> {
   await startReplica(run, step);
 }
 
-/** Stops a node and sets its progress to `status`. */
 export function stopNode(run: Run, node: NodeId, status: 'upgrading' | 'restarting'): Promise<void> {
   const { accept, timeouts, poll } = run.settings;
   return startChange(run, node, (limit) => {
@@ -392,10 +380,7 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   addEvent(run, 'step', `${node} is running version ${progressOf(run, node).version ?? step.to}`, node);
 }
 
-/**
- * Waits until the node has caught up with the current primary and received a test write (canary). The canary
- * is skipped for a delayed replica and for a node that has become the primary.
- */
+/** The canary is skipped for a delayed replica and for a node that has become the primary. */
 export async function catchUp(run: Run, step: NodeStep): Promise<void> {
   const { node, group } = step;
   const { timeouts } = run.settings;

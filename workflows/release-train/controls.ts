@@ -32,13 +32,8 @@ import { toMarkdown } from '../engine/publish.js';
 import { setCurrentState } from '../engine/current-state.js';
 
 /*
- * Connects a release train's workflow to operators: the status query, the display in the Temporal UI, and the
- * request handlers. The rules for each request are in `core/train/controls.ts`.
- *
- * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. An accepted
- * request increments `wanted.revision`. The workflow loop then obtains a new decision from an activity, which
- * sets `progress.revision` to match. `underway` lists the actions in flight, and `packs` holds the cluster
- * configurations in compressed batches.
+ * An accepted request increments `wanted.revision`. The workflow loop then obtains a new decision from an
+ * activity, which sets `progress.revision` to match.
  */
 
 /** How long the reply to a request waits for the resulting decision. */

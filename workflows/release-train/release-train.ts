@@ -53,12 +53,8 @@ const drainMs = 5000;
 const retryMs = 60_000;
 
 /**
- * Upgrades many clusters in waves. Each iteration waits for `watchTrain` to return a decision, stores it, and
- * starts its actions. The upgrades are independent workflows that can outlive the train.
- *
- * An action plans, starts, pauses, resumes or reschedules an upgrade, or sends a notification. It stays in
- * `state.underway` until its result moves to `state.outcomes` for the next decision. `wanted` holds the
- * requests of operators, and `packs` holds the compressed cluster configurations.
+ * Each iteration waits for `watchTrain` to return a decision, stores it, and starts its actions. An action
+ * stays in `state.underway` until its result moves to `state.outcomes` for the next decision.
  */
 export async function releaseTrain({ state: carried, ...documents }: TrainInput): Promise<Train> {
   const state: TrainState = carried

@@ -26,16 +26,6 @@ import { addMember, enableTraffic, moveLeader, requireView, removeMember } from 
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 
-/*
- * `loop` calls `iterate` until the run ends. `attempt` executes one step and handles its failure, in which
- * case it returns a string that tells the loop how to continue. It also waits for approval and
- * a maintenance window. `targetNodes` changes `run.target`, so that later activities see only the given
- * nodes. `undefined` selects all configured nodes.
- *
- * A `switchover` step transfers leadership. A `switch` step changes the feature level (cluster-wide protocol
- * version), or permits it to rise when the last old member leaves; such a group is then `cleared`.
- */
-
 type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
 
 /**
@@ -111,7 +101,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
           await routeToNewMembers(run);
           await removeMember(run, next.node, membership);
           const remaining = membersOf(membership).filter((id) => id !== next.node);
-          // The feature level (cluster-wide protocol version) may not change until the last old member is gone.
+          // The feature level may not change until the last old member is gone.
           if (replacementPairs(run).some((p) => remaining.includes(p.old))) return;
           await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), remaining);
         },

@@ -67,19 +67,8 @@ import {
   withRestartMonitor,
 } from './recreated-nodes.js';
 
-/*
- * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
- * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
- * locks the nodes and starts the write probe, a process that detects downtime and lost writes.
- */
-
 type UpgradeRun = Run<UpgradeRunState>;
 
-/**
- * Upgrades a cluster one node at a time. After planning and preparation, each iteration observes the cluster
- * and upgrades a replica, switches over, or changes the feature level (the cluster-wide protocol version). A
- * rollback runs the same loop with the previous versions as targets. Returns the final state of the run.
- */
 export async function rollingUpgrade(input: RunInput): Promise<RunState> {
   const { cluster, upgrade } = input;
   const state = input.state ?? newState<UpgradeRunState>({ cluster, upgrade });
@@ -88,7 +77,6 @@ export async function rollingUpgrade(input: RunInput): Promise<RunState> {
   return workflowResult(run.state);
 }
 
-/** Executes an upgrade, either as its own workflow or as a pipeline stage. */
 async function runUpgrade(run: UpgradeRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const ending = await ensurePlan(run, () => planRun(run, expectedHash));
@@ -134,7 +122,6 @@ function failAsIncomplete(run: Run): Ending {
   return 'failed';
 }
 
-/** Observes the cluster, then selects and executes one step. */
 async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return attemptPrepare(run);
@@ -150,9 +137,6 @@ async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   return executeStep(run, next, view);
 }
 
-/**
- * Selects a step from the observation. Special replicas, such as delayed ones, are never promoted.
- */
 function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
   const { state } = run;
   const next = nextStep({
@@ -172,7 +156,6 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
   return bypassed ?? next;
 }
 
-/** Runs the final approval and health checks. */
 const verify = (run: Run): Promise<StepResult | 'complete'> =>
   attemptFinish(run, async () => {
     const { state } = run;
@@ -207,8 +190,6 @@ async function executeStep(
   view: ClusterView,
 ): Promise<StepResult> {
   const { state } = run;
-  // `replace` upgrades a node in place, `switch` changes the feature level, and `switchover` changes the
-  // primary.
   if (next.kind === 'replace') {
     return attempt(run, nodeStep(run, next.node), async () => {
       await (isMaintainedExternally(run) ? upgradeExternally : upgradeNode)(run, next, view);
@@ -258,9 +239,8 @@ function rollBack(run: Run): void {
 }
 
 /**
- * The hooks for the shared engine. Once an irreversible upgrade has started (`isPastNoReturn`), a failure
- * waits for an operator. `requiredVersions` are fetched in advance, including those for a rollback. The
- * `obsoleteStepCodes` indicate a failover, after which the loop selects a step again instead of failing.
+ * Once an irreversible upgrade has started, a failure waits for an operator. The `obsoleteStepCodes` indicate
+ * a failover.
  */
 const upgradeProcedure: Procedure<UpgradeRunState> = {
   rollBack,

@@ -28,8 +28,7 @@ import { acceptedRisks } from '../nodes/accepted-risks.js';
 import { verifyWritesInRollback } from '../engine/proof.js';
 
 /*
- * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
- * finalization.
+ * Moves one replica to new storage, or back. The node keeps both copies until finalization.
  *
  *   period                    uses    other copy                  tracked as
  *   buildAndCompare           old     new, built and kept current new-storage/NODE (dropped on failure)
@@ -37,10 +36,8 @@ import { verifyWritesInRollback } from '../engine/proof.js';
  *   until finalization        new     old, kept current           second-storage/NODE
  *   interrupted finalization  new     unusable (`isOldPartial`)   second-storage/NODE
  *
- * `cutsOver` is false if the node already uses the desired copy. The node is drained from `takeOutOfService`
- * to `rejoin`, but `nodesOutOfService` omits it while its status is `copying`. The verdict `hold` means that
- * a check found a difference. `startChange` throws `Deferred` if the maintenance window has closed, and
- * otherwise passes its deadline as `limit`.
+ * The node is drained from `takeOutOfService` to `rejoin`, but `nodesOutOfService` omits it while its status
+ * is `copying`.
  */
 
 export type StorageRun = Run<StorageRunState>;

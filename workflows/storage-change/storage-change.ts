@@ -39,8 +39,7 @@ import {
 } from './change-node.js';
 
 /*
- * The workflow of a storage change, which builds a second copy of each node's data and cuts over to it. The
- * next step for a node follows from the storage that it uses (`serves`) and whether a second copy exists
+ * The next step for a node follows from the storage that it uses (`serves`) and whether a second copy exists
  * (`hasOther`):
  *
  *   serves   hasOther  forward                                    rollback
@@ -50,12 +49,8 @@ import {
  *   new      yes       verify, add to `state.changed`, finalize   cut over, unless `isOldPartial`
  *   new      no        nothing                                    impossible
  *
- * `cutsOver` means that `serves` is not yet the storage for the run's direction. Finalizing sets
- * `acceptedAt`, the point of no return. An interrupted removal of the old copy leaves it `isOldPartial`.
- *
- * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
- * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
- * locks the nodes and starts the write probe, a process that detects downtime and lost writes.
+ * Finalizing sets `acceptedAt`, the point of no return. An interrupted removal of the old copy leaves it
+ * `isOldPartial`.
  */
 
 /**
@@ -70,7 +65,6 @@ export async function storageChange(input: StorageInput): Promise<RunState> {
   return workflowResult(run.state);
 }
 
-/** Executes a storage change, either as its own workflow or as a pipeline stage. */
 async function runStorageChange(run: StorageRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const ending = await ensurePlan(run, () => planRun(run, expectedHash));
@@ -86,7 +80,6 @@ async function planRun(run: StorageRun, expectedHash: string | undefined): Promi
       ...state.spec,
     });
   let result = await makePlan();
-  // `cutOff` lists the replication groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     for (const node of result.storage?.halfway ?? []) {
       await lockNodes(run);
@@ -161,7 +154,6 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
   });
   for (const [node, observed] of Object.entries(storages)) {
     if (observed.kind === 'known') {
-      // `serves` names the storage in use, and `hasOther` means that a second copy exists.
       const { name, serves, hasOther, isOldPartial } = observed.value;
       progressOf(run, node).storage = name;
       if (serves === 'new' && hasOther) trackSecondCopy(run, node, isOldPartial ? 'half removed' : 'kept');
@@ -255,9 +247,8 @@ const verify = (run: StorageRun): Promise<StepResult | 'complete'> =>
   attemptFinish(run, () => verifyFinalState(run, {}, undefined));
 
 /**
- * The hooks for the shared engine. `reconcileGroups` ensures a writable primary, and with `[]` exempts no
- * stopped node from a restart. The `obsoleteStepCodes` indicate a failover, after which the loop selects a
- * step again instead of failing.
+ * With `[]`, `reconcileGroups` exempts no stopped node from a restart. The `obsoleteStepCodes` indicate a
+ * failover.
  */
 const storageProcedure: Procedure<StorageRunState> = {
   rollBack(run) {

@@ -16,14 +16,8 @@ import { levelCommandGates } from '../../core/gates/level-change-gates.js';
 import { hasPassedPreconditions, hasReachedAllNodes, isInitiated } from '../nodes/levels.js';
 
 /*
- * The main step of a version switch, which changes a cluster's feature level (its cluster-wide protocol or
- * data format version) with an explicit command.
- *
- * Each replication group has a record in `state.switches` that survives retries.
- *
- * The undo action `restore-level` exists only while the outcome of a reversible forward command is unknown.
- * The burn-in is a period for which all nodes must stay healthy first. `startChange` postpones the step if
- * the maintenance window has closed, and otherwise passes its deadline as `limit`.
+ * Each replication group has a record in `state.switches` that survives retries. The undo action
+ * `restore-level` exists only while the outcome of a reversible forward command is unknown.
  */
 
 export type SwitchRun = Run<SwitchRunState>;
@@ -151,7 +145,6 @@ async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: No
   }
 }
 
-/** Records that all nodes were observed at the feature level. */
 export function recordSwitchComplete(run: SwitchRun, level: string, view: ClusterView): void {
   recordLevelReached(run, level);
   for (const record of run.state.switches.filter((s) => s.to === level)) {

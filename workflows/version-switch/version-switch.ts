@@ -34,19 +34,7 @@ import {
 import { prepareStageRollback } from '../nodes/stage-rollback.js';
 import { healthyAtLevelGates } from '../../core/gates/level-change-gates.js';
 
-/*
- * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
- * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
- * locks the nodes and starts the write probe, a process that detects downtime and lost writes. `ensurePlan`
- * returns an outcome only if the run must end without executing steps. A pipeline executes several runs
- * (stages) in one workflow.
- */
-
-/**
- * Changes a cluster's feature level (its cluster-wide protocol or data format version) without installing
- * software. The run plans, prepares, issues the command, and verifies that every node reached the level. A
- * rollback runs the same loop with the previous level. See R-SWITCH in test/RULES.md.
- */
+/** A rollback runs the same loop with the previous level. See R-SWITCH in test/RULES.md. */
 export async function versionSwitch(input: SwitchInput): Promise<RunState> {
   const { cluster, versionSwitch: spec } = input;
   const state = input.state ?? newState<SwitchRunState>({ cluster, versionSwitch: spec });
@@ -55,7 +43,6 @@ export async function versionSwitch(input: SwitchInput): Promise<RunState> {
   return workflowResult(run.state);
 }
 
-/** Executes a version switch, either as its own workflow or as a pipeline stage. */
 async function runSwitch(run: SwitchRun, expectedHash?: string): Promise<void> {
   installControls(run);
   const ending = await ensurePlan(run, () => planRun(run, expectedHash));

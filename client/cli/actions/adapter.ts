@@ -9,11 +9,6 @@ import { Interrupted, type Paint, type Invocation, type LocalInvocation } from '
 import { exitCodes } from '../print-error.js';
 import { type Language, templates } from '../adapter-languages.js';
 
-/*
- * Implements `rollgate adapter test` and `rollgate adapter init`. An adapter is a user's executable through
- * which rollgate observes and controls a custom service.
- */
-
 interface TestOptions {
   readonly file: readonly string[];
   readonly breakNodes?: boolean;
@@ -56,11 +51,6 @@ export async function runAdapterTests(invocation: Invocation, options: TestOptio
   }
 }
 
-/**
- * The label for each outcome of a test. `blocked` means that the cluster did not meet the test's
- * preconditions, and `not-offered` that the adapter lacks the capability. `not-put-back` means that the tests
- * left a harmless difference, such as a different primary.
- */
 const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   holds: 'ok',
   fails: 'failed',
@@ -70,10 +60,6 @@ const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   'not-put-back': 'not restored',
 };
 
-/**
- * Formats a test result. `claim` is the expected behavior, and `seen` is the observed behavior. `slow`
- * describes an adapter call that took more than half of its timeout.
- */
 function resultLines(result: Tried, paint: Paint): string[] {
   const mark = {
     holds: paint('green', 'ok  '),
@@ -91,7 +77,6 @@ function resultLines(result: Tried, paint: Paint): string[] {
   ];
 }
 
-/** Counts the results by kind, as in `6 ok, 5 skipped`. */
 const summarize = (checks: readonly Tried[]): string =>
   Object.entries(resultLabels)
     .map(([kind, label]) => ({ label, count: checks.filter((c) => c.kind === kind).length }))

@@ -20,12 +20,6 @@ import { confirmAndUpgrade } from './upgrade.js';
 import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signControl } from '../../signing.js';
 
-/*
- * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
- * the run has already completed, `rollback` starts a downgrade instead. A run is one operation on a cluster,
- * executed as a Temporal workflow, and a control request is an update of that workflow.
- */
-
 /**
  * Excludes the controls that have their own commands: `rejoin` waits for the node, and `reschedule` reads
  * files.

@@ -9,14 +9,6 @@ import type { Invocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 import { checkName } from '../options.js';
 
-/*
- * Implements `rollgate discover`. This module parses the arguments and renders the YAML, and `discovery/`
- * inspects the cluster. In its result, `decide` lists the items that the operator must review, and `between`
- * describes the clients and proxies that were detected. With `--major`, the result describes the running
- * cluster (`source`), the target cluster (`destination`) and the major upgrade, whose stored kind is
- * `StorageMigration`.
- */
-
 interface DiscoverOptions {
   readonly name?: string;
   readonly login?: string;
@@ -145,18 +137,13 @@ const countTodos = (result: Discovered): number =>
 const asComment = (notes: readonly string[]): string =>
   notes.map((note) => ` TODO: ${note.replace(/[\s\p{Cc}]+/gu, ' ')}`).join('\n');
 
-/** Renders the source and target Cluster documents and the MajorUpgrade document. */
 function upgradeFile({ name, source, destination, spec, decide }: DiscoveredUpgrade): string {
   const document = new Document({ apiVersion, kind: kindName('StorageMigration'), metadata: { name }, spec });
   if (decide.length > 0) document.commentBefore = asComment(decide);
   return [clusterFile(source, null), clusterFile(destination, null), document.toString(layout)].join('---\n');
 }
 
-/**
- * Renders a Cluster document with a TODO comment for each item that needs review. `decide[i]` holds the items
- * for node `i`.
- * @param singleNodeNote - The comment to add if the cluster has only one node, or null for no comment.
- */
+/** @param singleNodeNote - The comment to add if the cluster has only one node, or null for no comment. */
 export function clusterFile(result: Discovered, singleNodeNote: string | null = addReplicasNote): string {
   const { name, spec, decide } = result;
   const document = new Document({ apiVersion, kind: 'Cluster', metadata: { name }, spec });
@@ -180,11 +167,7 @@ const layout = { lineWidth: 0, singleQuote: true };
 const needsRoutingReview = ({ between: { clients, routers } }: Discovered): boolean =>
   clients.length + routers.length > 0;
 
-/**
- * Returns a YAML comment about proxies, with a `routing` section that the operator can uncomment. `routers`
- * are the proxies found on the database hosts. `clients` are the other hosts that connect to the database,
- * any of which could be a proxy. `isGuess` is set if a proxy's configuration file was unreadable.
- */
+/** Returns a YAML comment about proxies, with a `routing` section that the operator can uncomment. */
 function routingComment({ between: { clients, routers, isGuess } }: Discovered): string {
   const [first = '', ...others] = clients;
   const from = others.length > 3 ? `${first} and ${others.length} other hosts` : listed(clients);

@@ -5,13 +5,6 @@ import { exitCodeOf, exitCodes } from '../print-error.js';
 import { unverifiedIn } from '../../../core/safety/unverified.js';
 import type { RunState } from '../../../core/run/state.js';
 
-/*
- * Implements `rollgate drain` and `rollgate rejoin`, which scripts call before and after they maintain a
- * node. `drain` starts a run (a Temporal workflow) that takes the node out of service and stays open until
- * `rejoin`. A rolling upgrade with `install: by-caller` also drains each node and waits for `rejoin`, so that
- * the user's own tools can install the new version.
- */
-
 /** The time limits in milliseconds for the node (`within`) and for the whole command (`timeout`). */
 interface TimeLimits {
   readonly within?: number;

@@ -5,11 +5,6 @@ import { adapterSchema, jsonSchema, workflowSchema } from '../../../spec/index.j
 import type { LocalInvocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 
-/*
- * Implements `rollgate schema` and `rollgate digest`, which help to write configuration files and do not need
- * Temporal.
- */
-
 type SchemaName = Kind | 'adapter' | 'workflows';
 
 async function schemaNamed(name: SchemaName | undefined, modules: readonly string[]): Promise<object> {

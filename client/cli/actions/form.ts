@@ -21,19 +21,8 @@ import { acceptedText } from '../run-lines.js';
 import { watchRun } from '../watch-run.js';
 import { type ReportOptions, writeReport } from './runs.js';
 
-/*
- * Implements `rollgate form`, which converts a standalone etcd node to a cluster in one run or stage by stage. A
- * run is a Temporal workflow, and a cluster has at most one at a time. The progress of a formation is
- * recorded on the nodes, so a later run can continue it or roll it back.
- *
- * `launch` starts a run and `watchRun` displays one. Both receive `options` twice: first for flags such as
- * `--wait`, and then for the file paths to repeat in suggested commands.
- */
+/* The progress of a formation is recorded on the nodes, so a later run can continue it or roll it back. */
 
-/**
- * Loads the selected ClusterFormation and its cluster.
- * @throws `SpecError` or `USAGE`.
- */
 const loadFormation = async (
   invocation: Invocation,
   options: FileOptions,
@@ -124,9 +113,7 @@ export async function printFormationStatus(invocation: Invocation, files: FileOp
   return status.run ? exitCodeOf(status.run) : exitCodes.done;
 }
 
-/**
- * Reads the state of the active run. An error becomes `unknown`, so that the node status is still printed.
- */
+/** An error becomes `unknown`, so that the node status is still printed. */
 async function observeRun(client: RollgateClient, cluster: ClusterSpec): Promise<ObservedRun> {
   try {
     const active = await activeRun(client.get, cluster.name);

@@ -4,11 +4,6 @@ import type { Invocation } from '../cli.js';
 import { type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
 import { documentFromFlags, requireNodes } from '../document-from-flags.js';
 
-/*
- * Implements `rollgate grow` and `rollgate change-storage`. Each builds the document for its run from flags,
- * so the user needs only a cluster file.
- */
-
 interface GrowOptions extends ConfirmOptions {
   readonly seed?: string;
   readonly add?: readonly string[];

@@ -13,18 +13,12 @@ import { exitCodes } from '../print-error.js';
 import { type BackupSettings, replaceAsRoot } from '../../../systems/postgres/backup/settings.js';
 
 /*
- * Implements `rollgate host-access`, which derives sudoers rules from the cluster files and prints or
- * installs them. Hosts that need identical rules share one section of the output.
- *
- * rollgate logs in to each host as an SSH user, who needs sudo to control the database service, install
- * versions and act as the service's user. Only nodes whose `host` has the kind `installed` need rules. In a
- * cluster file, `machine` describes the connection to a host, `artifacts` lists the installable versions, and
- * `routing` lists the proxies (routers) in front of the nodes.
+ * Hosts that need identical sudoers rules share one section of the output. Only nodes whose `host` has the
+ * kind `installed` need rules.
  */
 
 type HostConnection = z.infer<typeof hostSettings.installed>['machine'];
 
-/** The sudoers lines that the SSH user needs on one host, and the nodes and proxies that require them. */
 interface HostAccess {
   readonly machine: HostConnection;
   /** The groups to which the SSH user must belong. */

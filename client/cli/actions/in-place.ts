@@ -10,8 +10,6 @@ import { documentFromFlags } from '../document-from-flags.js';
 import { confirmAndLaunch, type ConfirmOptions, loadCluster } from '../launch.js';
 import { shellQuote } from '../shell-quote.js';
 
-/* The `--method pg-upgrade` form of `rollgate upgrade` and `rollgate plan`. */
-
 export interface InPlaceOptions extends ConfirmOptions {
   readonly to: string;
   readonly method?: 'pg-upgrade';

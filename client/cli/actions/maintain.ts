@@ -4,8 +4,6 @@ import type { Invocation } from '../cli.js';
 import { documentFromFlags, requireNodes } from '../document-from-flags.js';
 import { confirmAndLaunch, type ConfirmOptions, loadCluster } from '../launch.js';
 
-/* Implements `rollgate restart` and `rollgate maintain`, which both build a Maintenance document from flags. */
-
 type Options = ConfirmOptions & Partial<Pick<MaintenanceSpec, 'task' | 'ifPending' | 'switchBack' | 'nodes'>>;
 
 export const maintain =

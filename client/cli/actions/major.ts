@@ -7,11 +7,6 @@ import { exitCodes } from '../print-error.js';
 import { kindOfSpec } from '../../../core/kinds/registry.js';
 import { documentOf } from '../../../core/run/documents.js';
 
-/*
- * Implements `rollgate major` and its subcommands. In released and stored names, `migration` is the major
- * upgrade, `cluster` is its source and `destination` is its target.
- */
-
 export async function upgradeMajor(
   invocation: Invocation,
   files: readonly string[],
@@ -43,8 +38,7 @@ export async function discard(
 ): Promise<number> {
   const specs = await loadSpecs(options.file, invocation.plugins);
   const input = checkMigration(specs, selectedMajorUpgrade(options));
-  // `open` reports whether each cluster accepts client connections after the cleanup. The source remains
-  // fenced if the upgrade was finalized while the source was unreachable.
+  // The source remains fenced if the upgrade was finalized while the source was unreachable.
   const { followUps, ...open } = await invocation.client.discardMigration(input);
   const { cluster, destination } = input;
   const isFenced = open.source.kind === 'known' && !open.source.value;

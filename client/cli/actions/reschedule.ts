@@ -14,12 +14,9 @@ import { signControl } from '../../signing.js';
 type RescheduleOptions = AuditOptions & PrintSignedOptions & { readonly file: readonly string[] };
 
 /**
- * Implements `rollgate reschedule`. A run has two calendars of maintenance windows and change freezes: one from
- * its Cluster document and one from its own document. The latter is kept if the files do not define that
- * document.
- *
- * A run is an operation in progress, such as a RollingUpgrade, executed as a Temporal workflow. The workflow
- * holds a copy of its documents, so edited files take effect only when this command sends the new calendars.
+ * The workflow holds a copy of its documents, so edited calendars take effect only when this command sends
+ * them. A run has two calendars: one from its Cluster document and one from its own document. The latter is
+ * kept if the files do not define that document.
  */
 export async function reschedule(
   invocation: Invocation,
@@ -35,13 +32,11 @@ export async function reschedule(
     const message = `the input files do not define Cluster "${clusterOfRun(state)}"`;
     throw new RollgateError('USAGE', message, 'Pass the cluster file with -f.');
   }
-  // Find the edited version of the run's document by kind and name. A drain is started from flags, so
-  // no file defines it.
+  // A drain is started from flags, so no file defines it.
   const documents = state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].collection];
   const documentName = documentOf(state.spec).name;
   const document = documents?.get(documentName) as Calendar | undefined;
-  // A release train (an upgrade of many clusters) generates the documents of its runs and copies its
-  // own calendar into them.
+  // A release train generates the documents of its runs and copies its own calendar into them.
   if (!document)
     invocation.log(
       handle.train === undefined

@@ -7,12 +7,6 @@ import { exitCodeOf, exitCodes } from '../print-error.js';
 import { runFrame } from '../run-frame.js';
 import { watchRun } from '../watch-run.js';
 
-/*
- * Implements the commands that monitor runs: `list`, `status`, `watch` and `report`. A run is one operation
- * on a cluster, or a pipeline of several, executed as a Temporal workflow.
- */
-
-/** Returns the TARGET column, which lists all stages for a pipeline. */
 const targetOf = ({ target, pipeline }: RunListing): string =>
   pipeline ? `pipeline ${pipeline.name}: ${pipeline.stages.join(', ')}` : target;
 
@@ -64,7 +58,6 @@ export interface ReportOptions {
   readonly out: string;
 }
 
-/** Writes the report files of a run, prints their paths and returns the exit code. */
 export async function writeReport(
   invocation: Invocation,
   cluster: string,

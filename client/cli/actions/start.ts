@@ -29,13 +29,6 @@ import { signStart } from '../../signing.js';
 import { planUpgrade, type UpgradeOptions } from './upgrade.js';
 import { requireNoInPlaceFlags } from './in-place.js';
 
-/*
- * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
- * A document is a YAML or JSON resource that describes a cluster or an operation. An operation on one cluster
- * executes as a run (a Temporal workflow). A Pipeline executes several operations in one run, and a
- * ReleaseTrain upgrades many clusters with one run each.
- */
-
 export async function start(
   invocation: Invocation,
   files: readonly string[],
@@ -91,7 +84,6 @@ export async function plan(
   return exitCodeOfPlan(plan);
 }
 
-/** Combines the positional files with those of `--file`. @throws `USAGE` if there are none. */
 function allFiles(positional: readonly string[], { file = [] }: DocumentSelection): readonly string[] {
   if (positional.length + file.length > 0) return [...positional, ...file];
   throw new RollgateError(
@@ -110,7 +102,6 @@ function onlyFile([file, ...others]: readonly string[]): string {
   );
 }
 
-/** The input files, and the flags that select a document if the files define several operations. */
 interface DocumentSelection extends MajorUpgradeSelection {
   readonly file?: readonly string[];
   readonly upgrade?: string;
@@ -123,11 +114,7 @@ interface DocumentSelection extends MajorUpgradeSelection {
 }
 
 /**
- * Selects the document that a flag names. Without a flag, a Pipeline takes precedence, because the other
- * documents can be its stages.
- *
- * Each `check…` function returns the named or only document of one kind, together with its clusters.
- * `checkTarget` selects a RollingUpgrade.
+ * Without a flag, a Pipeline takes precedence, because the other documents can be its stages.
  * @throws `USAGE` if the selection is ambiguous.
  */
 async function selectInput(

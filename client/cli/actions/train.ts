@@ -15,12 +15,6 @@ import { renderView } from '../run-frame.js';
 import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
 import { trainTarget } from '../../../core/train/operation.js';
 
-/*
- * Implements `rollgate train`, which monitors and controls release trains. A release train upgrades many
- * clusters in waves, with one run per cluster. The train and its runs are separate Temporal workflows. An
- * operator can pause a train, and a train halts automatically if too many runs fail or a write is lost.
- */
-
 interface RunIdOption {
   readonly runId?: string;
 }

@@ -33,7 +33,6 @@ export async function upgrade(
     : confirmAndUpgrade(invocation, await loadUpgrade(invocation, file, options), options);
 }
 
-/** Loads the cluster file and builds a RollingUpgrade document from the flags. */
 async function loadUpgrade(
   invocation: Invocation,
   file: string,
@@ -69,7 +68,6 @@ async function loadUpgrade(
   return { cluster, upgrade: { ...RollingUpgradeSpec.parse({ ...fields, to: isLatest ? '0.0' : to }), to } };
 }
 
-/** Prints the plan of `rollgate upgrade` for the same arguments, and the command that runs it. */
 export async function planUpgrade(
   invocation: Invocation,
   file: string,
@@ -100,7 +98,6 @@ const upgradeCommandLine = (file: string, options: UpgradeOptions): string =>
     ...(options.approveBefore ?? []).map((step) => `--approve-before ${shellQuote(stepName(step))}`),
   ].join(' ');
 
-/** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
 export function confirmAndUpgrade(
   invocation: Invocation,
   input: StartInput,
@@ -108,7 +105,6 @@ export function confirmAndUpgrade(
 ): Promise<number> {
   const { cluster, upgrade } = input;
   const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
-  // The callback returns the advice to print after a successful run.
   return confirmAndLaunch(invocation, input, question, options, (plan) => {
     // `plan.rollback` is set only if a downgrade is impossible or not known to work, and `pointOfNoReturn`
     // only if a step is irreversible. If both are absent, the upgrade can be rolled back.
@@ -122,7 +118,6 @@ export function confirmAndUpgrade(
   });
 }
 
-/** Returns the apt or dnf commands that pin the packages of a cluster at their installed version. */
 function pinCommands({ nodes }: ClusterSpec): readonly string[] {
   const pins = nodes.flatMap(({ host }) => {
     // Parsing fails for a host of any kind other than `installed`, and such a node is skipped.

@@ -7,8 +7,6 @@ import type { Paint, Invocation } from '../cli.js';
 import type { FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
-/* Implements `rollgate worker`, and `rollgate doctor`, which checks Temporal, the workers and the nodes. */
-
 interface WorkerFlags {
   readonly artifacts: string;
   readonly clusters?: string;

@@ -26,7 +26,6 @@ const descriptions: Readonly<Record<PlainControl, string>> = {
     'Start one step outside the maintenance window.\n\nThe step that is waiting for a maintenance window or for the end of a change freeze starts immediately. Later steps still follow the schedule.',
 };
 
-/** The controls that accept `--step`. */
 const stepControls: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
 
 export function controlCommand(cli: Cli, action: PlainControl): Command {

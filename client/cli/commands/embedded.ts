@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import type { Cli } from '../cli.js';
 
-/** Creates `rollgate embedded`. Its subcommands never start the service. */
+/** The subcommands never start the service. */
 export function embeddedCommand(cli: Cli): Command {
   const status = new Command('status')
     .description('Show the addresses, processes and unfinished runs of the embedded Temporal service.')

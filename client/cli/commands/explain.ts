@@ -1,7 +1,6 @@
 import { Command } from 'commander';
 import type { Cli } from '../cli.js';
 
-/** Creates `rollgate explain`, which prints entries from the error code reference in `client/codes`. */
 export function explainCommand(cli: Cli): Command {
   return new Command('explain')
     .description(

@@ -12,7 +12,6 @@ import {
 } from '../options.js';
 import { addReportOptions } from './runs.js';
 
-/** Creates `rollgate form` and its subcommands. */
 export function formCommand(cli: Cli): Command {
   const form = new Command('form').description(
     'Convert a single etcd node to a cluster.\n\nThis operation is called cluster formation. You can run all stages together, or use individual stages to add and remove members.',
@@ -28,7 +27,6 @@ export function formCommand(cli: Cli): Command {
   return form;
 }
 
-/** Creates a subcommand with the options that select a ClusterFormation document. */
 const formationCommand = (name: string): Command =>
   new Command(name)
     .addOption(fileOption('the Cluster and ClusterFormation documents').makeOptionMandatory())
@@ -44,7 +42,6 @@ function planFormationCommand(cli: Cli): Command {
     .action(cli.action(async () => (await import('../actions/form.js')).planFormation));
 }
 
-/** Creates `form report`, which is like `rollgate report` but can read the cluster name from files. */
 function formationReportCommand(cli: Cli): Command {
   const command = new Command('report')
     .description(
@@ -58,10 +55,6 @@ function formationReportCommand(cli: Cli): Command {
   );
 }
 
-/**
- * Creates `form rollback`. It rolls back the run in progress, or starts a run that only performs the
- * rollback.
- */
 function rollbackFormationCommand(cli: Cli): Command {
   const command = formationCommand('rollback')
     .description(
@@ -82,10 +75,6 @@ const descriptions: Readonly<Record<FormationStage, string>> = {
   'remove-member': 'Remove the members listed in spec.remove.',
 };
 
-/**
- * Creates one command per stage, and `run` for all stages. Each resumes from the progress recorded on the
- * nodes.
- */
 const runFormationCommands = (cli: Cli): Command[] => [
   ...formationStages.map((stage) => runCommand(cli, stage, descriptions[stage], [stage])),
   runCommand(cli, 'run', 'Run all remaining stages of a cluster formation.', formationStages),

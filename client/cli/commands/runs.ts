@@ -4,10 +4,7 @@ import { endings, finished, type FormerPhase } from '../../former-names.js';
 import type { Cli } from '../cli.js';
 import { parseCount, timeoutOption } from '../options.js';
 
-/**
- * The values of `list --phase`. A phase is a run's current work, its reason for waiting, or its outcome
- * (`endings`). `finished` matches every outcome.
- */
+/** `finished` matches every outcome. */
 const phases = [
   'planning',
   'rolling',

@@ -3,7 +3,6 @@ import type { Cli } from '../cli.js';
 import { addInPlaceOptions } from './in-place.js';
 import { addConfirmOptions } from '../options.js';
 
-/** Creates `rollgate upgrade`, which builds a RollingUpgrade document from its flags and runs it. */
 export function upgradeCommand(cli: Cli): Command {
   const command = new Command('upgrade')
     .description(

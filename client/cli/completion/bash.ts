@@ -1,8 +1,8 @@
 import type { Candidates, CompletedCommand } from './commands.js';
 
 /**
- * Generates the completion script for Bash. `_rollgate_lookup` maps `COMMAND:KEY` to candidates, where the key
- * is an option that takes a value, the index of an operand, or `-` for the names of the options.
+ * `_rollgate_lookup` maps `COMMAND:KEY` to candidates, where the key is an option that takes a value, the
+ * index of an operand, or `-` for the names of the options.
  */
 export const bashScript = (commands: readonly CompletedCommand[]): string => `_rollgate_lookup() {
   case $1 in

@@ -1,7 +1,5 @@
 import type { Command, Option } from 'commander';
 
-/* Extracts what the completion scripts need from the Commander program. */
-
 /** The candidates for a value. An empty list means free text. */
 export type Candidates = 'files' | 'directories' | readonly string[];
 

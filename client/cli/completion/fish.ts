@@ -1,8 +1,8 @@
 import type { Candidates, CompletedCommand } from './commands.js';
 
 /**
- * Generates the completion script for fish. `__rollgate_at` matches a pattern against `COMMAND:INDEX`, where
- * the index is that of the operand at the cursor.
+ * `__rollgate_at` matches a pattern against `COMMAND:INDEX`, where the index is that of the operand at the
+ * cursor.
  */
 export function fishScript(commands: readonly CompletedCommand[]): string {
   const optionsWithValue = commands.flatMap(({ path, options }) =>

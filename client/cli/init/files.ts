@@ -7,8 +7,6 @@ import { messageOf, RollgateError } from '../../../core/index.js';
 import type { Questions } from '../../../discovery/setup/index.js';
 import type { CliContext } from '../cli.js';
 
-/* Writes the cluster file and the password files of `rollgate init`. */
-
 /**
  * Returns a path outside the directory of the cluster file, which is often under version control. The path depends
  * on the addresses of the nodes, because cluster names and file names are reused.

@@ -15,10 +15,6 @@ import { requireUserNames } from './install-access.js';
 export type InitOptions = SetupOptions &
   SetupContext['tls'] & { readonly file: string; readonly overwrite?: boolean };
 
-/**
- * Runs `rollgate init`: drafts the configuration, writes the cluster file and its passwords, grants the permissions
- * on the hosts, and prints the plan. Returns the exit code.
- */
 export async function initialize(
   invocation: Invocation,
   args: readonly string[],

@@ -6,13 +6,6 @@ import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
 import { describeGoal, describeVersions } from '../../../core/train/operation.js';
 
-/*
- * A release train upgrades many clusters to one version in ordered groups (waves). Its plan has a verdict for
- * each cluster, the failed checks (`refusals`), and two simulated start times: `earliest` assumes that the
- * preceding upgrades take only their configured soak periods, and `likely` adds an estimate of their
- * duration. The times are absent if the cluster is up to date or cannot be scheduled within a year.
- */
-
 const headlines = { possible: 'Ready to start', done: 'Nothing to do', refused: 'Refused' } as const;
 
 const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: string; readonly tone: Tone }>> =
@@ -27,9 +20,8 @@ const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: str
 const defaultLimit = 10;
 
 /**
- * Builds the output of `rollgate plan` for a release train: the verdict, the problems, the waves and the
- * clusters. The most important parts come first, so that they survive truncation, for example in a pull
- * request comment.
+ * The most important parts come first, so that they survive truncation, for example in a pull request
+ * comment.
  */
 export function viewOfTrainPlan(
   plan: TrainPlan,

@@ -9,15 +9,7 @@ import { exitCodes } from '../print-error.js';
 import { renderView } from '../run-frame.js';
 import { createEventTracker } from '../run-lines.js';
 
-/*
- * Displays the progress of a release train (an upgrade of many clusters) for `train watch` and `start
- * --wait`.
- */
-
-/**
- * Returns the exit code for a train. A train that has halted after failures counts as in progress, because an
- * operator can resume it.
- */
+/** A train that has halted after failures counts as in progress, because an operator can resume it. */
 export function exitCodeOfTrain({ progress }: Train): number {
   if (progress.endedAt === undefined)
     return progress.approval ? exitCodes.waitingForApproval : exitCodes.done;
@@ -30,12 +22,7 @@ export function exitCodeOfTrain({ progress }: Train): number {
  */
 const pollMs = 1000;
 
-/**
- * Prints new events until the train finishes, and returns the exit code. Each wait (a reason that the train
- * cannot advance, such as an approval or a maintenance window) is printed when it appears, with the commands
- * that resolve it.
- * @param role - Whether events are the output of the command (`data`) or progress messages (`log`).
- */
+/** Each wait is printed when it appears, with the commands that resolve it. */
 export async function watchTrain(
   invocation: Invocation,
   handle: TrainHandle,
@@ -73,7 +60,6 @@ export async function watchTrain(
   return exitCode;
 }
 
-/** Prints the commands that monitor a new train, or watches it with `--wait`. Returns the exit code. */
 export async function reportTrainStarted(
   invocation: Invocation,
   handle: TrainHandle,
