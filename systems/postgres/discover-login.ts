@@ -2,7 +2,6 @@ import { sqlState } from './server/query.js';
 
 const invalidPassword = '28P01';
 
-/** Returns true if a connection failed because the password was missing or wrong. */
 export function isPasswordError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (error.cause !== undefined) return isPasswordError(error.cause);

@@ -7,11 +7,6 @@ import { queryValues } from './server/query.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
 import { PostgresSettings } from './settings.js';
 
-/*
- * Implements `rollgate discover --major`, which proposes the source and target cluster files for a major
- * upgrade.
- */
-
 /** A host that the operator listed in `--target-hosts`. */
 export interface TargetHostAddress {
   readonly id?: string | undefined;

@@ -23,7 +23,6 @@ export async function canRenameReplicas(sessions: Sessions, cluster: DiscoveredC
 
 const reconnectTimeoutMs = 30_000;
 
-/** Sets the `application_name` of a replica to its node ID, and waits until it streams under that name. */
 export async function renameReplica(
   sessions: Sessions,
   cluster: DiscoveredCluster,

@@ -16,16 +16,12 @@ import { causeMessageOf, createSessions, type Sessions } from './server/sessions
 import { applicationNameHint } from './upgrade/obstacles.js';
 import { parseStandbyNames } from './server/standby-names.js';
 
-/*
- * Implements `rollgate discover` for PostgreSQL without Patroni. Starting from any node, it locates the
- * primary, finds the replicas in `pg_stat_replication`, and chooses node IDs. A node's `decide` list contains
- * the points that the operator must review in the generated cluster file.
- */
+/* Implements `rollgate discover` for PostgreSQL without Patroni. */
 
 interface ServerInfo {
   readonly inRecovery: boolean;
   readonly version: string;
-  /** The system identifier, which all nodes of a cluster share. */
+  /** The system identifier. */
   readonly identity: string;
   readonly dataDir: string;
   readonly clusterName: string;
@@ -42,7 +38,7 @@ interface ServerInfo {
   readonly followers: readonly { readonly name: string; readonly address: string | null }[];
 }
 
-/** Selects a {@link ServerInfo}. See https://www.postgresql.org/docs/17/monitoring-stats.html */
+/** https://www.postgresql.org/docs/17/monitoring-stats.html */
 const statement = `
   SELECT pg_is_in_recovery() AS "inRecovery", split_part(current_setting('server_version'), ' ', 1) AS version,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
@@ -81,7 +77,6 @@ export async function discoverPostgres(
   return discoverFromSeed(sessions, await findSeed(sessions, conninfo, login), findOwnAddress);
 }
 
-/** The server from which discovery starts, with the settings that connected successfully. */
 interface SeedServer {
   readonly address: string;
   readonly info: ServerInfo;
@@ -178,7 +173,7 @@ export function requireConninfo(text: string): Conninfo {
   );
 }
 
-/** A discovered replica. `upstream` is the address at which it reaches the primary. */
+/** `upstream` is the address at which the replica reaches the primary. */
 interface Replica {
   readonly node: DiscoveredNode;
   readonly upstream?: string;
@@ -275,10 +270,7 @@ export const singleNode = (settings: Record<string, unknown>, address: string): 
   routing: { kind: 'none' },
 });
 
-/**
- * Queries a server's identity and replication state.
- * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
- */
+/** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
 export function queryServerInfo(
   sessions: Sessions,
   settings: Record<string, unknown>,
@@ -403,12 +395,11 @@ const nameFrom = (address: string): string => {
     .replace(/^-+|-+$/g, '');
 };
 
-/** Derives a node ID from an address, with a numeric suffix if the ID is already taken. */
 export function unusedName(address: string, taken: readonly string[]): string {
   let name = nameFrom(address);
   for (let n = 2; taken.includes(name); n++) name = `${nameFrom(address)}-${n}`;
   return name;
 }
 
-/** Returns the host of `host:port`. An IPv6 address keeps its brackets. */
+/** An IPv6 address keeps its brackets. */
 export const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));

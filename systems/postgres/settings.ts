@@ -3,8 +3,6 @@ import { Address, Duration, SecretRef } from '../../core/spec.js';
 import { tlsFiles } from '../tls-settings.js';
 import { BackupSettings } from './backup/settings.js';
 
-/* The schema of the PostgreSQL settings in a cluster file. */
-
 const tlsSettings = {
   ...tlsFiles,
   rejectUnauthorized: z
@@ -13,7 +11,7 @@ const tlsSettings = {
     .describe('Reject a server whose certificate cannot be verified. Default: true.'),
 };
 
-/** The settings for Patroni and its REST API. https://patroni.readthedocs.io/en/latest/rest_api.html */
+/** https://patroni.readthedocs.io/en/latest/rest_api.html */
 const PatroniSettings = z.strictObject({
   port: z
     .int()

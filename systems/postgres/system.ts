@@ -44,14 +44,7 @@ import { inactiveSlotRisks } from './upgrade/preflight/inactive-slots.js';
 import { releaseNotes, reviewedOn } from './compatibility/releases.js';
 import { checkMinorUpgrade, minorUpgradeTasks } from './compatibility/detect.js';
 
-/**
- * Assembles the adapter for PostgreSQL 13 to 19 with streaming replication. It uses only SQL and documented
- * files. `rehearse` runs the preflight checks, and `withPatroni` replaces the operations that differ for
- * clusters that Patroni manages.
- *
- * The adapter is how rollgate's system-independent workflows operate on a cluster. `deps.effect` returns the
- * current activity, whose fencing token the pooled sessions verify.
- */
+/** The adapter for PostgreSQL 13 to 19 with streaming replication. It uses only SQL and documented files. */
 export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
   const sessions = createSessions(deps.secrets, deps.effect && { effect: deps.effect, host: deps.host });
   const usesIcu = createIcuUse(sessions);
@@ -59,7 +52,6 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
     name: 'postgres',
     positionUnit: 'bytes',
     versionRules,
-    // These are the host capabilities that the adapter needs, not network ports.
     requiredPorts: () => ['files', 'data', 'exec'],
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
@@ -88,7 +80,6 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
       ]);
       return distinctObstacles([...shortages, ...obstacles.flat()]);
     },
-    // Tells the plan about services that depend on the cluster, such as WAL archiving.
     async dependents(cluster: ClusterSpec, targets: readonly string[]) {
       const [changes, archives, slots, ...notes] = await Promise.all([
         checkMinorUpgrade(sessions, cluster, targets.at(-1)),
@@ -115,12 +106,8 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
     ) {
       const spec = nodeSpec(cluster, node);
       await startAsReplica({ sessions, host: deps.host, launch }, cluster, node, upstream, ctx);
-      // The guard is the record that a switchover keeps in the old primary's `standby.signal`. Clearing it
-      // leaves an ordinary replica.
       await clearGuard(deps.host(spec), ctx);
     },
-    // Manages the temporary tables for test writes, with which `probe` measures downtime and detects lost
-    // writes.
     scratch: createScratch(sessions),
     settings: withRepmgrPause(createSettings(sessions), sessions),
     switchover: createSwitchover({ sessions, host: deps.host, launch }),
@@ -129,19 +116,14 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
       primary: createPrimaryRestart({ sessions, host: deps.host, launch }),
     },
     retention: createRetention({ sessions, host: deps.host }),
-    // Adds and rebuilds replicas.
     growth: createGrowth({ ...deps, sessions, launch }),
     probe: createProbe(sessions),
-    // Performs major upgrades through logical replication.
     migration: createMigration(sessions, deps.host),
   } satisfies DataSystem;
   return { ...withPatroni(unmanaged, { ...deps, sessions }), safety: createSafety(sessions) };
 }
 
-/**
- * Describes how a host starts and stops the server. SIGINT requests a fast shutdown.
- * https://www.postgresql.org/docs/17/server-start.html
- */
+/** SIGINT requests a fast shutdown. https://www.postgresql.org/docs/17/server-start.html */
 function launch(cluster: ClusterSpec, id: string): LaunchSpec {
   const directory = DataDirectory.parse(nodeSpec(cluster, id).host);
   if (directory === undefined) {

@@ -14,7 +14,6 @@ import {
 import type { CommandSettings } from './settings.js';
 import type { Tool, ToolContext } from './tool.js';
 
-/** Operates a backup tool through the commands in the cluster file. */
 export function commandTool({ deps, cluster, backup, ctx }: ToolContext<CommandSettings>): Tool {
   const hostOf = (node: NodeSpec) => {
     const host = databaseHost(deps.scripts, deps.host(node), ctx);

@@ -7,8 +7,6 @@ import { settingsOf } from '../server/sessions.js';
 import { parseArchiveCommand } from './pgbackrest/archive-command.js';
 import type { BackupSettings } from './settings.js';
 
-/* What the target of a major upgrade inherits from the source's backup setup. */
-
 /** A target inherits pgBackRest. It inherits no commands, which might back up the source instead. */
 export function targetBackup({ source, destination }: Pair): BackupSettings | undefined {
   const [inherited, own] = [settingsOf(source).backup, settingsOf(destination).backup];

@@ -21,8 +21,6 @@ import {
 } from './slots.js';
 import { isAcknowledged } from '../../../core/risks.js';
 
-/* Waits for the consumers of one database, before and during the write pause of a blue/green cutover or failback. */
-
 export interface Primaries {
   readonly sender: Server;
   readonly receiver: Server;
@@ -31,7 +29,6 @@ export interface Primaries {
 export interface Limits {
   readonly timeoutMs: number;
   readonly maxWritePauseMs: number;
-  /** The acknowledged risks. */
   readonly accept?: readonly string[];
 }
 

@@ -25,8 +25,6 @@ import {
 import { parseListSetting } from '../server/setting-values.js';
 import { debeziumNotes } from './debezium.js';
 
-/* The preflight checks of a blue/green upgrade that concern change data capture. */
-
 const slotsWhere = (server: Inspected, test: (slot: UserSlot) => boolean) => async (): Promise<string[]> =>
   namesOf((await readUserSlots(server.client)).filter(test));
 
@@ -168,7 +166,6 @@ export const pluginCheck = (source: Inspected, target: Inspected): UpgradeCheck 
     }),
   );
 
-/** Returns the plan's notes on what the run changes for consumers, and what the operator must do. */
 export async function consumerNotes({ client }: Inspected): Promise<string[]> {
   const slots = namesOf(await readUserSlots(client));
   const publications = await queryValues<string>(

@@ -4,7 +4,6 @@ import { namesOf, readUserSlots, type UserSlot } from './slots.js';
 
 export const isDebezium = ({ consumer }: UserSlot): boolean => consumer?.startsWith('Debezium') === true;
 
-/** Returns a note for the plan of a major upgrade if Debezium is connected to the server. */
 export async function debeziumNotes(client: ClientBase, method: MajorMethod): Promise<string[]> {
   const slots = namesOf((await readUserSlots(client, 'server')).filter(isDebezium));
   if (slots.length === 0) return [];

@@ -5,8 +5,6 @@ import { parseLsn } from '../server/primary.js';
 import { hasSqlState, pollUntilEmpty, scalar } from '../server/query.js';
 import { namesOf, readUserSlots, type UserSlot, usesPublications } from './slots.js';
 
-/* Determines whether consumers have read their slots up to an LSN. */
-
 /** The time that a consumer gets to confirm. It covers two of Kafka Connect's default offset commits. */
 export const confirmTimeoutMs = 150_000;
 
@@ -71,7 +69,6 @@ export async function isDrained(client: ClientBase, slot: UserSlot, lsn: string)
 
 interface DrainOptions {
   readonly timeoutMs: number;
-  /** Selects the slots that need no confirmation. */
   readonly isExempt?: (slot: UserSlot) => boolean;
 }
 

@@ -27,7 +27,6 @@ export interface UserSlot extends SlotDefinition {
 export const isUserSlot = `(s.slot_type = 'logical' AND NOT s.temporary AND s.wal_status IS DISTINCT FROM 'lost'
   AND NOT starts_with(s.slot_name, 'rollgate_'))`;
 
-/** An SQL condition that is true if any database of the server has such a slot. */
 export const hasUserSlots = `EXISTS (SELECT FROM pg_replication_slots s WHERE ${isUserSlot})`;
 
 export const readUserSlots = (

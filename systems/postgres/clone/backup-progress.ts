@@ -38,7 +38,6 @@ export async function measureBackups(upstream: Server, targets: readonly string[
   }));
 }
 
-/** Runs `work`, and reports the progress of its base backups from any of the `upstreams`. */
 export function withBackupProgress<T>(
   ctx: EffectContext,
   upstreams: readonly Server[],

@@ -8,12 +8,8 @@ import {
 import { DataDirectory } from '../../data-directory.js';
 import { type Job, runJob, runScript, type ShortScript } from '../server/job.js';
 
-/*
- * Helpers that run shell scripts on a node's host while the node is cloned. A `purpose` parameter completes
- * the error message "could not …".
- */
+/* A `purpose` parameter completes the error message "could not …". */
 
-/** A node's host and data directory, together with the context of the current activity. */
 export interface HostContext {
   readonly id: string;
   readonly spec: NodeSpec;
@@ -30,17 +26,12 @@ export const createHostContext = (host: NodeHost, ctx: EffectContext): HostConte
   dataDir: (DataDirectory.parse(host.node.host) ?? '').replace(/\/+$/, ''),
 });
 
-/** Returns the last 1,000 characters of the error output as one line. */
 export const summarizeStderr = (stderr: string): string =>
   stderr
     .trim()
     .replaceAll(/\s*\n\s*/g, '; ')
     .slice(-1000);
 
-/**
- * Runs a script and returns its standard output.
- * @throws SYSTEM_REFUSED if the exit code is not zero.
- */
 export async function runChecked(
   hostCtx: HostContext,
   purpose: string,
@@ -82,11 +73,9 @@ export const hostScriptError = (id: string, purpose: string, { code, stderr }: T
 
 export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
-/** Runs a script like {@link runChecked}, and returns its nonempty output lines. */
 export const runForLines = async (...input: Parameters<typeof runChecked>): Promise<string[]> =>
   linesOf(await runChecked(...input));
 
-/** Runs a command that prints one value, and returns that value without the trailing newline. */
 export const runForValue = async (hostCtx: HostContext, purpose: string, script: string): Promise<string> =>
   (await runChecked(hostCtx, purpose, { script, args: [] })).trim();
 

@@ -8,12 +8,6 @@ import { filterFailing, type HostContext, runUnchecked, summarizeStderr } from '
 import type { Member } from './members.js';
 import { backupName } from './slot.js';
 
-/* Builds and tests the replication connection with which a host clones an upstream server. */
-
-/**
- * The binary directory and credentials with which client tools on the new node's host connect for
- * replication.
- */
 export interface Login {
   readonly bin: string;
   readonly conninfo: Conninfo;

@@ -4,11 +4,6 @@ import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import type { Settings } from './settings.js';
 
-/*
- * Reads the configuration and replication state of a cluster's running nodes (members). Cluster growth and
- * major upgrades use them to plan and create a clone, which is a base backup of the primary on another host.
- */
-
 /** A tablespace outside the primary's data directory. */
 export interface Tablespace {
   /** The symbolic link in the data directory, `pg_tblspc/<oid>`. */
@@ -16,16 +11,13 @@ export interface Tablespace {
   readonly location: string;
 }
 
-/** A running node with a snapshot of its configuration and replication state. */
 export interface Member extends Server {
-  /** The node's entry in the cluster file. */
   readonly spec: NodeSpec;
   readonly settings: Settings;
   /** The names of the settings on the server's command line, which override the configuration files. */
   readonly onCommandLine: readonly string[];
   /** The system identifier. */
   readonly identity: string;
-  /** The directory of the PostgreSQL binaries. */
   readonly bin: string;
   /** The directory of loadable modules (`$libdir`). */
   readonly libraries: string;
@@ -34,7 +26,6 @@ export interface Member extends Server {
   /** The LC_COLLATE and LC_CTYPE values of all databases. */
   readonly locales: readonly string[];
   readonly tablespaces: readonly Tablespace[];
-  /** The WAL senders, one for each replication client of this node. */
   readonly senders: readonly {
     /** The client's `application_name` in lowercase. For a replica, this is its node ID. */
     readonly name: string;
@@ -59,9 +50,8 @@ export interface Members {
 }
 
 /**
- * Selects one row, whose columns are the properties of {@link Member}. `LIKE '/%'` excludes tablespaces
- * inside the data directory, which have no absolute location. A Unix socket has no client address, so it
- * counts as loopback.
+ * `LIKE '/%'` excludes tablespaces inside the data directory, which have no absolute location. A Unix socket
+ * has no client address, so it counts as loopback.
  */
 const statement = `
   SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
@@ -113,6 +103,6 @@ export const queryPrimary = async (sessions: Sessions, cluster: ClusterSpec): Pr
 export const streamingFrom = ({ senders }: Member): string[] =>
   senders.filter((s) => s.streams).map((s) => s.name);
 
-/** Tests a connection. A starting server rejects it until it has replayed enough WAL to be consistent. */
+/** A starting server rejects connections until it has replayed enough WAL to be consistent. */
 export const acceptsConnections = async (server: Server): Promise<boolean> =>
   (await ifReachable(server.withClient((client) => yieldsRows(client, 'SELECT')))) ?? false;

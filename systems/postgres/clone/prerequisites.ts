@@ -19,12 +19,7 @@ import { parseListSetting } from '../server/setting-values.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';
 
-/*
- * Preflight checks of the primary and the receiving host for a base backup, whether rollgate or Patroni takes
- * it. Each check returns obstacles, which block the plan.
- */
-
-/** Converts the error of a check into a blocker. SQLSTATE 42501 is `insufficient_privilege`. */
+/** SQLSTATE 42501 is `insufficient_privilege`. */
 export function errorToObstacle(error: unknown, node?: string): Obstacle {
   if (sqlState(error) === '42501') {
     return {
@@ -36,11 +31,7 @@ export function errorToObstacle(error: unknown, node?: string): Obstacle {
   return asObstacle(error, node);
 }
 
-/**
- * Checks that the primary can serve base backups and stream to the joining nodes. `begun` lists the nodes
- * that a run has already started to create.
- * @param slots The replication slot name for each joining node's ID.
- */
+/** @param slots The replication slot name for each joining node's ID. */
 export async function sourceObstacles(
   primary: Member,
   hostCtx: HostContext,

@@ -1,8 +1,6 @@
 import { parseStandbyNames } from '../server/standby-names.js';
 import { writeSetting } from '../upgrade/auto-conf.js';
 
-/* Helpers for the PostgreSQL settings that a clone inherits from, or requires of, its upstream server. */
-
 /** Settings by name. The values may contain a password, so never log them or return them from an activity. */
 export type Settings = Readonly<Record<string, string>>;
 
@@ -15,11 +13,9 @@ export const hotStandbyLimits = [
   'max_locks_per_transaction',
 ];
 
-/** Returns the upstream's values for the settings that every standby needs, and for the `additional` ones. */
 export const inheritedSettings = (upstream: Settings, ...additional: readonly string[]): Settings =>
   Object.fromEntries([...hotStandbyLimits, ...additional].map((name) => [name, upstream[name] ?? '']));
 
-/** Returns the name and minimum of each setting that is too low or missing. */
 export const unmetMinimums = (
   settings: Settings,
   minimums: Readonly<Record<string, number>>,

@@ -16,7 +16,6 @@ interface MajorUpgrade extends VersionChange {
   readonly whyNotRestored: string | undefined;
 }
 
-/** Checks whether the new major version can run the databases. All three methods use this function. */
 export async function checkCompatibility(
   sessions: Sessions,
   primary: Member,

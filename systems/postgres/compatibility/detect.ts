@@ -10,8 +10,6 @@ import { type Method, type ReleaseChange, releaseChanges } from './changes.js';
 import { hasChange, unreviewedNotes, majorOfRelease } from './releases.js';
 import { capitalized } from '../../../core/format.js';
 
-/* Runs the queries of changes.ts, and turns their results into blockers, notes and tasks. */
-
 export interface VersionChange {
   readonly method: Method;
   readonly from: string;
@@ -101,7 +99,6 @@ function repairOf({ advice }: ReleaseChange, affected: Affected): string {
 const notChecked = (failures: readonly string[], to: string): string =>
   `check for the incompatible changes of PostgreSQL ${to} ${listed(failures, 3)}`;
 
-/** Checks the old version for a plan. */
 export async function checkChanges(
   sessions: Sessions,
   primary: Server,

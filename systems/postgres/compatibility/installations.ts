@@ -12,7 +12,6 @@ import { august2026, hasChange, majorOfRelease, november2026 } from './releases.
 
 /* Checks that each installation of the new version has the files and features that the databases need. */
 
-/** The binaries of the new version on a host. */
 export interface Installation {
   readonly hostCtx: HostContext;
   readonly bin: string;

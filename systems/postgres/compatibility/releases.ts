@@ -21,7 +21,6 @@ export function hasChange(version: string, since: readonly string[]): boolean {
 export const releaseNotes = (version: string): string =>
   `https://www.postgresql.org/docs/release/${version}/`;
 
-/** Returns a note if rollgate's tables do not cover a version. */
 export function unreviewedNotes(version: string): string[] {
   const successors = reviewedReleases.map((release) => `${majorOfRelease(release)}.${minorOf(release) + 1}`);
   if (!hasChange(minorOf(version) === Infinity ? `${version}.0` : version, successors)) return [];

@@ -2,11 +2,8 @@ import { z } from 'zod';
 import type { GrowthPreflight } from '../../../core/ports/growth.js';
 
 /**
- * The original state and the decisions that the plan records for cluster growth. The run stores them as JSON
- * in `before`, and passes them to the activities that add or remove a node.
- *
- * Cluster growth (`rollgate grow`) adds or rebuilds replicas, the joining nodes. A rollback uses the baseline
- * to restore `synchronous_standby_names` and to drop their slots.
+ * The original state and the plan's decisions, which the run stores as JSON in `before`. A rollback uses them
+ * to restore `synchronous_standby_names` and to drop the slots of the joining nodes.
  */
 const GrowthBaseline = z.object({
   /** The IDs of the new nodes, excluding those that are rebuilt. */

@@ -59,7 +59,6 @@ export interface Configuration {
   /** The path of the node's postgresql.conf, or `undefined` if it inherits the primary's. */
   readonly file: string | undefined;
   readonly settings: Settings;
-  /** The text of the node's postgresql.auto.conf. */
   readonly autoConf: string;
   /** The file from which `autoConf` was derived, which need not be UTF-8. */
   readonly originalAutoConf: Buffer;

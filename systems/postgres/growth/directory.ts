@@ -44,9 +44,8 @@ export interface DiskLayout {
 }
 
 /**
- * Describes the node's data, WAL and tablespace directories. After the configuration directory, the script
- * prints one row for each. `link` is the symbolic link in the data directory, or `.` for the data directory
- * itself. The origin `own` means that the node already used the path.
+ * After the configuration directory, the script prints one row for each data, WAL and tablespace directory.
+ * The origin `own` means that the node already used the path.
  * @param tablespaces The primary's tablespaces.
  */
 export async function inspectDiskLayout(
@@ -120,7 +119,6 @@ export async function installBaseBackup(hostCtx: HostContext, autoConf: Buffer):
   await changeHost(hostCtx, 'move the base backup into place', install);
 }
 
-/** Removes the working directory after the base backup has been installed or discarded. */
 export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
   const script = `${workScript}\nrm -rf "$work_dir"`;
   await changeHost(hostCtx, 'remove the working directory', { script, args: [] });
@@ -151,10 +149,9 @@ export async function moveDirectoriesAside(
   launch: LaunchSpec,
 ): Promise<{ kept?: string }> {
   const { host, spec, dataDir, ctx } = hostCtx;
-  // Check the fencing token, so that a superseded activity attempt changes nothing.
   await host.lock.claim(ctx);
-  // A local host (without `usesServiceConfig`) is one on which rollgate starts the server directly. It would
-  // rename the symbolic link instead of its target, and the node would be rebuilt on the wrong disk.
+  // A local host would rename the symbolic link instead of its target, and the node would be rebuilt on the
+  // wrong disk.
   const realDataDir = host.lifecycle.usesServiceConfig ? dataDir : await realPath(hostCtx, dataDir);
   const resolvedHost =
     realDataDir === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: realDataDir } });

@@ -33,15 +33,10 @@ import {
 import { withBackupProgress } from '../clone/backup-progress.js';
 
 /**
- * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`
- * starts the server, and `admit` adds it to `synchronous_standby_names`. `retire` stops a node and moves its
- * data aside, either before a rebuild or permanently in a rollback.
+ * Adds and rebuilds replicas in a cluster without Patroni.
  * https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP
- *
- * A rule is a parsed `synchronous_standby_names`. `joining` names the node and carries the baseline, in which
- * the plan recorded the original rules and the slot names.
- *
- * @param beforeInstall Runs between the base backup and its rename to the data directory, which must then be empty.
+ * @param beforeInstall Runs between the base backup and its rename to the data directory, which must then be
+ * empty.
  */
 export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Promise<unknown>): GrowthFacet {
   const { sessions } = deps;

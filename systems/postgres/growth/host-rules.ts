@@ -11,7 +11,6 @@ import { clientRules } from '../upgrade/preflight/client-rules.js';
  * module evaluates the rules itself.
  */
 
-/** A TCP connection to match against the rules. */
 export interface HbaConnection {
   readonly database: string;
   readonly user: string;
@@ -24,7 +23,6 @@ export interface HbaConnection {
 /** `undefined` means that only a server could decide, as for group roles, host names and included files. */
 type Match = boolean | undefined;
 
-/** Converts a netmask to a prefix length, such as `255.255.255.0` to 24. */
 const prefixLength = (mask: string): number =>
   mask
     .split(/[.:]/)
@@ -108,7 +106,6 @@ export const resolveHostName = (host: string): Promise<string> =>
 
 export const isLoopback = (host: string): boolean => /^(localhost$|127\.|::1$)/.test(host);
 
-/** The pg_hba.conf that a node will use. */
 export interface HostRules {
   readonly text: string;
   /** Describes where an operator edits the rules. */

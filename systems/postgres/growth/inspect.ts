@@ -23,19 +23,7 @@ import { hostRuleObstacles } from './host-rules.js';
 import { type GrowthDependencies, type Joiner, inspectJoiner } from './joiner.js';
 import { isRuleSatisfied, eligibleStandbys, ruleOf, readStandbyRules } from './synchronous-standbys.js';
 
-/**
- * Runs the read-only preflight checks of `rollgate grow` for a cluster without Patroni. It checks that the
- * cluster can spare the nodes to rebuild, checks the host of each joiner (a node to add or rebuild), decides
- * whether to enable synchronous replication, and checks that the primary can serve the base backups.
- * In this file, a rule is the parsed value of `synchronous_standby_names`.
- *
- * @param request Lists node IDs. `members` stay as they are, `add` and `rebuild` are the joiners, and `begun`
- * are the joiners that a run has already started to create.
- * @returns The blockers (`obstacles`) and notes for the plan, and:
- * - `cures`: The codes of blockers from the general cluster checks that must not block this run.
- * - `effects`: The plan's descriptions of copying the data (`fill`) and of enlisting the replica (`admit`).
- * - `before`: The original settings and the decisions made here, which the run and its rollback use.
- */
+/** Runs the read-only preflight checks of `rollgate grow` for a cluster without Patroni. */
 export async function inspect(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
@@ -61,7 +49,6 @@ export async function inspect(
     const hostCtx = createHostContext(deps.host(spec), ctx);
     try {
       const joiner = await inspectJoiner(deps.secrets, cluster, hostCtx, members);
-      // The result is a blocker instead of a description if the host lacks the PostgreSQL binaries.
       if ('code' in joiner) {
         obstacles.push(joiner);
         continue;
@@ -148,7 +135,6 @@ function synchronousStandbyNotes(primary: Member, request: GrowthRequest): strin
   return notes;
 }
 
-/** Checks a joiner's software, settings and pg_hba.conf, and its replication connections. */
 async function joinerObstacles(
   { sessions }: GrowthDependencies,
   cluster: ClusterSpec,
@@ -206,7 +192,6 @@ function rebuildObstacles(
   return obstacles;
 }
 
-/** Returns a result that blocks the plan because the checks themselves failed. */
 export const failedInspection = (error: unknown): GrowthPreflight => ({
   obstacles: [errorToObstacle(error)],
   cures: [],

@@ -16,12 +16,11 @@ export interface GrowthDependencies extends ReplicaDependencies {
 }
 
 /**
- * Describes how to create a joining node, that is, a new or rebuilt replica. The preflight checks and the
- * base backup both use this description, so the plan tests what the run will do.
+ * Describes how to create a new or rebuilt replica. The preflight checks and the base backup both use this
+ * description, so the plan tests what the run will do.
  */
 export interface Joiner extends DiskLayout {
   readonly bin: string;
-  /** The command and environment with which the node's service will start, if known. */
   readonly next: NextStart | undefined;
   readonly configuration: Configuration;
   /** The node's future `primary_conninfo`. */
@@ -35,10 +34,7 @@ export interface Joiner extends DiskLayout {
   readonly login: Login;
 }
 
-/**
- * Determines the node's binaries, directories, configuration and replication login. Returns a blocker instead
- * if its host lacks the binaries of the primary's major version.
- */
+/** Returns a blocker if the host lacks the binaries of the primary's major version. */
 export async function inspectJoiner(
   secrets: SecretResolver,
   cluster: ClusterSpec,
@@ -56,8 +52,8 @@ export async function inspectJoiner(
     primary.bin,
     ...packageBinDirs(major),
   ];
-  // Prefer the installation that the cluster file declares (`artifacts`). Other locations count only if the
-  // node starts through its own service, such as a systemd unit.
+  // Prefer the installation that the cluster file declares. Other locations count only if the node starts
+  // through its own service.
   const bin = await findMatchingBinDir(hostCtx, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),
     ...(host.lifecycle.usesServiceConfig ? installed : []),
@@ -72,7 +68,7 @@ export async function inspectJoiner(
   const { loginNote, options } = await chooseLogin(secrets, cluster, hostCtx, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
   // Certificates and password files may be inside the data directory, which a rebuild moves aside.
-  // `configDir` is their current location. `sslrootcert=system` is a keyword, not a path.
+  // `sslrootcert=system` is a keyword, not a path.
   const stagingOptions = [...conninfo].map(([key, value]): [string, string] => {
     const path = resolve(dataDir, value);
     const isInData = fileOptions.includes(key) && value !== 'system' && isBelow(dataDir, path);

@@ -5,12 +5,8 @@ import type { GrowthBaseline } from './baseline.js';
 import { type Member, type Members, streamingFrom } from '../clone/members.js';
 
 /*
- * Updates `synchronous_standby_names` (the rule) on all members when a replica joins the cluster, and
- * restores it in a rollback.
- *
- * The plan records a `baseline`: each member's original rule (`rules`), the nodes that are new instead of
- * rebuilt (`added`), and whether the run turns an asynchronous cluster into a synchronous one
- * (`becomesSynchronous`).
+ * Updates `synchronous_standby_names` on all members when a replica joins the cluster, and restores it in a
+ * rollback.
  */
 
 const setting = 'synchronous_standby_names';

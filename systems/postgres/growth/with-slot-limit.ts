@@ -5,12 +5,8 @@ import type { GrowthDependencies } from './joiner.js';
 import { omitNodes } from '../clone/members.js';
 
 /**
- * Wraps the operations that add a replica, to limit the WAL that the primary retains for it. The limit
- * applies from the base backup (`fill`) until the node has joined (`admit`) or is removed (`retire`).
- *
- * Without a limit, the replica's slot could fill the primary's disk while the run is blocked. `limitSlots`
- * sets `max_slot_wal_keep_size` unless the operator has set it, and the removal resets only rollgate's own
- * value. `inspect` runs the preflight checks, whose notes appear in the plan.
+ * Limits the WAL that the primary retains for a new replica, from `fill` until `admit` or `retire`. Without a
+ * limit, the replica's slot could fill the primary's disk while the run is blocked.
  */
 export const withSlotLimit = (
   growth: GrowthFacet,

@@ -21,10 +21,7 @@ const upgradeScript = scriptNamed('upgrade');
 const exposeScript = scriptNamed('expose');
 const tryStartScript = scriptNamed('try-start');
 
-/**
- * Fences the old version, converts the primary and then the replicas, and starts the new version behind its login
- * gate. Clients are paused throughout.
- */
+/** Clients are paused throughout. */
 export async function convert(upgrade: Upgrade, limit?: AbortSignal): Promise<void> {
   const { job, supervisor } = upgrade;
   const primary = await requireState(upgrade, job.layout.primary);

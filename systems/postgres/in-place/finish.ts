@@ -26,8 +26,6 @@ import {
 import type { Version } from './supervisor.js';
 import { adoptFailover, permitFailover, resumeFailover } from './takeover.js';
 
-/* The steps of an in-place upgrade after clients have resumed on either version. */
-
 const removeOldScript = scriptNamed('remove-old');
 const removeNewScript = `${scriptNamed('build')}\nrequire_decision rollback; remove_build`;
 const retainedScript = scriptNamed('retained');

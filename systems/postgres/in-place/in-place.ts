@@ -16,7 +16,7 @@ import type { Upgrade } from './state.js';
 import type { Supervisor } from './supervisor.js';
 import { rebuildWhilePaused } from './indexes.js';
 
-/** Assembles the in-place major upgrade with `pg_upgrade`. README.md explains why each step is safe to interrupt. */
+/** README.md explains why each step is safe to interrupt. */
 export function createInPlace(
   deps: GrowthDependencies,
   supervisorFor: (cluster: ClusterSpec) => Supervisor,

@@ -11,8 +11,6 @@ import { ensureSlot } from '../upgrade/switchover-slots.js';
 import { withUngatedClient } from './login-gate.js';
 import { allFinished, nodeIds, type Upgrade, type UpgradeRecord } from './state.js';
 
-/* Restores the replication between the nodes that an in-place upgrade has restarted. */
-
 /**
  * Creates the physical slots that `owner` had on a server, because pg_upgrade does not migrate them. The slots of
  * nodes that are not `running` are omitted, or they would retain WAL until the node is rebuilt.
@@ -47,7 +45,6 @@ export function becomesStreaming(upgrade: Upgrade, id: NodeId, upstream: NodeId)
   );
 }
 
-/** Verifies that the replicas stream from their recorded upstreams. */
 export async function requireStreaming(
   upgrade: Upgrade,
   { nodes, layout }: UpgradeRecord,

@@ -25,7 +25,6 @@ import type { Supervisor, Version } from './supervisor.js';
  * worker or run can continue it. README.md describes the protocol.
  */
 
-/** An in-place upgrade, bound to the current activity. */
 export interface Upgrade {
   readonly deps: GrowthDependencies;
   readonly job: InPlaceJob;
@@ -127,7 +126,6 @@ export interface NodeState extends Progress {
   readonly [confirmation: `not-promoted-${string}`]: string | undefined;
 }
 
-/** Loads a script from the `scripts` directory. */
 export const scriptNamed = (name: string): string => loadScript(import.meta.url, `./scripts/${name}.sh`);
 
 const statusScript = scriptNamed('status');

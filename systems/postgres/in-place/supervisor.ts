@@ -1,7 +1,6 @@
 import type { EffectContext, NodeId } from '../../../core/index.js';
 import type { InPlaceJob } from '../../../core/ports/in-place.js';
 
-/** Selects the cluster before or after an in-place upgrade. */
 export type Version = 'old' | 'new';
 
 /** The nodes that run one version together. */

@@ -2,8 +2,6 @@ import type { ClientBase } from 'pg';
 import type { EffectContext } from '../../../core/index.js';
 import { pollUntilEmpty, queryValues } from '../server/query.js';
 
-/* Alters tables one at a time while the database serves clients. */
-
 /** Clients queue behind a lock request, so it is abandoned quickly. Autovacuum yields after `deadlock_timeout`. */
 export const alteringSession = (name: string) => ({
   name,

@@ -5,15 +5,7 @@ import { onPrimary } from '../server/primary.js';
 import { hasRollgateSchema, relationExists, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
-/*
- * A major upgrade keeps its durable state in a bookkeeping schema on both clusters. The schema holds facts
- * (named JSON values, committed together with the change that they record), markers (rows whose arrival on
- * the subscriber proves that it has applied all earlier commits) and the progress of the initial copy. This
- * module manages that schema and provides the SQL fragments that tell user objects from rollgate's.
- */
-
 export const factTable = `${bookkeeping}.fact`;
-/** The name prefix of the event triggers that block DDL during the upgrade. */
 export const ddlGuard = 'rollgate_ddl_guard';
 
 /** Each direction has its own marker table, because rows of a table that both clusters publish would loop. */
@@ -43,7 +35,6 @@ export const holdPrefix = 'rollgate hold ';
 export const isUserSchema = (name: string): string =>
   `(${name} !~ '^pg_' AND ${name} NOT IN ('information_schema', '${bookkeeping}', '${fenceSchema}'))`;
 
-/** Returns an SQL condition that matches objects created by an extension. */
 export const isExtensionMember = (catalog: string, oid: string): string =>
   `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'e')`;
 
@@ -89,7 +80,7 @@ const readFormat = async (client: ClientBase) => ({
 });
 
 /**
- * Creates the bookkeeping schema and its tables on a cluster. Idempotent.
+ * Idempotent.
  * @param source for a target, its source. Both use the format of the release that started the upgrade.
  * @throws SYSTEM_REFUSED if a user schema has the same name
  */
@@ -134,10 +125,7 @@ export async function createBookkeeping(
   );
 }
 
-/**
- * Drops the bookkeeping schema. Idempotent.
- * @throws SYSTEM_REFUSED if a user schema has the same name
- */
+/** Idempotent. @throws SYSTEM_REFUSED if a user schema has the same name */
 export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
     exclusiveTransaction(client, async () => {

@@ -23,20 +23,17 @@ import { subscribedFact } from './stream/subscription.js';
 import { unreplicatedRelations } from './unreplicated/catalog.js';
 
 /*
- * Supports the initial copy with a pool of lanes. A lane is a pair of sessions, one on each cluster, that
- * copies one page range at a time. The module also ensures that the target holds rows from only one exported
- * snapshot (an `ExportCut`).
+ * A lane is a pair of sessions, one on each cluster, that copies one page range at a time.
  *
- * The initial copy is the step of a major upgrade that loads the target (`destination`) before logical
- * replication starts. If the source loses the snapshot, the copy starts over from a new one. A fact is a
- * named JSON row in rollgate's bookkeeping table; `copySnapshotFact` holds the LSN of the snapshot in use.
+ * The target must hold rows from only one exported snapshot. If the source loses the snapshot, the copy
+ * starts over from a new one.
  */
 
 export type CopySessions = Readonly<Record<Side, Client>>;
 
 type SideSettings = Readonly<Record<Side, Readonly<Record<string, string>>>>;
 
-/** Runs `body` with the sessions of a lane. `body` must not leave a transaction open. */
+/** `body` must not leave a transaction open. */
 export type CopyLanes = <T>(
   servers: Servers,
   /** The role whose privileges are used to write rows, or `undefined` for rollgate's superuser. */
@@ -68,10 +65,7 @@ interface Lane {
 /** How long an idle lane is kept for reuse. Opening a lane takes as long as copying several MiB. */
 const idleTimeoutMs = 1000;
 
-/**
- * Creates a pool of lanes. A failed or canceled copy closes its lane, which releases its locks.
- * @param settings the session settings for each cluster
- */
+/** A failed or canceled copy closes its lane, which releases its locks. */
 export function createCopyLanes(settings: SideSettings): CopyLanes {
   const idle = new Map<Lane, { readonly key: string; readonly timer: NodeJS.Timeout }>();
   const takeIdle = (key: string): Lane | undefined => {

@@ -5,10 +5,9 @@ import { queryValues, scalar, currentDatabaseOid } from '../server/query.js';
 import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLogging } from './bookkeeping.js';
 
 /*
- * Manages the temporary roles that load rows into the target cluster during the initial copy of a major
- * upgrade. Check constraints, domains and generated columns run user-defined functions with the privileges of
- * the loading session, so each table is loaded by a role that has its owner's privileges. That role logs in
- * directly, because a function could undo a superuser's SET ROLE.
+ * Check constraints, domains and generated columns run user-defined functions with the privileges of the
+ * loading session, so each table is loaded by a temporary role that has its owner's privileges. That role
+ * logs in directly, because a function could undo a superuser's SET ROLE.
  */
 
 const copyRolePrefix = 'rollgate_copy_';
@@ -36,8 +35,7 @@ export const unprivilegedOwner = (client: ClientBase, table: string): Promise<st
 
 /**
  * Creates a role for a single session, which inherits from `owner`. The other grants let it disable triggers,
- * verify that its source snapshot is still the current one, and record copied page ranges in rollgate's
- * bookkeeping schema. `bypassDdlGuard` passes the event triggers that block DDL during the upgrade.
+ * verify that its source snapshot is still the current one, and record copied page ranges.
  */
 export async function createCopyRole(client: ClientBase, owner: string): Promise<Login> {
   const login = {

@@ -16,13 +16,6 @@ import { rangeScanSql, wasRewritten } from './pages.js';
 import { pairPrimaries } from './servers.js';
 import { lockAtSnapshot } from './ddl/snapshot.js';
 
-/*
- * The initial copy of a major upgrade loads the rows of the source cluster into the target (`destination`),
- * whose tables already exist. Several page ranges are copied concurrently, each in a lane: a pooled pair of
- * sessions, one on each cluster. `copiedTable` on the target lists the finished ranges. A range covers the
- * pages from `from` up to, but excluding, `below`, or to the end of the table.
- */
-
 /**
  * These settings make both clusters use the same text format, whatever the role, database or server has set.
  */
@@ -54,8 +47,7 @@ const settings = {
 export const createLanes = (): CopyLanes => createCopyLanes(settings);
 
 /**
- * Implements one step of the initial copy. It streams a range of table pages from the exported snapshot
- * (`cut`) to the target with COPY, and records the range in the same transaction, so that a retry is safe.
+ * A range is copied and recorded in the same transaction, so that a retry is safe.
  *
  * TRUNCATE, VACUUM FULL and CLUSTER replace a table's file, after which page ranges would miss or repeat
  * rows. Such a table is copied again in one piece. A truncated table is copied empty, and replication then
@@ -72,7 +64,6 @@ export function createCopyRange(sessions: Sessions, inLane = createLanes()): Mig
     }
     const servers = await pairPrimaries(sessions, pair);
     const { node } = servers.source;
-    // Restart the whole copy (MIGRATION_RESTART) if the source has lost the snapshot or its replication slot.
     await requireExport(servers.source, cut);
     const moved = { rows: 0, bytes: 0 };
     const progress = () => ({ table: range.table, from: range.from, ...moved });
@@ -103,7 +94,7 @@ export function createCopyRange(sessions: Sessions, inLane = createLanes()): Mig
   };
 }
 
-/** The sessions and tables of one copy operation. `moved` is updated as the copy proceeds. */
+/** `moved` is updated as the copy proceeds. */
 interface TableCopy extends CopySessions {
   readonly targetTable: CopiedTable;
   readonly moved: { rows: number; bytes: number };
@@ -114,7 +105,6 @@ interface TableCopy extends CopySessions {
 export async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await destination.query('BEGIN READ WRITE');
   await destination.query("SET LOCAL session_replication_role = 'replica'");
-  // Fails if the copy has restarted from a newer snapshot, and blocks such a restart until this commit.
   await lockCopySnapshot(destination, cut);
 }
 

@@ -14,11 +14,7 @@ import { limitLocking, restoreLockTimeout } from './ddl/locks.js';
 import { grantDumpAccess } from './dumps/access.js';
 import { cleanupFunctionSql, logicalCopyCondition } from './dumps/restored-copy.js';
 
-/*
- * Logical replication does not replicate schema changes, so a major upgrade checks them with the DDL guard, a
- * set of event triggers. It rejects the changes that ddl/ cannot replicate. A superuser can bypass the guard
- * with a session setting. In a restored dump, the guard does nothing.
- */
+/* A superuser can bypass the DDL guard with a session setting. In a restored dump, the guard does nothing. */
 
 /**
  * Installs the DDL guard in the database. Idempotent.

@@ -28,7 +28,7 @@ import { dropCreatedDatabases } from './databases/target.js';
 
 /*
  * The last step in rolling back a major upgrade, also run by `rollgate major discard`. The first matching
- * line applies. `primaryOrError` returns an error value for an unreachable cluster.
+ * line applies.
  *
  *   source                    target (`destination`)   action
  *   fenced (rejects clients)  already finalized        remove only rollgate's objects from the source
@@ -36,9 +36,6 @@ import { dropCreatedDatabases } from './databases/target.js';
  *   unreachable               any                      fail
  *   reachable                 unreachable              unfence and clean the source if safe, then fail
  *   reachable                 inactive                 unfence and clean the source, then empty the target
- *
- * Facts (JSON rows) on the target record what to undo: `rolesFact` lists the roles that rollgate created, and
- * `databaseFact` holds the SQL that restores the original settings.
  */
 
 /**
@@ -107,7 +104,6 @@ async function wasFinalizedWithout(source: Server, destination: Server): Promise
   const { fence } = await source.withClient((client) => readSideState(client, 'source'));
   // A fence without a recorded LSN never permitted the target to accept writes.
   if (fence?.position === undefined) return false;
-  // `ended` means that the target no longer has the bookkeeping schema of this upgrade.
   return (await destination.withClient((client) => compareWithReceiver(client, fence))) === 'ended';
 }
 

@@ -16,12 +16,8 @@ import { slotName } from './databases/scope.js';
 import { readSnapshot } from './validation/row-hash.js';
 
 /*
- * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
- * source for the initial copy, and a replication slot that retains exactly the changes after that snapshot.
- *
- * The snapshot is held by a sleeping server session, which outlives the worker. Facts are named JSON rows in
- * rollgate's bookkeeping table. `resetTargetFor` deletes any rows that the target (`destination`) has copied
- * from a different snapshot. The error MIGRATION_RESTART makes the workflow start over with a new export.
+ * The export consists of a snapshot of the source for the initial copy, and a replication slot that retains
+ * exactly the changes after that snapshot.
  */
 
 /** The name of the held snapshot, and of the fact on the source that records it. */
@@ -132,7 +128,6 @@ const withExportLock = <T>(source: Server, ctx: EffectContext, body: () => Promi
 interface SlotSnapshot {
   /** The LSN from which the slot delivers all changes that the snapshot does not contain. */
   readonly position: Position;
-  /** The ID of the exported snapshot. */
   readonly snapshot: string;
 }
 

@@ -34,20 +34,9 @@ import { remainingDatabases } from './databases/record.js';
 import { isAdditional } from './databases/scope.js';
 import { closeJournal } from './ddl/journal.js';
 
-/*
- * Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback.
- *
- * After the cutover, the target (`destination`) accepts writes (is `open`) and replicates them `back` to the
- * source, which is fenced against clients. The DDL guard is the set of event triggers that blocks schema
- * changes, and the bookkeeping schema holds the upgrade's state. `primaryOrError` returns an error value for
- * an unreachable cluster.
- */
-
 /**
- * Implements finalization, after which no rollback is possible. It verifies that no write bypassed the
- * source's fence, stops replication in both directions and removes rollgate's objects. The target is cleaned
- * last, because its bookkeeping schema proves that it is the active cluster. The source keeps its data and
- * stays fenced.
+ * The target is cleaned last, because its bookkeeping schema proves that it is the active cluster. The source
+ * keeps its data and stays fenced.
  * @param options.without `source` if the operator has declared the source permanently lost
  * @throws SYSTEM_REFUSED if the target is not accepting writes, or if a source declared lost has a reachable
  * node
@@ -74,8 +63,6 @@ export const createAccept =
       await requireLost(sessions, pair.source, remedy);
     }
     const source = await primaryOrError(sessions, pair.source);
-    // `compared` means that the workflow has just found both clusters equal, which substitutes for missing
-    // WAL.
     if (!(source instanceof RollgateError)) {
       await sequentially(await remainingDatabases(sessions, source), (database) =>
         requireNoFencedWrites(database, pair, { compared }, ctx),
@@ -124,11 +111,7 @@ export async function removeUpgradeObjects(
   });
 }
 
-/**
- * Restores forced row security and the replica identities, then removes the inactive fence triggers, the DDL
- * guard, the held snapshots and finally the bookkeeping schema from a database. Replication must already be
- * stopped. Idempotent.
- */
+/** Replication must already be stopped. Idempotent. */
 async function cleanDatabase(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
   await server.withClient((client) => transaction(client, () => restoreForcedRls(client)));
   await closeJournal(server);
@@ -189,10 +172,7 @@ export const listResidue = (client: ClientBase): Promise<string[]> =>
     rollgatePublications,
   ]);
 
-/**
- * Runs {@link listResidue} on the primary.
- * @throws SYSTEM_UNREACHABLE
- */
+/** @throws SYSTEM_UNREACHABLE */
 export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
   onPrimary(sessions, cluster, listResidue);
 

@@ -55,17 +55,6 @@ import { isAdditional } from './databases/scope.js';
 import { readChangedTypes } from './changed-types.js';
 import { triggerDdlCheck } from './obstacles/trigger-ddl.js';
 
-/*
- * Gathers the facts for the plan of a major upgrade from a source to a target cluster (`destination`). An
- * obstacle is a blocker, and `Inspected` is a read-only session on a primary. In the result, `residue` lists
- * the objects left by an earlier upgrade, `goneFrom` maps a blocker to the source release that resolves it,
- * and `routineNotes` appear only with `--verbose`.
- */
-
-/**
- * Implements the read-only preflight inspection of a major upgrade. It runs the checks in obstacles/ on both
- * primaries, and returns the blockers, notes and table sizes for the plan.
- */
 export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
   return async (pair, ctx) => {
     const missing = [

@@ -63,27 +63,9 @@ import { lastingDifferences, lastingFindings } from './ddl/lasting.js';
 import { synchronizeDatabaseRoles } from './ddl/role-ids.js';
 import { shareWithDumps } from './dumps/access.js';
 
-/*
- * The workflow calls these operations roughly in this order:
- *
- * 1. `inspect` runs the preflight checks, which `obstacles` repeats later. `prepare` creates rollgate's
- *    bookkeeping schema and the DDL guard, event triggers that block schema changes.
- * 2. `exportAt` creates a slot and a snapshot, from which `createSchema`, `copyRange` and `finishSchema` load
- *    the target (`destination`). `startStream` then replicates to it (`forward`) or from it (`back`).
- * 3. `cut` takes matching snapshots of both clusters, `hashRange` checksums them, and `locate` finds
- *    mismatched rows.
- * 4. `synchronousRequest` computes the setting that makes reverse replication synchronous. `fence` locks
- *    clients out of the active cluster, and `cutOver` activates the other. `open` reports which accepts
- *    writes, and `auditFence` searches the inactive one for client writes.
- * 5. `accept` finalizes the upgrade, `discard` undoes it, and `openSurvivor` reactivates the source if the
- *    target is lost.
- */
-
 /**
- * Assembles the operations that the major upgrade workflow calls (`MigrationFacet`). They migrate
- * databases with COPY and logical replication, from PostgreSQL 13 or later to the same or a newer major
- * version, at least 16. Both clusters require a superuser.
- * https://www.postgresql.org/docs/18/logical-replication.html
+ * Migrates databases from PostgreSQL 13 or later to the same or a newer major version, at least 16. Both
+ * clusters require a superuser. https://www.postgresql.org/docs/18/logical-replication.html
  * @param host gives access to the hosts. Without it, disk space is not checked and WAL retention is not
  * limited.
  */
@@ -245,10 +227,6 @@ const reportSteps =
     return Promise.resolve();
   };
 
-/**
- * Creates the bookkeeping schema on both clusters, records the target's superusers, and then blocks DDL and
- * sets the missing replica identities on the source.
- */
 export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
   await substituteAllTables(await locatePrimary(sessions, pair.source), ctx);

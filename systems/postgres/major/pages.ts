@@ -2,14 +2,6 @@ import type { ClientBase } from 'pg';
 import type { TableRange, TableSize } from '../../../core/index.js';
 import { queryRow, queryRows, scalar } from '../server/query.js';
 
-/*
- * The initial copy and validation split tables into ranges of heap pages. These helpers measure and read such
- * ranges.
- *
- * A range covers the pages from `from` up to, but excluding, `below`. Without `below`, it extends to the end
- * of the table.
- */
-
 /**
  * Returns the SQL after FROM that selects the rows (`t`) of a page range without reading other pages. An
  * unbounded range is a plain scan, which can run in parallel. The table name must be quoted, and the caller

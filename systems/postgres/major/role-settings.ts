@@ -6,12 +6,9 @@ import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
 
 /*
- * Copies what a schema dump omits to the target of a major upgrade: role and database settings, the
- * database's properties, and privileges on parameters and tablespaces. Throughout, `known` is the set of
- * roles that exist on the target once roles.ts has copied them.
- *
- * A fact is a named JSON row in rollgate's bookkeeping table. The fence settings, with which rollgate locks
- * clients out of the inactive cluster, are never copied.
+ * Copies what a schema dump omits: role and database settings, the database's properties, and privileges on
+ * parameters and tablespaces. The fence settings are never copied. Throughout, `known` is the set of roles
+ * that exist on the target once roles.ts has copied them.
  */
 
 /**

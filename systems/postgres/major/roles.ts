@@ -18,12 +18,6 @@ import { isAdditional, migratedDatabases } from './databases/scope.js';
 import { applyRole } from '../server/objects.js';
 import { requireCompatibleRoles } from './obstacles/roles.js';
 
-/*
- * Copies roles to the target cluster (`destination`) of a major upgrade, before its schema is restored. Facts
- * are named JSON rows in rollgate's bookkeeping table; `databaseFact` holds the SQL that a rollback runs. The
- * database fence is a database setting that rejects the logins or writes of all clients until the cutover.
- */
-
 /** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
 

@@ -4,12 +4,6 @@ import { bypassDdlGuard } from '../server/objects.js';
 import { queryValues } from '../server/query.js';
 import { dropFacts, readFact, relationName, userTables, writeFact } from './bookkeeping.js';
 
-/*
- * During a major upgrade, the cluster that receives rows is fenced: clients are locked out, so row security
- * can be relaxed there. A fact is a named JSON row in rollgate's bookkeeping table. `bypassDdlGuard` passes
- * the event triggers that block DDL during the upgrade.
- */
-
 /** The fact on a fenced cluster that lists the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 export const unforcedFact = 'unforced';
 

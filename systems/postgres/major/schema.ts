@@ -22,12 +22,8 @@ import { journalIds } from './ddl/journal.js';
 import { readSnapshot } from './validation/row-hash.js';
 
 /*
- * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
- * initial copy, and indexes and constraints after it. The second half of the file splits `pg_dump` output
- * into statements.
- *
- * A fact is a named JSON row in rollgate's bookkeeping table, and the DDL guard is the set of event triggers
- * that blocks schema changes during the upgrade. `exclusiveTransaction` serializes concurrent attempts.
+ * Restores the source's schema on the target in two phases: tables and types before the initial copy, and
+ * indexes and constraints after it.
  */
 
 /**

@@ -9,12 +9,6 @@ import {
 import { locatePrimary, type Server } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 
-/*
- * Locates the primaries of the two clusters in a major upgrade. The code calls the target cluster
- * `destination`.
- */
-
-/** The primaries of the source and target clusters. */
 export type Servers = Readonly<Record<Side, Server>>;
 
 export const otherSide = (side: Side): Side => (side === 'source' ? 'destination' : 'source');
@@ -37,7 +31,6 @@ export const streamPrimaries = <T>(
 ): Promise<[sender: T, receiver: T]> =>
   Promise.all([locate(sessions, pair[senderOf(direction)]), locate(sessions, pair[receiverOf(direction)])]);
 
-/** Runs `body` for both clusters concurrently. */
 export async function onBothSides<T>(body: (side: Side) => Promise<T>): Promise<Record<Side, T>> {
   const [source, destination] = await Promise.all([body('source'), body('destination')]);
   return { source, destination };

@@ -31,7 +31,6 @@ export const recordSuperusers = (sessions: Sessions, destination: ClusterSpec): 
     }),
   );
 
-/** Returns the roles that are superusers on the target but not on the source. */
 export async function targetOnlySuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
   const onSource = await readSuperusers(source);
   return (await readSuperusers(destination)).filter((role) => !onSource.includes(role));

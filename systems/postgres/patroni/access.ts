@@ -10,13 +10,6 @@ import { isPaused } from './status.js';
 import { parseStopCallback } from './stop-callback.js';
 import { requirePatronictl } from './patronictl.js';
 
-/*
- * Preflight checks for a switchover in a Patroni cluster. By default, rollgate puts Patroni in maintenance
- * mode and stops (fences) the primary itself. If the worker crashes, a watchdog timer on each host ends that
- * mode with `patronictl`. Failed checks are returned as obstacles, and `acceptAs` names a risk that an
- * operator can acknowledge.
- */
-
 type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
 
 /**
@@ -30,7 +23,6 @@ export async function checkAccess(
   { nodes, shared }: PatroniFacts,
   ctx: EffectContext,
 ): Promise<readonly PreflightObstacle[]> {
-  // `shared` is the cluster state in the DCS. A string, here or in `status`, is a read error.
   if (typeof shared === 'string' || isPaused(shared)) return [];
   // Another check reports unreachable nodes.
   const reachable = nodes.flatMap(({ id, status }) =>
@@ -46,8 +38,8 @@ export async function checkAccess(
       // A switchover by Patroni needs no watchdog, and Patroni runs its own callbacks.
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
-      // `requirePatronictl` also returns the configured callbacks. rollgate can run `on_stop` only if it is
-      // the same script as `on_start` and `on_restart`, which undo it if the switchover is reverted.
+      // rollgate can run `on_stop` only if it is the same script as `on_start` and `on_restart`, which undo
+      // it if the switchover is reverted.
       const callback = parseStopCallback(await requirePatronictl(deps.host(spec), scope, ctx));
       if (callback?.isRunnable === false)
         callbacks.push({ node: id, callback: `on_stop: ${callback.command}` });

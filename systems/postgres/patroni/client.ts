@@ -11,7 +11,7 @@ import type { PatroniSettings } from '../settings.js';
 import { rejectionRemedy, connectionRemedy } from './remedy.js';
 import { setActiveTimeout } from '../server/active-timeout.js';
 
-/** A client for the Patroni REST API of each node. https://patroni.readthedocs.io/en/latest/rest_api.html */
+/** https://patroni.readthedocs.io/en/latest/rest_api.html */
 export interface PatroniClient {
   /**
    * Reads and validates a JSON resource.

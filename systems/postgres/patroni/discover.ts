@@ -9,9 +9,8 @@ import { createPatroniClient, PatroniRejection, type PatroniClient } from './cli
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
 /*
- * Builds a cluster definition from the URL of one Patroni member, for `rollgate discover`. It reads the
- * member list from that member's REST API, tests whether the API requires a login, and then queries each
- * member's PostgreSQL server. Nothing is changed. `tls` holds the certificate paths for the REST API only.
+ * Implements `rollgate discover` for Patroni. Read-only. `tls` holds the certificate paths for the REST API
+ * only.
  */
 
 /** A placeholder ID for the member at the given URL, whose name is not known yet. */
@@ -30,7 +29,7 @@ export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<
 
 /**
  * Reads the member list from Patroni, and queries each server for its data directory as `PGUSER` (default
- * `postgres`) with `PGPASSWORD`. A node's `decide` lists what the operator must complete manually.
+ * `postgres`) with `PGPASSWORD`.
  * @throws `SYSTEM_UNREACHABLE`, or `SYSTEM_REFUSED` if authentication fails.
  */
 export async function discoverPatroni(
@@ -51,7 +50,6 @@ export async function discoverPatroni(
   const [first] = members;
   const serverAddress = ({ host, port }: Member): string => formatAddress(host ?? url.hostname, port ?? 5432);
   // An unreachable server is queried again below, where the failure is reported.
-  // `settings` is the login plus the TLS options that the first server accepts.
   const settings = first
     ? await negotiateTls(sessions, postgresLogin, serverAddress(first)).catch(() => postgresLogin)
     : postgresLogin;
@@ -59,8 +57,7 @@ export async function discoverPatroni(
   const nodes = await Promise.all(
     members.map(async (member): Promise<DiscoveredNode> => {
       const address = serverAddress(member);
-      // This describes how to find the server process on the host if SQL is unavailable. `supervised` means
-      // that the host's service runs Patroni, which starts the server.
+      // This describes how to find the server process on the host if SQL is unavailable.
       const serverProcess = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
       try {
         const node = toDiscoveredNode(address, await queryServerInfo(sessions, settings, address));
@@ -86,7 +83,7 @@ export async function discoverPatroni(
   }
   const isApiUserGuessed = login !== undefined && process.env[apiUser] === undefined;
   return {
-    // The scope is Patroni's name for the cluster, and may not be a valid rollgate name.
+    // The scope may not be a valid rollgate name.
     name: Name.safeParse(patroni.scope).success ? patroni.scope : 'postgres',
     system: 'postgres',
     settings: {
@@ -123,7 +120,7 @@ async function detectLogin(client: PatroniClient, cluster: ClusterSpec): Promise
   return undefined;
 }
 
-// The PostgreSQL login. `env:NAME` is a secret reference, which keeps the password out of the output.
+// The secret reference keeps the password out of the output.
 const defaultLogin = {
   user: process.env['PGUSER'] ?? 'postgres',
   ...(process.env['PGPASSWORD'] !== undefined && { password: 'env:PGPASSWORD' }),

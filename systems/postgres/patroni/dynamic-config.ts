@@ -2,8 +2,6 @@ import type { ClusterSpec, NodeId } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
 import { ClusterStatus, DynamicConfig } from './status.js';
 
-/* Reads and changes Patroni's dynamic configuration, which all members share through the DCS. */
-
 /**
  * Patches the configuration through the first node that accepts the request. Lists are replaced, and `null`
  * removes a key.
@@ -30,7 +28,6 @@ export const triggerHaLoop = (
 /** The timeout of {@link triggerHaLoop} in a check. It exceeds Patroni's default `retry_timeout` for the DCS. */
 export const checkTimeoutMs = 15_000;
 
-/** Returns the current configuration from the DCS. */
 export const readDynamicConfig = (client: PatroniClient, cluster: ClusterSpec): Promise<DynamicConfig> =>
   tryEachNode(cluster, async (node) => {
     // Patroni serves `/config` from a cache, which a request for `/cluster` refreshes.

@@ -27,16 +27,14 @@ import { serverOf } from '../server/primary.js';
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
 /**
- * Adds and rebuilds nodes of a Patroni cluster. `retire` stops a node and moves its data away, `fill` creates
- * an empty data directory, `start` lets Patroni clone the primary into it, and `admit` enables synchronous
- * mode if planned. https://patroni.readthedocs.io/en/latest/replica_bootstrap.html
+ * Adds and rebuilds nodes of a Patroni cluster. `fill` only creates an empty data directory, and `start` lets
+ * Patroni clone the primary into it. https://patroni.readthedocs.io/en/latest/replica_bootstrap.html
  *
  *   addition                 `fill`, `start`, `admit`
  *   rebuild                  `retire`, which recreates the node's slot, and then as for an addition
  *   rollback of an addition  `retire` with `forGood`, which drops the slot and may disable synchronous mode
  *
- * `lock.claim` throws if a newer activity attempt has started, so it precedes changes to the shared
- * configuration, which Patroni would accept from any attempt.
+ * `lock.claim` precedes changes to the shared configuration, which Patroni would accept from any attempt.
  */
 export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
   const { client, sessions } = deps;
@@ -45,7 +43,6 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
 
     async retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx) {
       const { node } = joining;
-      // The plan recorded which nodes this run adds, and whether it enables synchronous mode.
       const { added, becomesSynchronous } = decodeBaseline(joining);
       const others = omitNodes(cluster, node);
       const primary = await requireOtherPrimary(deps, cluster, node);
@@ -69,7 +66,6 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       }
 
       const launch = deps.launch(cluster, node);
-      // `wholly` stops Patroni as well as its server.
       await joiner.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
       // An interrupted clone may have left `pg_basebackup` running.
       await killBaseBackups(joiner);
@@ -199,7 +195,6 @@ async function awaitReplica(
   return false;
 }
 
-/** Describes the existing cluster that the nodes will join. */
 async function inspectCluster({ sessions, client }: Dependencies, cluster: ClusterSpec) {
   const members = await queryMembers(sessions, cluster);
   const { patroni } = await client.get(cluster, members.primary.node, '/patroni', NodeStatus);
@@ -213,7 +208,6 @@ async function inspect(
   ctx: EffectContext,
 ): Promise<GrowthPreflight> {
   const { client } = deps;
-  // `wanted` is the growth request, and `started` lists the nodes with an unfinished join.
   const { rebuild, add, begun: started } = wanted;
   const joining = [...rebuild, ...add];
   const existing = await inspectCluster(deps, omitNodes(cluster, ...joining));
@@ -264,7 +258,6 @@ async function inspect(
   const timelines = new Set(members.flatMap((m) => (joining.includes(m.name) ? [] : (m.timeline ?? []))));
   return {
     obstacles,
-    // The plan ignores these blocker codes, because the growth resolves them.
     cures: [
       ...causedByJoiners(primary, wanted),
       ...(becomesSynchronous ? ['PATRONI_ASYNCHRONOUS', 'PATRONI_HANDOVER'] : []),
@@ -280,7 +273,6 @@ async function inspect(
       fill: ['leaves the data directory empty, so that Patroni creates the replica when it starts'],
       admit: becomesSynchronous ? ['enables synchronous_mode once two replicas are streaming'] : [],
     },
-    // The plan stores this value, and `retire` and `admit` read it with `decodeBaseline`.
     before: encodeBaseline({ added: [...add], becomesSynchronous }),
   };
 }

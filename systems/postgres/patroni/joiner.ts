@@ -21,11 +21,6 @@ import type { Conninfo } from '../server/conninfo.js';
 import type { Script } from '../server/job.js';
 import { settingsOf } from '../server/sessions.js';
 
-/*
- * Reads the Patroni configuration of a joiner (a node that is being added or rebuilt), and checks it before
- * Patroni starts there.
- */
-
 /**
  * Prints a configuration file, or a directory's YAML files separated by NUL. Later files take precedence.
  * https://patroni.readthedocs.io/en/latest/patroni_configuration.html
@@ -53,7 +48,6 @@ export interface PatroniConfig {
   setting(path: string): string | undefined;
 }
 
-/** Builds a `patronictl` command that uses this configuration. */
 export const patronictl = ({ executable, file, env }: PatroniConfig, ...args: readonly string[]): Script => ({
   script: 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@"',
   args: [executable, ...(file === undefined ? [] : ['-c', file]), ...args],
@@ -235,7 +229,6 @@ async function serverObstacles(
   { primary, replicas, shared }: ExistingCluster,
 ): Promise<Obstacle[]> {
   const bin = await findMatchingBinDir(node, primary, binDirectories(config));
-  // The result is either the directory or the blocker that explains why none matches.
   if (typeof bin !== 'string') return [bin];
   const conninfo = replicationLogin(config);
   const replicator = conninfo.get('user') ?? '';

@@ -18,13 +18,8 @@ import { requestPromotion } from './promotion.js';
 import { ClusterStatus, isLeader } from './status.js';
 
 /*
- * Moves the Patroni leader lock from a fenced primary to the promotion candidate. To wake a Patroni means to
- * trigger its HA loop immediately.
- *
- * This is the promotion step of a switchover. rollgate has already put Patroni in maintenance mode, fenced
- * the primary by shutting it down cleanly, and verified that the candidate has all its WAL. Each host has a
- * watchdog timer, which `maintenance.renew` resets. If the timers expire, they restart the old primary
- * (unless there is a leader) and end maintenance mode.
+ * Moves the leader lock to the promotion candidate. Patroni must be in maintenance mode, the primary must
+ * have shut down cleanly, and the candidate must have all its WAL.
  */
 
 /** The leader lock is polled frequently because writes are blocked. */
@@ -53,7 +48,6 @@ export const maintenanceEnded = ({ name }: ClusterSpec): RollgateError =>
 
 /**
  * Stops a server, with an immediate shutdown if it is still running `lingerMs` after its shutdown checkpoint.
- * `isNeeded` could end that wait early, and is not used here.
  */
 export const stopLingering = (
   deps: Dependencies,

@@ -29,13 +29,8 @@ interface Dependencies {
 }
 
 /**
- * Extends the major upgrade for a source or target cluster that Patroni manages. Patroni must ignore
- * rollgate's replication slots, and must be able to connect while its cluster is fenced.
- *
- * A major upgrade copies the source to the target, replicates changes through logical slots, and cuts over.
- * Replication then runs in reverse (`back`) to allow a rollback. The receiving cluster is fenced, so it
- * accepts only rollgate's role. Patroni would drop the slots unless `ignore_slots` lists them. `base` is the
- * implementation for plain PostgreSQL.
+ * Patroni would drop rollgate's replication slots unless `ignore_slots` lists them. It must also be able to
+ * connect while its cluster is fenced.
  */
 export function migrationUnderPatroni(
   base: MigrationFacet,
@@ -72,7 +67,6 @@ export function migrationUnderPatroni(
     ...base,
     async inspect(pair, ctx, options) {
       const view = await base.inspect(pair, ctx, options);
-      // Residue lists the objects left by a major upgrade. The side `destination` is the target cluster.
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
         const ignored = ignoredUpgradeSlots(
@@ -102,7 +96,6 @@ export function migrationUnderPatroni(
         await protectSlots(client, cluster, await userSlotsOf(sessions, pair[receiverOf(direction)]));
       await base.startStream(pair, direction, ...input);
     },
-    // Returns the `synchronous_standby_names` override that makes the sender wait for the other cluster.
     async synchronousRequest(pair, direction, ctx) {
       const cluster = pair[senderOf(direction)];
       const [blocker] = isManaged(cluster)
@@ -111,8 +104,7 @@ export function migrationUnderPatroni(
       if (blocker) throw new RollgateError('SYSTEM_REFUSED', blocker.message, blocker.remedy);
       return base.synchronousRequest(pair, direction, ctx);
     },
-    // An upgrade ends by returning to the source after losing the target, by finalizing, or by discarding the
-    // copy. A failed call may still have cleaned up one cluster.
+    // A failed call may still have cleaned up one cluster.
     openSurvivor: (pair, ctx) => base.openSurvivor(pair, ctx).finally(() => restoreIgnoreSlots(pair)),
     accept: (pair, ...input) => base.accept(pair, ...input).finally(() => restoreIgnoreSlots(pair)),
     discard: (pair, ctx) => base.discard(pair, ctx).finally(() => restoreIgnoreSlots(pair)),

@@ -24,8 +24,6 @@ export function whyNotPromotable(
     ...(tags.length > 0 ? [`is tagged ${tags.join(' and ')} in Patroni`] : []),
   ];
   if (reasons.length === 0) return undefined;
-  // In the result, `late` marks a replica that is expected to lag, and `follows` is the upstream that it
-  // keeps.
   const isDelayed = fromServer?.late === true || tags.includes('nostream');
   return {
     reason: reasons.join(', and '),

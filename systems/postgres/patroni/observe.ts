@@ -7,11 +7,6 @@ import type { PatroniFacts } from './facts.js';
 import { patroniObstacles } from './obstacles.js';
 import { isSyncStandby, hasTag, isLeader, isStrict, isSynchronous, isStreaming } from './status.js';
 
-/*
- * Combines PostgreSQL's view of a cluster with Patroni's. The parameter `shared` holds the member list and
- * the dynamic configuration, or the reason why they could not be read.
- */
-
 /**
  * These PostgreSQL blockers concern settings that Patroni manages, so Patroni's checks replace them. For
  * example, Patroni starts a standby with limits at least as high as its primary's. See
@@ -31,7 +26,6 @@ const slotCodes = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];
 /** Adjusts a view's durability, stop safety, non-promotable replicas and blockers for Patroni's behavior. */
 export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts: PatroniFacts): ClusterView {
   const { shared } = facts;
-  // `aside` holds why a replica must not be promoted, and its `late` flag marks one that is expected to lag.
   const delayed = nodesOf(view).flatMap((n) => (whyNotPromotable(n, shared)?.late ? [n.id] : []));
   return {
     ...view,
@@ -85,8 +79,7 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
     const name = 'sole-synchronous-replica-down';
     const risk =
       'while no synchronous standby is available, commits are acknowledged without replication and can be lost if the primary fails';
-    // `window` is the risk that an operator can acknowledge. No overrides (`borrow`) are needed, because
-    // Patroni makes commits asynchronous itself.
+    // No overrides are needed, because Patroni makes commits asynchronous itself.
     return { verdict: 'hold', evidence, window: { name, risk, borrow: [] } };
   }
   // After a promotion, Patroni needs a few seconds to select a synchronous standby.

@@ -4,12 +4,10 @@ import type { PatroniFacts } from './facts.js';
 import type { ClusterStatus, NodeStatus, DynamicConfig } from './status.js';
 import { isLeader, isPaused, isSynchronous } from './status.js';
 
-/** Returns the blockers in Patroni's view of a cluster. Each code is documented in `client/codes`. */
 export function patroniObstacles(
   { nodes, shared }: PatroniFacts,
   delayed: readonly string[] = [],
 ): Obstacle[] {
-  // `shared` is the cluster state in the DCS. A string, there or in `status`, is a read error.
   const unreachable = nodes.flatMap(({ id, status, remedy }) =>
     typeof status === 'string' ? [{ id, status, remedy }] : [],
   );

@@ -26,8 +26,8 @@ export async function enableDcsQuickack(
     try {
       if (!host(node).has('network')) return [];
       const outcome = await host(node).network.enableQuickack({ program: 'etcd', peers, forMs }, ctx);
-      // `borrowed` means that the routes were changed, and the host reverts them after `forMs`. Of the other
-      // outcomes, only missing permissions are reported.
+      // The host reverts the routes after `forMs`. Of the other outcomes, only missing permissions are
+      // reported.
       if (outcome === 'borrowed')
         return event(
           `Enabled quickack on the network routes of ${node.id} for ${forMs / 1000} s to speed up requests to etcd`,

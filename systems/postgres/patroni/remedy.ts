@@ -1,8 +1,6 @@
 import type { NodeId } from '../../../core/index.js';
 import type { PatroniSettings } from '../settings.js';
 
-/* Suggests fixes for failed requests to the Patroni REST API. */
-
 /**
  * Returns the fix for an HTTP error. The matched text comes from `check_access` in
  * https://github.com/patroni/patroni/blob/v4.1.4/patroni/api.py

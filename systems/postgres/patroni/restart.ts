@@ -76,7 +76,6 @@ async function awaitSyncStandby(
   );
 }
 
-/** Adapts rolling restarts to clusters that Patroni manages. */
 export function restartsUnderPatroni(
   base: Required<RestartFacet>,
   { client, sessions }: Dependencies,

@@ -22,16 +22,12 @@ import { isOn, isStrict, isSynchronous, DynamicConfig } from './status.js';
 import { versionObstacles } from './obstacles.js';
 
 /**
- * Provides the Patroni-specific parts of a major upgrade whose target cluster is seeded from a physical
- * standby.
- *
  * When Patroni finds existing data and its scope is not in the DCS, it creates a cluster from that data. It
  * takes the settings from `bootstrap.dcs` and creates no roles.
  * https://patroni.readthedocs.io/en/latest/existing_data.html
  *
- * rollgate copies the source to a target (`destination`) host, upgrades the copy, and only then starts
- * Patroni there. The configuration is therefore read from each host's service definition (`nextStart`).
- * Obstacles are the blockers that the plan reports, and `isManaged` is true for a Patroni cluster.
+ * Patroni starts on a target host only after the copy is upgraded. Its configuration is therefore read from
+ * each host's service definition.
  */
 export function patroniAsManager(deps: {
   readonly client: PatroniClient;
@@ -68,8 +64,6 @@ export function patroniAsManager(deps: {
     adaptRemedy: ({ source }, obstacle) =>
       withPatroniRemedy(obstacle, isManaged(source) ? source.nodes.map((n) => n.id) : []),
     ignoreSlots: (cluster, type, names, ignore) => ignoreSlots(deps.client, cluster, { type, names }, ignore),
-    // Removes a discarded target, whose system identifier is `identity`, from the DCS. All its members must
-    // be stopped.
     async forget(node, identity) {
       const config = await requirePatroniConfig(node);
       const listing = await runChecked(

@@ -1,7 +1,5 @@
 import { z } from 'zod';
 
-/* Schemas for the responses of the Patroni REST API, and predicates on them. */
-
 const Tag = z.union([z.boolean(), z.string(), z.number()]).nullish();
 const Tags = z.looseObject({
   nofailover: Tag,
@@ -106,7 +104,7 @@ export function hasTag({ tags }: Pick<Member, 'tags'>, tag: keyof typeof priorit
   return Boolean(tags?.[tag] ?? priority <= 0);
 }
 
-/** Returns whether a member is the leader. Before Patroni 4.0, some responses call that role `master`. */
+/** Before Patroni 4.0, some responses call the leader's role `master`. */
 export const isLeader = ({ role }: Pick<Member, 'role'>): boolean =>
   ['leader', 'master', 'primary'].includes(role);
 /** Returns whether a member acknowledges commits, individually or as part of a quorum. */

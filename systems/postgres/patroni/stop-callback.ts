@@ -9,9 +9,6 @@ import { runScript } from './patronictl.js';
  * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted
  * fence restarts the server through Patroni, which must then undo the callback. That is assumed only if
  * `on_start` and `on_restart` are the same script.
- *
- * The fence is the step of a switchover in which rollgate writes `standby.signal` on the primary and stops
- * it. Reverting the fence removes that file.
  */
 
 type Deps = Pick<Dependencies, 'host' | 'client'>;

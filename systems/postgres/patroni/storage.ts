@@ -23,20 +23,12 @@ import { dataDirOf } from './patronictl.js';
 type Dependencies = StorageDependencies & { readonly client: PatroniClient };
 
 const findRewindScript = loadScript(import.meta.url, './find-rewind.sh');
-/**
- * The slot of the shadow, a temporary standby that holds a node's second copy of the data. Patroni would drop
- * the slot unless `ignore_slots` lists it.
- */
+/** Patroni would drop the shadow's slot unless `ignore_slots` lists it. */
 const slots = { names: [shadowName], type: 'physical' } as const;
 
 /**
- * Extends the storage change, which rebuilds each node's data with new storage settings, for Patroni
- * clusters. Patroni must ignore rollgate's replication slot, and must not run `pg_rewind` between nodes whose
- * settings differ.
- *
- * For each node, `export` starts the copy, `cutOver` switches to the `old` or `new` copy, and `drop` removes
- * one. `inspect` runs preflight checks, and `look` observes a node's copies. `isManaged` is true for a
- * Patroni cluster.
+ * Patroni must ignore rollgate's replication slot, and must not run `pg_rewind` between nodes whose settings
+ * differ.
  */
 export function storageUnderPatroni(deps: Dependencies): StorageFacet {
   const { client } = deps;
@@ -56,8 +48,6 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
       const prospect = await base.inspect(cluster, nodes, ctx);
       if (!isManaged(cluster)) return prospect;
       const checkRewind = async (): Promise<Obstacle[]> => {
-        // In a view, `serves` is the copy of the data in use, and `hasOther` is whether a second copy
-        // exists.
         const views = await Promise.all(nodes.map((change) => base.look(cluster, change, ctx)));
         // `use_pg_rewind` may be enabled again once the change is finalized.
         return views.every((v) => v.serves === 'new' && !v.hasOther)

@@ -11,15 +11,6 @@ import { type Dependencies, maintenanceEnded } from './leader-lock.js';
 import { logFailure } from '../../../util/log-failure.js';
 import { isLeader } from './status.js';
 
-/*
- * The dependencies and maintenance mode checks shared by `switchover.ts` and `switchover-recovery.ts`.
- *
- * During a switchover, rollgate puts Patroni in maintenance mode (`pause`) and fences the primary by stopping
- * it. A watchdog timer on each host ends that mode if no worker renews it. `ensureArmed` renews the timer, or
- * returns false if it has fired. `wake` triggers a member's HA loop, and `end` affects only a pause that
- * rollgate started.
- */
-
 export interface PatroniSwitchoverDeps extends Dependencies {
   /** The same dependencies, except that stopping a server leaves its Patroni running. */
   readonly idle: Dependencies;
@@ -34,12 +25,12 @@ export interface PatroniSwitchoverDeps extends Dependencies {
   >;
 }
 
-/** Queries Patroni for whether the cluster is in maintenance mode. */
 export const isInMaintenance = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
   (await deps.maintenance.look(cluster)).pause === true;
 
 /**
- * Throws unless maintenance mode is active and the watchdog is not about to end it.
+ * Throws unless maintenance mode is active and the watchdog is not about to end it, so that rollgate and
+ * Patroni never act concurrently.
  * @param fenced The node that its watchdog would restart as the primary if the switchover stalled.
  */
 export const requireMaintenance = async (

@@ -1,10 +1,3 @@
-// The switchover steps that restore a primary, or return a node to Patroni's control.
-//
-// During a switchover, Patroni is in maintenance mode, and rollgate fences the primary by writing
-// `standby.signal` and stopping it.
-//
-// A watchdog timer on each host also ends the mode if no worker renews it. `requireMaintenance` then throws,
-// so that rollgate and Patroni never act concurrently. `maintenance.wake` triggers a member's HA loop.
 import {
   type ClusterSpec,
   type EffectContext,
@@ -53,7 +46,6 @@ export const delegateRecoveryToPatroni =
 export const restorePrimary =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['resume'] =>
   async (cluster, node, options, ctx) => {
-    // With the `idle` dependencies, stopping a server leaves its Patroni running.
     const { client, idle } = deps;
     const host = deps.host(nodeSpec(cluster, node));
     if (!(await respondsAs(deps, cluster, node, 'primary'))) {

@@ -45,14 +45,14 @@ const recheckAfterMs = 500;
 const reconnectMs = 8000;
 
 /**
- * Creates the switchover for a Patroni cluster. It runs in maintenance mode, where Patroni neither starts nor
- * promotes servers automatically, so rollgate can fence the primary and verify the candidate's LSN.
+ * The switchover runs in maintenance mode, where Patroni neither starts nor promotes servers automatically,
+ * so rollgate can fence the primary and verify the candidate's LSN.
  *
- * The old primary's Patroni then releases the leader lock because its server is down. Only then is the candidate
- * promoted, either directly (`direct-promotion.ts`) or by its Patroni, which also runs its callbacks.
+ * The old primary's Patroni then releases the leader lock because its server is down. Only then is the
+ * candidate promoted, either directly (`direct-promotion.ts`) or by its Patroni, which also runs its
+ * callbacks.
  *
- * A watchdog timer on each host ends maintenance mode unless `maintenance.renew` resets it, and `requireMaintenance`
- * throws once the mode has ended. With a `handover`, Patroni performs the whole switchover instead.
+ * With a `handover`, Patroni performs the whole switchover instead.
  */
 export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
   /** Patroni keeps running while its server is stopped. */
@@ -172,9 +172,7 @@ const prepare =
     if (!usesHandover(cluster)) await maintenance.begin(cluster, ctx);
   };
 
-/**
- * Runs immediately before clients are paused, after `prepare` and the canary write that tests replication.
- */
+/** Runs immediately before clients are paused, after `prepare` and the canary write. */
 const prepareFence =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['makeReady'] =>
   async (cluster, primary, candidate, ctx) => {

@@ -41,15 +41,7 @@ const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): 
       remedy: 'Set host.kind to "installed", and use the Patroni systemd unit as host.service.',
     }));
 
-/**
- * Wraps the PostgreSQL system so that clusters with `manager: patroni` use the Patroni variant of each
- * operation.
- *
- * A system is rollgate's adapter for a database, and one instance serves all clusters, so each call
- * dispatches on `isManaged`. The operations are grouped into `switchover`, `growth` (adding and rebuilding
- * replicas), `migration` (major upgrades), `standbyStart` (seeding a major upgrade from a standby) and
- * `storage` (changing storage settings). Obstacles are the blockers that a plan reports.
- */
+/** One instance of the system serves all clusters, so each call dispatches on `isManaged`. */
 export function withPatroni(
   base: DataSystem & {
     readonly switchover: FencedSwitchover;
@@ -114,14 +106,11 @@ export function withPatroni(
     dcs: createPatroniDcs(deps.host),
     inPlace: inPlaceWithManagers({ ...deps, sessions, launch, client }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
-    // Limit the WAL that the primary retains for a replica while it joins.
     growth: withSlotLimit(anyGrowth, { sessions, host: deps.host }),
     switchover: {
-      // Both variants stop (fence) the primary before they promote a replica.
       kind: 'fence',
       look: (cluster, ...input) => switchover(cluster).look(cluster, ...input),
       prepare: (cluster, ...input) => switchover(cluster).prepare(cluster, ...input),
-      // Runs the variant's preflight checks, and those that apply with or without Patroni.
       async rehearse(cluster, candidates, ...input) {
         const obstacles = await Promise.all([
           switchover(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
@@ -134,7 +123,6 @@ export function withPatroni(
       handover: (cluster) => switchover(cluster).handover?.(cluster),
       makeReady: async (cluster, ...input) => switchover(cluster).makeReady?.(cluster, ...input),
       quicken: async (cluster, ctx) => (await switchover(cluster).quicken?.(cluster, ctx)) ?? [],
-      // Both variants of `fence` tell the caller when to pause the clients.
       callsBeforeStop: true,
       fence: (cluster, ...input) => switchover(cluster).fence(cluster, ...input),
       promote: (cluster, ...input) => switchover(cluster).promote(cluster, ...input),

@@ -1,10 +1,7 @@
 import type { Watchdog, NodeId } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 
-/*
- * Defines the watchdog, a timer on each host that ends Patroni's maintenance mode if the worker abandons a
- * switchover.
- */
+/* This watchdog ends Patroni's maintenance mode if the worker abandons a switchover. */
 
 const script = loadScript(import.meta.url, './end-maintenance.sh');
 

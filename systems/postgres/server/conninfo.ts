@@ -1,7 +1,5 @@
 import type { NodeSpec } from '../../../core/index.js';
 
-/* Parses, formats and rewrites libpq connection strings, such as a replica's `primary_conninfo`. */
-
 /**
  * The keywords and values of a connection string, in order. It may contain a password, so never log it or
  * return it from an activity.

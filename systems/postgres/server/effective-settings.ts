@@ -2,11 +2,6 @@ import type { ClientBase } from 'pg';
 import { queryRow } from './query.js';
 import type { SettingType } from './setting-values.js';
 
-/*
- * Reads the effective settings of a server, so that preflight checks can compare nodes and detect pending
- * restarts.
- */
-
 export interface Setting extends SettingType {
   readonly value: string;
   /** False for free text, which may contain credentials. */

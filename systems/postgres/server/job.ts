@@ -63,10 +63,7 @@ export interface Job extends Script {
   readonly isUrgent?: boolean;
 }
 
-/**
- * Runs a script and waits for it to exit.
- * @throws HOST_UNKNOWN
- */
+/** @throws HOST_UNKNOWN */
 export const runScript = (
   host: JobHost,
   { script, args, env = {}, input = '', timeoutMs = 40_000 }: ShortScript,

@@ -3,13 +3,8 @@ import type { Direction } from '../../../core/index.js';
 /*
  * The names of database objects that several parts of rollgate need to recognize. For example, a rolling
  * upgrade detects a major upgrade in progress, and the PgBouncer host checks which cluster is fenced.
- *
- * A major upgrade uses logical replication from a source to a target cluster (`forward`), and in reverse
- * after the cutover (`back`). The cluster that does not serve the applications is fenced, so that they cannot
- * write to it. The write probe is rollgate's test client, which measures downtime.
  */
 
-/** The schema that stores the state of a major upgrade on both clusters. */
 export const bookkeeping = 'rollgate_migration';
 
 /**
@@ -64,10 +59,9 @@ export const probeRole = 'rollgate_probe';
 /** The owner of the subscriptions in databases that are read-only by default. See major/ddl/apply-role.ts. */
 export const applyRole = 'rollgate_apply';
 
-/** A superuser session with this setting `on` bypasses the guard that blocks DDL during a major upgrade. */
+/** A superuser session with this setting `on` bypasses the DDL guard. */
 export const guardBypassSetting = 'rollgate.migration';
 
-/** Lets the current transaction bypass the DDL guard. */
 export const bypassDdlGuard = `SET LOCAL ${guardBypassSetting} = 'on'`;
 
 /** The schema of the trigger function that fences a database, and the database setting that activates it. */

@@ -5,15 +5,10 @@ import { scalar } from './query.js';
 import { type OpenOptions, type SessionOptions, type Sessions, testConnection } from './sessions.js';
 import { applicationName } from './sessions.js';
 
-/* Locates the primary and the reachable nodes of a cluster, and reads timelines and LSNs. */
-
-/** Provides database sessions on one node. */
 export interface Server {
   readonly cluster: ClusterSpec;
   readonly node: string;
-  /** See {@link Sessions.withClient}. */
   withClient<T>(body: (client: ClientBase) => Promise<T>, options?: SessionOptions): Promise<T>;
-  /** See {@link Sessions.open}. */
   open(options?: OpenOptions): ReturnType<Sessions['open']>;
 }
 
@@ -24,10 +19,7 @@ export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string)
   open: (options) => sessions.open(cluster, node, options),
 });
 
-/**
- * Queries all nodes and returns the current primary.
- * @throws SYSTEM_UNREACHABLE unless exactly one reachable node is a primary.
- */
+/** @throws SYSTEM_UNREACHABLE unless exactly one reachable node is a primary. */
 export async function locatePrimary(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
   const primaries = await filterNodes(cluster, ({ id }) =>
     ifReachable(sessions.withClient(cluster, id, isPrimaryServer)),
@@ -43,7 +35,6 @@ export async function locatePrimary(sessions: Sessions, cluster: ClusterSpec): P
   );
 }
 
-/** Runs `body` in a session on the current primary. */
 export const onPrimary = async <T>(
   sessions: Sessions,
   cluster: ClusterSpec,

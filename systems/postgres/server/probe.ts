@@ -8,15 +8,6 @@ import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-da
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
 
-/*
- * The PostgreSQL client of the write probe, which measures downtime and detects lost writes during a run.
- * Each write inserts a key into the temporary `ledger` table (see scratch.ts), and `readBack` lists the keys
- * that survived.
- *
- * A write is `refused` if it certainly did not commit, and `unknown` if it may have. In a major upgrade,
- * `also` is the target cluster, and the cluster that does not serve the applications is fenced against them.
- */
-
 /**
  * The SQLSTATEs after which a write may still have committed: operator intervention (class 57), connection
  * exception (class 08) and `statement_completion_unknown` (40003).
@@ -65,7 +56,6 @@ export function createProbe(sessions: Sessions): ProbeFacet {
   };
 }
 
-/** The connection parameters for one node. */
 interface ProbedNode {
   readonly node: string;
   readonly schema: string;
@@ -242,8 +232,8 @@ async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
     // Otherwise, each read that times out while waiting for a lock leaves a backend behind.
     statement_timeout: timeoutMs,
   });
-  // The test (scratch) tables have their own database if a `FOR ALL TABLES` publication would otherwise
-  // include them. In that case, reconnect to it. The session is also closed if the check fails.
+  // If the scratch tables have their own database, reconnect to it. The session is also closed if the check
+  // fails.
   if (endpoint.usesScratchDatabase === undefined) {
     try {
       endpoint.usesScratchDatabase = await hasScratchDatabase(client);

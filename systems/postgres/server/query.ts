@@ -3,9 +3,6 @@ import { RollgateError } from '../../../core/index.js';
 import { errorCode } from '../../../util/errors.js';
 import { poll, type PollContext, type PollOptions } from '../../../util/poll.js';
 
-/* Helpers for running SQL with the `pg` driver and classifying its errors. */
-
-/** Runs `body` in a transaction, which is rolled back if `body` throws. */
 export async function transaction<T>(client: ClientBase, body: () => Promise<T>): Promise<T> {
   await client.query('BEGIN');
   try {
@@ -19,7 +16,6 @@ export async function transaction<T>(client: ClientBase, body: () => Promise<T>)
   }
 }
 
-/** Returns all rows of a query. */
 export const queryRows = async <T extends QueryResultRow>(
   client: ClientBase,
   statement: string,
@@ -60,7 +56,6 @@ export const scalar = async <T>(
   values?: readonly unknown[],
 ): Promise<T | undefined> => (await queryValues<T>(client, statement, values))[0];
 
-/** Returns the server's major version, such as 17. */
 export const majorVersion = async (client: ClientBase): Promise<number> =>
   (await scalar<number>(client, "SELECT current_setting('server_version_num')::int / 10000")) ?? 0;
 
@@ -88,7 +83,6 @@ export const pollUntilEmpty = <T>(
 export const nullableLiteral = (text: string | null): string =>
   text === null ? 'NULL' : escapeLiteral(text);
 
-/** An SQL expression for the OID of the current database. */
 export const currentDatabaseOid = '(SELECT oid FROM pg_database WHERE datname = current_database())';
 
 /** Whether the client's `query_timeout` expired. The statement may still be running, so the session is unusable. */
@@ -102,7 +96,7 @@ export const isQueryTimeout = (error: unknown): boolean =>
 export const isCanceledSyncWait = (notice: { readonly routine?: string | undefined }): boolean =>
   notice.routine === 'SyncRepWaitForLSN';
 
-/** Returns the SQLSTATE of an error. https://www.postgresql.org/docs/17/errcodes-appendix.html */
+/** https://www.postgresql.org/docs/17/errcodes-appendix.html */
 export const sqlState = (error: unknown): string => errorCode(error) ?? '';
 
 const sqlStates = {
@@ -128,7 +122,6 @@ const sqlStates = {
   internal_error: 'XX000',
 };
 
-/** Whether an error matches one of the given PostgreSQL condition names. */
 export const hasSqlState = (error: unknown, ...conditions: readonly (keyof typeof sqlStates)[]): boolean =>
   conditions.some((condition) => sqlStates[condition] === sqlState(error));
 

@@ -38,7 +38,6 @@ export async function findHostMismatch(
   }
 }
 
-/** The message of {@link findHostMismatch}. */
 export const whyNotOnHost = async (
   ...input: Parameters<typeof findHostMismatch>
 ): Promise<string | undefined> => (await findHostMismatch(...input))?.message;

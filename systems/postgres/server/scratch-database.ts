@@ -6,12 +6,9 @@ import { queryValues, yieldsRows, hasSqlState, sqlState } from './query.js';
 import { applicationName, inDatabase, type Sessions, settingsOf, testConnection } from './sessions.js';
 
 /*
- * A `FOR ALL TABLES` publication includes every table of its database, and a subscriber stops at a table that it lacks.
- * If `settings.database` has such a publication, the scratch tables go into a temporary database instead.
- * https://www.postgresql.org/docs/18/sql-createpublication.html
- *
- * The scratch tables receive rollgate's test writes during a run, which verify replication and measure
- * downtime.
+ * A `FOR ALL TABLES` publication includes every table of its database, and a subscriber stops at a table that
+ * it lacks. If `settings.database` has such a publication, the scratch tables go into a temporary database
+ * instead. https://www.postgresql.org/docs/18/sql-createpublication.html
  */
 
 export const scratchDatabase = 'rollgate_temporary';
@@ -40,7 +37,6 @@ export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =
 export const locateScratch = async (cluster: ClusterSpec, server: Server): Promise<ClusterSpec> =>
   (await server.withClient(hasScratchDatabase)) ? inDatabase(cluster, scratchDatabase) : cluster;
 
-/** Creates the database for rollgate's temporary test tables unless it exists. */
 export const createScratchDatabase = (primary: Server): Promise<void> =>
   primary.withClient(async (client) => {
     if (await hasScratchDatabase(client)) return;

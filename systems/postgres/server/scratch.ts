@@ -35,9 +35,8 @@ import {
 import { type Sessions, settingsOf } from './sessions.js';
 
 /*
- * Manages the scratch schema, which contains a run's temporary test tables. `prove` writes a token to
- * `canary` and waits for it on other nodes to verify replication. The write probe, which measures downtime
- * and detects lost writes, inserts into `ledger`.
+ * The scratch schema contains a run's temporary test tables: `canary` for canary writes, and `ledger` for the
+ * write probe.
  */
 
 /** The comment that identifies the schema as rollgate's, and therefore as safe to use and drop. */

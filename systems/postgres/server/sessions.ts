@@ -17,8 +17,7 @@ import { withActiveTimeout, StallTolerantClient } from './active-timeout.js';
 import { yieldsRows, hasSqlState, isQueryTimeout } from './query.js';
 
 /*
- * Opens and pools rollgate's database sessions. An activity that makes changes has a fencing token, which
- * increases with every attempt. Within such an activity, the two kinds of session are checked differently:
+ * Within an activity that has a fencing token, the two kinds of session are checked differently:
  *
  * - `withClient`: At a session's first use, the node's host validates the token (`lock.claim`), the server must have
  *   the identity recorded for the node (unless `anyServer`), and sessions with older tokens are terminated.

@@ -7,13 +7,13 @@ import type { Sessions } from './sessions.js';
 import { queryAutoSetting } from './system-setting.js';
 
 /*
- * A slot that waits for its reader retains WAL for as long as a run is blocked. `max_slot_wal_keep_size` bounds that
- * without a worker, across restarts, and on a standby too. rollgate writes its value with a leading plus sign, so that
- * any later attempt or run can tell it from an operator's value, even on a node that inherited it in a base backup.
+ * A slot that waits for its reader retains WAL for as long as a run is blocked. `max_slot_wal_keep_size`
+ * bounds that without a worker, across restarts, and on a standby too. rollgate writes its value with a
+ * leading plus sign, so that any later attempt or run can tell it from an operator's value, even on a node
+ * that inherited it in a base backup.
  * https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE
  *
- * The limit applies while a replica is being added or is out of service, and during a storage change, in which a temporary standby
- * keeps a second copy of a node's data current through the slot `shadowName`.
+ * The limit applies while a replica is being added or is out of service, and during a storage change.
  */
 
 const setting = 'max_slot_wal_keep_size';

@@ -3,8 +3,6 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { currentSettings, queryValues, scalar } from './query.js';
 
-/* Reads and changes the settings that `ALTER SYSTEM` stores in postgresql.auto.conf. */
-
 /** Returns a setting's value in postgresql.auto.conf, or `undefined` if it has no entry there. */
 export const queryAutoSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(

@@ -17,13 +17,11 @@ import { readSettings } from '../server/effective-settings.js';
 import { displayValue } from '../server/setting-values.js';
 import { isComparedBetweenClusters } from '../server/reviewed-settings.js';
 
-// Preflight checks that clients can use a major upgrade's target as they use the source. The target has no
-// server yet, so these checks read its configuration files. Both running servers are compared again before
-// the cutover.
+// The target has no server yet, so these checks read its configuration files. Both running servers are
+// compared again before the cutover.
 
 type Rules = Pick<HostRules, 'text' | 'place'>;
 
-/** Checks that pg_hba.conf allows the write probe, which measures downtime during the cutover. */
 export async function probeObstacles(
   destination: ClusterSpec,
   primary: Member,

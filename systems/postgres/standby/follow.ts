@@ -23,14 +23,9 @@ import { reserveHost, readHostState, runStandbyJob } from './work.js';
 import { withBackupProgress } from '../clone/backup-progress.js';
 
 /*
- * The first step of a major upgrade from a physical standby (see standby-start.ts). It reserves the target
- * hosts, removes clones that an earlier attempt has used up, clones the source primary, lets the clones catch
- * up, and runs `pg_upgrade --check`. After a failed attempt, a remaining spare clone is used instead of a new
- * base backup.
- *
- * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
- * `pg_upgrade` on it. Logical replication then delivers the source's later changes. In `pair`, `destination`
- * is the target cluster. The step returns the IDs of the nodes that have a standby.
+ * Reserves the target hosts, removes clones that an earlier attempt has used up, clones the source primary,
+ * lets the clones catch up, and runs `pg_upgrade --check`. After a failed attempt, a remaining spare clone is
+ * used instead of a new base backup.
  */
 
 const copyScript = loadScript(import.meta.url, './copy.sh');
@@ -67,7 +62,7 @@ export const createFollow =
     const spares = states.filter((n) => n.hasCompleteClone && !usedUp.includes(n));
     // Returning to this step after a promotion means that the attempt failed.
     const hasFailed = states.some((n) => n.wasPromotionAttempted);
-    // The logical replication from the source (`forward`) belongs to the failed attempt, so remove it too.
+    // Forward replication belongs to the failed attempt, so remove it too.
     if (usedUp.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
     const usedUpHosts = usedUp.map((n) => n.hostCtx);
     await wipe(deps, pair, usedUpHosts);

@@ -33,15 +33,7 @@ import { offlineHbaObstacles, offlineSettingObstacles, probeObstacles } from './
 import { readSourceHba } from './new-data.js';
 import type { TargetNode, StandbyDependencies } from './target-node.js';
 
-/**
- * Runs the preflight checks for one target host of a major upgrade from a physical standby. A check that
- * cannot complete also blocks the plan.
- *
- * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
- * `pg_upgrade` on it. Logical replication then delivers the source's later changes. `primary` is the source
- * primary, and `destination` is the target cluster. The host needs the binaries of both versions (`oldBin`
- * and `newBin`), and has no running server yet.
- */
+/** A check that cannot complete also blocks the plan. `primary` is the source's primary. */
 export async function targetHostObstacles(
   deps: StandbyDependencies,
   pair: Pair,
@@ -158,7 +150,7 @@ async function settingObstacles(
     })),
     ...(await probeObstacles(destination, primary, spec, rules)),
   ];
-  // `managed` is the node's Patroni configuration. Without `hostRules`, Patroni keeps the copied pg_hba.conf.
+  // Without `hostRules`, Patroni keeps the copied pg_hba.conf.
   if (managed) {
     const rules =
       managed.hostRules === undefined

@@ -12,11 +12,6 @@ import { changesBetween, type VersionChange, versionOf } from '../compatibility/
 /*
  * Verifies text indexes after a major upgrade from a physical standby, and rebuilds those that the target's
  * collation libraries sort differently. It also rebuilds those that compatibility/changes.ts lists.
- *
- * The target (`destination`) is a base backup of the source that was upgraded with `pg_upgrade`, possibly on
- * another operating system release. The check runs in two scopes: first `keys`, the indexes that logical
- * replication needs, and then `others`. `readFact` and `writeFact` use a key-value table in rollgate's
- * `bookkeeping` schema.
  */
 
 /** The collation name that refers to the database's default. */
@@ -101,7 +96,6 @@ export const createCheckIndexes =
     const progress = { index: '' };
     const session = { name: 'indexes', progress: () => ({ ...progress }) };
     return longSession(servers.destination, ctx, session, async (client) => {
-      // rollgate blocks DDL during the upgrade, so exempt this session.
       await client.query(`SET ${guardBypassSetting} = on`);
       const targetVersions = await queryCollationVersions(client);
       const differs = (name: string): boolean =>

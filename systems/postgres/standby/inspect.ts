@@ -50,15 +50,8 @@ import { inspectDatabases, selectDatabases } from '../major/databases/inspect.js
 import { migratedDatabases, pairsFor } from '../major/databases/scope.js';
 
 /**
- * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
- * source gets the same checks as in any major upgrade. The target cluster (`destination`) does not exist yet,
- * so its hosts are checked instead.
- *
- * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
- * `pg_upgrade` on it. Logical replication then delivers the source's later changes. In the result,
- * `obstacles` block the plan, `residue` lists the leftovers of an earlier upgrade, `goneFrom` maps a
- * blocker's code to the first source version without it, and `routineNotes` appear only with `--verbose`.
- * `deps.manager` handles Patroni.
+ * The source gets the same checks as in any major upgrade. The target cluster does not exist yet, so its
+ * hosts are checked instead. Read-only.
  */
 export const createInspect =
   (deps: StandbyDependencies): StandbyStart['inspect'] =>

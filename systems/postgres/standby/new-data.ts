@@ -87,8 +87,6 @@ export async function newClusterInput(
   archiving: Settings = {},
 ) {
   const { settings } = primary;
-  // `configFile` is the node's own postgresql.conf outside the data directory, and `managed` is its Patroni
-  // configuration.
   const inheritsConfig = configFile === undefined && !managed;
   // Patroni includes the source's postgresql.conf as its base file. An external configuration replaces it.
   const ownLayout = managed?.hasFilesElsewhere === false ? 'patroni' : 'external';

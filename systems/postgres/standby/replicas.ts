@@ -14,15 +14,6 @@ import { ensureTargetInstalled } from './upgrade.js';
 import { wipe } from './wipe.js';
 import { recordOnHost, readHostStates, releaseHost } from './work.js';
 
-/*
- * The last steps of a major upgrade from a physical standby: creating the replicas of the target cluster
- * (`destination`), and finalizing it.
- *
- * At this point, one clone of the source has been promoted and upgraded into the target primary. Another host
- * may have a spare clone, which was kept in case that upgrade failed. Of the `growth`
- * operations, `fill` takes a base backup, and `admit` adds a replica to `synchronous_standby_names`.
- */
-
 /** Removes the spare clone, and then adds the replicas one at a time with the cluster growth operations. */
 export const createAddReplicas =
   (deps: StandbyDependencies): StandbyStart['addReplicas'] =>

@@ -9,11 +9,6 @@ import { ifReachable, type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import type { StandbyDependencies } from './target-node.js';
 
-/*
- * Manages the physical replication slots that the source of a major upgrade keeps for the temporary standbys
- * on the target hosts.
- */
-
 /** Returns a target node's slot name, which is also its standby's `application_name`. */
 export const slotFor = (destination: ClusterSpec, node: NodeId): string =>
   `rollgate_${standbyName(destination, node)}`;

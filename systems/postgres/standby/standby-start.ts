@@ -26,8 +26,7 @@ import { createJournal } from '../major/ddl/install.js';
 import { listKeptFiles } from '../clone/kept-files.js';
 
 /**
- * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
- * rows.
+ * Creates the target cluster from a physical standby instead of copying rows.
  *
  * 1. `follow` clones the source primary and streams from it.
  * 2. `promote` creates a logical slot on the source, and promotes the clone exactly at the slot's LSN.
@@ -37,10 +36,6 @@ import { listKeptFiles } from '../clone/kept-files.js';
  *
  * Before step 4, only private servers run on the data, even with Patroni.
  * https://www.postgresql.org/docs/18/pgupgrade.html
- *
- * A private server listens only on a socket that clients cannot reach. `migration` has the operations that
- * all major upgrades share, and `manager` those for Patroni. `copied` reports the progress of running base
- * backups, `accept` finalizes the upgrade, and `discard` rolls it back.
  */
 export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
   const { sessions, migration, manager } = deps;
@@ -53,13 +48,12 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
     async prepare(pair, ctx, databases) {
       const pairs = pairsFor(pair, databases ?? []);
       const [{ source, destination }] = pairs;
-      // Patroni drops unknown slots, so add (`true`) rollgate's to its `ignore_slots`.
+      // Patroni drops unknown slots.
       if (isManaged(source)) {
         await manager.ignoreSlots(source, 'logical', slotNames(source), true);
         await manager.ignoreSlots(source, 'physical', slotsFor(destination), true);
       }
-      // The probe is rollgate's test client. Create its role first, because the DDL guard, which blocks
-      // schema changes during the upgrade, also covers roles and grants.
+      // Create the probe's role first, because the DDL guard also covers roles and grants.
       await createProbeRole(sessions, source);
       await sequentially(pairs, async (one) =>
         substituteAllTables(await locatePrimary(sessions, one.source), ctx),

@@ -23,17 +23,6 @@ import { targetArchiving } from '../backup/target.js';
 import { archiverOf } from '../server/archiver.js';
 import type { Settings } from '../clone/settings.js';
 
-/*
- * Locates the binaries, configuration and replication credentials on each target host of a major upgrade from
- * a physical standby (see standby-start.ts).
- *
- * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
- * `pg_upgrade` on it. Logical replication then delivers the source's later changes. Each host of the target
- * cluster (`destination`) therefore needs both versions. `artifacts` are the installations that a cluster
- * file declares. On a local host, rollgate starts one of them directly instead of using a service
- * (`usesServiceConfig`).
- */
-
 /**
  * The Patroni configuration of a node without data. It contains passwords, so never log it or return it from
  * an activity.
@@ -41,7 +30,6 @@ import type { Settings } from '../clone/settings.js';
 interface ManagedConfig {
   /** The directories in which Patroni searches for the PostgreSQL binaries. */
   readonly directories: readonly string[];
-  /** The replication credentials. */
   readonly conninfo: Conninfo;
   /** The server settings with which Patroni creates the cluster. */
   readonly parameters: Settings;
@@ -53,10 +41,7 @@ interface ManagedConfig {
 
 /** The operations that are needed if Patroni manages the source or target cluster. */
 export interface Manager {
-  /**
-   * Reads a node's Patroni configuration.
-   * @throws SYSTEM_REFUSED if the service definition does not lead to it.
-   */
+  /** @throws SYSTEM_REFUSED if the service definition does not lead to the configuration. */
   readConfig(hostCtx: HostContext): Promise<ManagedConfig>;
   /** Checks that Patroni would form a cluster from these nodes, using the existing data on one of them. */
   obstacles(pair: Pair, primary: Member, hosts: readonly HostContext[]): Promise<Obstacle[]>;

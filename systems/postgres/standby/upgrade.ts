@@ -55,14 +55,8 @@ import {
 import { startLsnFact } from '../major/stream/subscription.js';
 
 /*
- * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
- * promoted exactly where a new logical slot on the source starts, so that no transaction is lost or applied
- * twice. It is then upgraded with `pg_upgrade` and started, fenced against clients.
- *
- * In `pair`, `destination` is the target cluster, and `forward` is the logical replication to it. Progress is
- * stored in state files on the target host (`readHostState`), and as facts, which are rows of a key-value
- * table in rollgate's bookkeeping schema. MIGRATION_RESTART means that the run must start over with another
- * clone.
+ * The standby is promoted exactly where a new logical slot on the source starts, so that no transaction is
+ * lost or applied twice. MIGRATION_RESTART means that the run must start over with another clone.
  */
 
 const promoteScript = loadScript(import.meta.url, './promote.sh');
@@ -174,8 +168,6 @@ export const createUpgrade =
     const pairs = await migratedPairs(deps.sessions, pair);
     const exempt = await exemptRoles(deps, pairs, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
-    // In addition to NOLOGIN, the database itself is fenced. The preferred method rejects logins. Triggers
-    // reject writes instead if that would lock out Patroni or replication.
     const fences = await sequentially(pairs, async ({ source, destination }) => {
       const method = await onPrimary(deps.sessions, source, (client) =>
         chooseFenceMethod(client, destination),
@@ -309,6 +301,5 @@ async function prepareTargetDatabase(
     }),
   );
   await recordSuperusers(sessions, destination);
-  // Block schema changes, which logical replication does not replicate.
   await setDdlGuard(sessions, destination, ctx);
 }

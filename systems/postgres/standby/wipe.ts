@@ -23,12 +23,6 @@ import {
 } from './work.js';
 import { remainingDatabases } from '../major/databases/record.js';
 
-/*
- * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back. The
- * target cluster (`destination`) is created by cloning the source and running `pg_upgrade` on the clone. A
- * fenced cluster rejects application writes.
- */
-
 const script = loadScript(import.meta.url, './wipe.sh');
 
 const stopOptions = { timeoutMs: 120_000, pollMs: 100, wholly: true } as const;
@@ -94,7 +88,6 @@ export const createDiscard =
     const { states, failure } = await findReservedHosts(pair, hostContextsFor(deps, pair.destination, ctx));
     let mayDelete = states.every((n) => !n.isTargetComplete) || states.some((n) => n.isDeletionAllowed);
     if (!mayDelete && (await isTargetFenced(deps, pair))) {
-      // Let the source, the sender of the `forward` replication, accept writes again.
       await migration.unfence(pair, 'forward', ctx);
       await requireNoOnlyCopy(deps, pair, ctx);
       for (const { hostCtx } of states) await recordOnHost(hostCtx, 'deletionAllowed');

@@ -12,12 +12,8 @@ import {
 } from '../clone/host-context.js';
 
 /*
- * Manages `<data>.rollgate-major`, the working directory on each target host of a major upgrade from a
- * physical standby. Its state files let any worker resume or roll back the upgrade.
- *
- * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
- * `pg_upgrade` on it. Logical replication then delivers the source's later changes. Until the cutover, the
- * target is fenced, which means that applications cannot use it.
+ * Manages `<data>.rollgate-major`, the working directory on each target host. Its state files let any worker
+ * resume or roll back the upgrade.
  */
 
 const workScript = `data_dir=$1\n${loadScript(import.meta.url, './work.sh')}`;

@@ -15,14 +15,7 @@ import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
 
-/*
- * Runs the shell scripts of a storage change on a node's host, and reads the state of the node's old and new
- * storage. storage.ts describes the procedure. The script names appear in heartbeats and error messages.
- *
- * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
- * second copy of the data directory and swapping the two (the cutover). The old copy remains for a rollback
- * until the change is finalized.
- */
+/* The script names appear in heartbeats and error messages. */
 
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 

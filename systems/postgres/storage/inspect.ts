@@ -23,12 +23,7 @@ import { listDatabaseBatches, withReaders } from './read-node.js';
 import { queryServerFacts, findLocalConnection, type ServerFacts } from './shadow.js';
 
 /*
- * The preflight checks for a storage change, which moves a node to another directory or changes its data
- * checksums (see storage.ts).
- *
- * The change copies the data directory on the same host, keeps the copy current with a temporary standby (the
- * shadow), and swaps the two at the cutover. The old storage remains for a rollback until finalization.
- * `serves` is `new` if a node's storage already matches the request (`to`):
+ * In the preflight checks, `serves` is `new` if a node's storage already matches the request:
  *
  *   unfinished change on the node    serves  result
  *   none, or the requested one       old     All checks run.
@@ -44,11 +39,7 @@ const notes = [
   'until the old storage is removed, a temporary standby server with 128 MB of shared buffers runs on each host to keep the old storage up to date',
 ];
 
-/**
- * Returns the blockers of all nodes. `cures` lists the codes of blockers that an interrupted change causes
- * and this run resolves.
- * @param isStrict Whether Patroni's strict synchronous mode may let any standby acknowledge commits.
- */
+/** @param isStrict Whether Patroni's strict synchronous mode may let any standby acknowledge commits. */
 export async function inspect(
   deps: StorageDependencies,
   cluster: ClusterSpec,

@@ -16,12 +16,9 @@ import { isChecksummed, fromDatabases, readerSettings, rowsRead, sumStatements }
 import { whileMeasuring } from '../server/measure.js';
 
 /*
- * Computes the table checksums of a live replica at one exact LSN. A storage change validates the node's
- * inactive storage by replaying it to the same LSN and comparing the checksums (see sums.ts).
- *
- * The inactive storage is a second copy of the data directory, which exists while the node moves to another
- * directory or changes its data checksums. One control session pauses and resumes replay, and one reader
- * session per database computes the checksums.
+ * Computes the table checksums of a live replica at one exact LSN, to which the inactive storage is then
+ * replayed for comparison. One control session pauses and resumes replay, and one reader session per database
+ * computes the checksums.
  */
 
 type Reading =

@@ -5,13 +5,10 @@ import { shadowName } from '../server/objects.js';
 import type { StorageServer } from './disks.js';
 
 /*
- * During a storage change, the shadow keeps a node's inactive storage current. It is a standby of that node
- * which clients cannot reach. It reads the node's configuration, because WAL replay may need the same
- * libraries. All overrides are on its command line, so none remains in a file after a cutover.
- *
- * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
- * second copy of the data directory and swapping the two (the cutover). The inactive storage is the copy that
- * the node is not using.
+ * The shadow keeps a node's inactive storage current, which is the copy of the data directory that the node
+ * is not using. It is a standby of that node which clients cannot reach. It reads the node's configuration,
+ * because WAL replay may need the same libraries. All overrides are on its command line, so none remains in a
+ * file after a cutover.
  */
 
 export interface ServerFacts {

@@ -48,7 +48,6 @@ export function createStorage(
   // although it is on the same host.
   const mayBeSynchronous = async ({ cluster }: StorageServer, facts: ServerFacts): Promise<boolean> =>
     acceptsAnyStandby(facts.settings) || isStrict(cluster);
-  // Returns the shadow's command-line options. With `until`, its replay pauses at that LSN.
   const shadowOptions = async (server: StorageServer, until?: Position): Promise<string[]> => {
     const facts = await requireReplica(server);
     // A promotion starts a new timeline, so a shadow that is pinned to this one can never acknowledge the
@@ -116,7 +115,6 @@ export function createStorage(
     inspect: async (cluster, nodes, ctx) =>
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
     look: async (cluster, { node, to }, ctx) => (await readDisks(serverFor(cluster, node, ctx), to)).view,
-    // The properties that the node's peers see, which the change must preserve.
     wire: async (cluster, node, ctx) => readWireFingerprint(await whenReady(serverFor(cluster, node, ctx))),
     export: (cluster, { node, to }, ctx) => takeBaseBackup(deps, serverFor(cluster, node, ctx), to),
     make: (cluster, { node, to }, lsn, ctx) => prepareCopy(serverFor(cluster, node, ctx), to, lsn),
@@ -207,7 +205,6 @@ async function takeBaseBackup(
     await server.runChange('begin', [requestedDirectory(to), storageChangeId(to), ctx.runId, configFile]);
   }
   await retainWal(deps, server);
-  // Take the base backup over a local connection, through the shadow's slot.
   const connection = await findLocalConnection(server, facts, 'keep');
   await withBackupProgress(ctx, [server], ['its new storage'], () =>
     server.runJob('copy', [connection, shadowName]),
@@ -241,7 +238,6 @@ async function removeCopy(server: StorageServer, which: WhichStorage): Promise<v
   await whenReady(server);
   // In a rollback, an interrupted validation may have left WAL replay paused on the node.
   if (which === 'new') await server.withClient((client) => restoreReplay(server, client));
-  // `shadowName` is both the slot's name and the `application_name` of its reader.
   await dropSlot(server, shadowName, shadowName, server.ctx);
   await server.withClient(removeSlotLimit);
   // Remove the state files last, so that `hasOther` stays true for a retry.

@@ -7,11 +7,7 @@ import type { Measurement } from '../../../core/run/progress.js';
 
 /*
  * Validates a storage change with a checksum of each table. The same statements run at the same LSN on the
- * node (read-node.ts) and on the shadow, the private standby on its inactive storage (compare.sh).
- *
- * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
- * second copy of the data directory and swapping the two (the cutover). The inactive storage is the copy that
- * the node is not using.
+ * node (read-node.ts) and on the shadow (compare.sh).
  */
 
 /** A connection limit of -2 marks a database that is invalid after an interrupted `DROP DATABASE`. */
@@ -102,7 +98,7 @@ export const rowsRead = (
   isStepwise: true,
 });
 
-/** Compares the inactive storage with the saved checksums. The verdict `hold` blocks the run. */
+/** Compares the inactive storage with the saved checksums. */
 export async function compareChecksums(
   server: StorageServer,
   position: Position,

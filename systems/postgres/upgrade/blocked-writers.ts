@@ -75,7 +75,7 @@ function blockedCommits(
   const overrides = [
     { node, setting: 'synchronous_standby_names', value: '', opens: 'asynchronous-replication' } as const,
   ];
-  // `relief` offers a temporary override that unblocks commits. Patroni would revert that override.
+  // Patroni would revert the override that unblocks commits.
   const base = { node, ...(!managed && { relief: { borrow: overrides, price: risk } }) };
   const summary = `commits on ${node} are waiting for synchronous standbys (${text})`;
   // Add a common key while the quorum is missing, so that clients that time out and retry count as a single stall.

@@ -7,8 +7,6 @@ import { queryValues, scalar } from '../server/query.js';
 import { matchingStandbys, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
 import { queryBaseSetting } from '../server/system-setting.js';
 
-/* Checks whether enough standbys are streaming to satisfy a primary's `synchronous_standby_names`. */
-
 /** How long to wait for standbys to reconnect. */
 const reconnectMs = 10_000;
 

@@ -14,7 +14,6 @@ import { parseStandbyNames } from '../server/standby-names.js';
  * aliases.
  */
 
-/** The result of the status query on one node. */
 export interface NodeFacts {
   readonly inRecovery: boolean;
   readonly version: string;
@@ -142,8 +141,8 @@ const isWaitingDebezium =
  * https://www.postgresql.org/docs/17/functions-info.html#FUNCTIONS-INFO-CONTROLDATA
  *
  * `to_jsonb` and `current_setting(…, true)` tolerate columns and settings that older versions lack. A WAL
- * sender's state is `hidden` if the role may not read it. `senders` is `pg_stat_replication` without
- * rollgate's temporary standby. `baseBackups` also counts sessions that use the low-level backup API.
+ * sender's state is `hidden` if the role may not read it. `baseBackups` also counts sessions that use the
+ * low-level backup API.
  */
 const statement = `
   SELECT r.in_recovery AS "inRecovery",
@@ -232,10 +231,7 @@ export async function readFacts(client: ClientBase): Promise<NodeFacts> {
   return { ...row, ...(start.rows[0] && { start: start.rows[0] }) };
 }
 
-/**
- * A node's facts, or the reason why its query failed. `replayed` is read after every primary's LSN, and
- * `aside` is set on replicas that must not be promoted.
- */
+/** A node's facts, or the reason why its query failed. `replayed` is read after every primary's LSN. */
 export interface NodeReport {
   readonly spec: NodeSpec;
   readonly facts?: NodeFacts;

@@ -38,14 +38,7 @@ interface ObserveDependencies extends Pick<SystemDependencies, 'secrets' | 'host
   readonly usesIcu: IcuUse;
 }
 
-/**
- * Queries all nodes concurrently, and builds the cluster view that planners and gates evaluate. An
- * unreachable node yields `unknown` values instead of an exception.
- *
- * The view is independent of the database: `epoch` is the timeline, `position` the LSN, and `identity` the
- * system identifier. `stop` says whether commits could continue without the node, and `aside` why it must not
- * be promoted. Obstacles are blockers for a run, and gates are the conditions that it awaits between steps.
- */
+/** An unreachable node yields `unknown` values instead of an exception. */
 export async function observe(
   { sessions, secrets, host, usesIcu }: ObserveDependencies,
   cluster: ClusterSpec,
@@ -84,8 +77,6 @@ async function checkHostMatch(
   { spec, facts }: NodeReport,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  // Compare `postmaster.pid` as read through SQL with the host's file. `start` is available only to a
-  // superuser.
   const mismatch = facts?.start && (await findHostMismatch(host(spec), facts.start.pidFile, ctx));
   return mismatch ? [{ ...otherServerAt(spec.id, mismatch.message), ...mismatch }] : [];
 }

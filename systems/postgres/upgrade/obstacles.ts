@@ -4,15 +4,6 @@ import { bookkeeping } from '../server/objects.js';
 import { slotOf } from './switchover-slots.js';
 import { type NodeReport, type NodeFacts, replicationOf, standbyRuleOf } from './facts.js';
 
-/**
- * Returns the blockers in the status of a PostgreSQL cluster's nodes. Each code is documented in
- * `client/codes`.
- *
- * A blocker prevents a run, such as a rolling upgrade, unless the operator acknowledges it by its `acceptAs`
- * name. `switchoverOnly` exempts runs that only add nodes. In a report, `facts` is absent if the node is
- * unreachable, `facts.start` (the configuration for its next start) is absent without superuser privileges,
- * and `aside` marks a replica that is never promoted.
- */
 export function clusterObstacles(reports: readonly NodeReport[]): Obstacle[] {
   const primary = reports.find((r) => r.facts?.inRecovery === false);
   const primaryBlockers = primary?.facts ? primaryObstacles(primary.spec.id, primary.facts, reports) : [];
@@ -153,7 +144,6 @@ function nodeObstacles(node: string, facts: NodeFacts, isNonPromotable: boolean)
  * after a restart. A non-promotable replica (`aside`) may have higher values.
  */
 function mismatchedLimits(reports: readonly NodeReport[]): Obstacle[] {
-  // `start.shared` lists these limits, with their values `now` and at the `next` start.
   const settings = reports.flatMap(({ spec, facts, aside }) =>
     (facts?.start?.shared ?? []).map((s) => ({ ...s, node: spec.id, aside })),
   );
@@ -247,6 +237,5 @@ function mixedMajors(reports: readonly NodeReport[]): Obstacle[] {
   ];
 }
 
-/** Returns instructions for setting a replica's `application_name` to its node ID. */
 export const applicationNameHint = (id: string): string =>
   `To set the name, run as a superuser on the replica: echo "SELECT format('ALTER SYSTEM SET primary_conninfo = %L', current_setting('primary_conninfo') || ' application_name=${id}') \\gexec" | psql && psql -c 'SELECT pg_reload_conf()'`;

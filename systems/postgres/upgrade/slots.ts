@@ -86,8 +86,7 @@ function survivesPromotion(slot: LogicalSlot, { logicalSlots, slotSync }: Node, 
   const copy = logicalSlots.find((s) => s.name === slot.name);
   // A previous primary gets its copy once the subscriber advances, and the switchover waits for that.
   if (slot.synced && slotSync.on && !(copy && isStale(copy))) return true;
-  // `whole` means persistent and not invalidated. The copy must also be kept current, by PostgreSQL
-  // (`synced`), Patroni or the `pg_failover_slots` extension.
+  // The copy must also be kept current, by PostgreSQL, Patroni or the `pg_failover_slots` extension.
   if (copy?.whole !== true) return false;
   return copy.synced || managed || (slotSync.extension && !copy.active);
 }
@@ -101,7 +100,6 @@ function subscribersBlocked(primary: Node, replicas: readonly Node[]): Obstacle[
   if (!primary.logicalSlots.some((s) => s.failover)) return [];
   const nodes = [primary, ...replicas];
   return replicas.flatMap(({ id, slotSync }) => {
-    // `waitsFor` is `synchronized_standby_slots`, and `ownSlot` is `primary_slot_name`.
     const named = slotSync.waitsFor.split(',').flatMap((name) => name.replaceAll(/[\s"]/g, '') || []);
     const available = nodes.filter((n) => n.id !== id).map((n) => n.slotSync.ownSlot || slotOf(n.id));
     const absent = named.filter((name) => !available.includes(name));

@@ -8,13 +8,8 @@ const risk =
 const setting = 'synchronous_standby_names';
 
 /**
- * Determines whether synchronous commits would still reach their quorum without this node. If not, the
- * verdict is `hold`, and `window` names the risk that an operator can acknowledge, with the temporary
- * overrides (`borrow`) that keep commits flowing.
- *
- * This is evaluated before a run stops a node. A report has no `facts` if its node is unreachable. A rule is
- * a parsed `synchronous_standby_names`, whose `value` is undefined if the setting is empty. The overrides
- * empty that setting, and `acknowledgesWrites` marks a standby on which commits currently depend.
+ * Determines whether synchronous commits would still reach their quorum without this node. If not, the result
+ * offers overrides that empty `synchronous_standby_names`.
  */
 export function stopSafety(
   node: NodeReport,
@@ -75,7 +70,6 @@ function checkPrimaryStop(
   reports: readonly NodeReport[],
   streaming: readonly string[],
 ): StopSafety {
-  // `aside` marks a non-promotable replica. It may keep its upstream (`follows`) or be delayed (`late`).
   const candidates = reports.filter((r) => streaming.includes(r.spec.id) && !r.aside);
   // A replica that keeps its upstream acknowledges commits only if that upstream becomes the primary.
   const staying = reports.filter((r) => r.aside?.follows !== undefined).map((r) => r.spec.id);

@@ -10,15 +10,8 @@ import { queryBaseSetting, queryAutoSetting } from '../server/system-setting.js'
 
 /*
  * Prepares replication slots on promotion candidates before a switchover, and removes obsolete slots
- * afterward.
- *
- * Member slots serve the cluster's own replicas, and external slots serve other WAL consumers. The slot
- * `shadowName` belongs to rollgate's temporary standby during a storage change, and is left alone.
- *
- * The cleanup also reverts two overrides in `postgresql.auto.conf`. The slot limit is a
- * `max_slot_wal_keep_size` set on each candidate while its new slots have no reader. Slot synchronization is
- * paused on the previous primary, because it would fail until that node's original failover slots are
- * dropped.
+ * afterward. Member slots serve the cluster's own replicas, and external slots serve other WAL consumers. The
+ * slot `shadowName` is left alone.
  */
 
 /**

@@ -3,8 +3,6 @@ import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../server/connin
 import { type NodeReport, type NodeFacts, replicationOf } from './facts.js';
 import { isVirtualIp } from './virtual-ip.js';
 
-/* Maps a replica's replication connection to a node of the cluster file. */
-
 /**
  * Returns the node from which a replica streams. The known value is `undefined` for a primary, or a replica
  * without a WAL receiver.

@@ -10,8 +10,6 @@ import { locateStanza, repositoryIn, type Stanza } from './stanza.js';
 import { settingsOf } from '../../server/sessions.js';
 import { withTargetSection } from './target-section.js';
 
-/* Finds the hosts that take part in a cluster's backups. */
-
 export type Context = ToolContext<PgBackRestSettings>;
 
 export const hostOf = ({ deps, ctx }: Context, node: NodeSpec) =>
@@ -43,7 +41,6 @@ export async function onRepositoryHost(
   );
 }
 
-/** Returns the data directories that an in-place upgrade changes. */
 export const movesOf = (context: Context, { source, destination }: BackupHandover): Moves =>
   new Map(
     source.nodes

@@ -6,7 +6,6 @@ import { type BackupHost, runOnHost } from '../backup-host.js';
 import type { PgBackRestSettings } from '../settings.js';
 import { type Invocation, parseArchiveCommand, variableOf } from './archive-command.js';
 
-/** A stanza, and how to call pgBackRest for it on one host. */
 export interface Stanza extends Invocation {
   readonly name: string;
   readonly host: BackupHost;

@@ -3,8 +3,6 @@ import { HostConnection } from '../../../../shell/settings.js';
 import { endpointOf } from '../../server/conninfo.js';
 import { type ConfigFile, optionsOf, parseLines } from './config.js';
 
-/* Derives the configuration of a target's stanza from that of the source's stanza. */
-
 export interface SectionRequest extends Pair {
   readonly sourceStanza: string;
   readonly stanza: string;

@@ -3,11 +3,8 @@ import type { NodeId, Obstacle } from '../../../../core/index.js';
 import type { InPlaceLayout, TransferMode } from '../../../../core/ports/in-place.js';
 import type { Disk } from './disks.js';
 
-/* Selects the transfer mode, the spare and the replicas to convert. The functions are pure. */
-
 export interface LayoutNode {
   readonly id: NodeId;
-  /** The node from which a replica streams. */
   readonly upstream: NodeId | undefined;
   readonly isDelayed: boolean;
   readonly isPromotable: boolean;

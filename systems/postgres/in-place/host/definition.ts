@@ -14,7 +14,6 @@ export const changeOf = ({ cluster, to }: InPlaceRequest): MajorChange => ({
   isSupervised: isManaged(cluster),
 });
 
-/** Returns the cluster's definition after the upgrade. */
 export function upgradedCluster(deps: Pick<HostDeps, 'host'>, request: InPlaceRequest): ClusterSpec {
   const { cluster, to } = request;
   const nodes = cluster.nodes.map((node) => {

@@ -1,5 +1,3 @@
-/* The host side of an in-place upgrade: paths, software, configuration, and the version that the service starts. */
-
 export { checkHosts } from './check.js';
 export { checkConfiguration, copyConfiguration } from './configuration.js';
 export { upgradedCluster } from './definition.js';

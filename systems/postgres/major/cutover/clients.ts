@@ -14,15 +14,6 @@ import type { FenceFact } from './side-state.js';
 import { shareLockSql } from '../ddl/journal.js';
 import { applyRole } from '../../server/objects.js';
 
-/*
- * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
- * block writers with table locks, revoke `LOGIN` and terminate sessions. Activating a cluster uses them to
- * grant `LOGIN` again.
- *
- * Some roles must keep `LOGIN`. The database fence, a database setting that applies to new sessions, stops
- * their writes. The write probe is rollgate's own test client.
- */
-
 /**
  * An SQL condition that matches Patroni's sessions (`a`), as named in `patroni/postgresql/connection.py`.
  * Without these sessions, Patroni would restart the server or fail over.
@@ -154,7 +145,6 @@ export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<
         AND NOT ${canWrite}`,
   );
 
-/** Returns the roles that have `LOGIN`, other than rollgate's role and those in `except`. */
 export const loginRoles = (client: ClientBase, except: readonly string[]): Promise<string[]> =>
   queryValues(
     client,
@@ -194,7 +184,7 @@ const isClientRole = "NOT rolsuper AND NOT rolreplication AND rolname !~ '^pg_' 
 
 /**
  * Classifies the application roles of a fenced cluster by its fence record, because they are all `NOLOGIN` by
- * now. `logins` lists the roles that the fence disabled, and `stay` the standby roles that it exempted.
+ * now.
  */
 export async function readClientRoles(
   client: ClientBase,

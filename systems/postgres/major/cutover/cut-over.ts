@@ -55,15 +55,9 @@ import { everyDatabase, isAdditional, databaseOf, pairsFor, partOf, serverIn } f
 import { saveInactiveState } from './additional-databases.js';
 
 /*
- * The second half of the cutover (direction `forward`) or failback (`back`) of a major upgrade. After
- * fence.ts has fenced the sender (the cluster that had the writes), this module activates, or "opens", the
- * receiver. See ../README.md for the whole sequence.
+ * The second half of a cutover or failback, which activates the receiver.
  *
- * The fence keeps clients out in two layers: roles lose `LOGIN` (`logins`), and the *database fence*, a
- * database setting, stops the roles that must keep it (`stay`).
- *
- * A fence is identified by its final LSN (`position`) and start time (`from`). The workflow's copy
- * (`SideFence`) may be stale, so it is compared with the facts, JSON rows on each cluster:
+ * The workflow's `SideFence` may be stale, so it is compared with the facts on each cluster:
  *
  *   sender's `FenceFact`  receiver's fact        outcome
  *   this fence            permit for this fence  activate: exchange the permit for an `OpenedFact`
@@ -71,9 +65,6 @@ import { saveInactiveState } from './additional-databases.js';
  *   none or another       (not open)             FENCE_VOID
  *   (ignored)             opened by this fence   return the result of the earlier call
  *   (ignored)             opened by another      FENCE_VOID
- *
- * In a `FenceFact`, `marker` names the last row replicated to the receiver, and `checkMs` is the timeout for
- * finding stray writes, which bypassed the fence.
  */
 
 interface CutOverOptions {
@@ -248,7 +239,6 @@ async function requireFenced(
   );
   // Check before muting. Writes found at this point were still replicated, so none is lost.
   const checkedXid = await requireNoStrays(client, node, direction, { ...fence, last }, expected, decodeMs);
-  // Repair statements are returned only if the database fence is no longer intact.
   if ((await fenceRepairSql(client)) !== undefined)
     throw fenceVoidError(`the database fence on ${node} was lifted`);
   return { fence, checkedXid };
@@ -311,7 +301,7 @@ const prepareToReceive = (
 ): Promise<FenceFact | undefined> =>
   transaction(client, async () => {
     let mutedFence: FenceFact | undefined;
-    // Only a legacy upgrade, started by a release that prevents loops by origin filtering, has no `marker`.
+    // Only a legacy upgrade has no `marker`.
     if (fence.marker !== undefined) {
       await commitDurably(client);
       mutedFence = await muteSender(client, direction, fence, checkedXid);

@@ -15,8 +15,7 @@ import {
 import { selectMigrated } from '../databases/record.js';
 
 /*
- * A major upgrade fences its inactive cluster against client writes, primarily by setting roles to NOLOGIN.
- * That cannot stop the roles that rollgate, Patroni and the standbys use, and applications may share those
+ * NOLOGIN cannot stop the roles that rollgate, Patroni and the standbys use, and applications may share those
  * roles. The database fence stops them. It consists of ALTER DATABASE settings, so it changes atomically with
  * the roles, survives restarts and failovers, and does not depend on pg_hba.conf. rollgate's sessions
  * override the settings with the startup options in `fenceBypass`. There are two methods:
@@ -33,8 +32,8 @@ import { selectMigrated } from '../databases/record.js';
 export type FenceMethod = 'login' | 'triggers';
 
 /**
- * The row in rollgate's bookkeeping table (`factTable`) that holds the method of the active fence, or
- * `lifted` while read-only sessions may be left. Releases before 0.2.0 do not write it.
+ * Holds the method of the active fence, or `lifted` while read-only sessions may be left. Releases before
+ * 0.2.0 do not write it.
  */
 export const methodFact = 'database-fence';
 

@@ -20,13 +20,8 @@ import { remainingDatabases } from '../databases/record.js';
 import { findUnreplicatedWrites } from '../unreplicated/synchronize.js';
 
 /*
- * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
- * never reach the active cluster. The audit runs periodically during replication, and again before
- * finalization or a rollback would abandon such writes.
- *
- * The fence is a database setting that a privileged client can bypass. `findForeignWrites` finds such writes
- * by decoding the WAL through `auditSlot`. It ignores those up to the LSN in `resolvedFact`, a bookkeeping
- * row that an operator updates after a repair.
+ * The audit runs periodically during replication, and again before finalization or a rollback would abandon
+ * the writes that bypassed the fence.
  *
  *   finding                  result      finalizing (source)  discarding (target, `destination`)
  *   no writes                intact      allowed              allowed
@@ -44,10 +39,7 @@ const session = { name: 'fence audit', settings: { synchronous_commit: 'local', 
 /** Limits the list of tables in the state of a run. */
 const maxTables = 100;
 
-/**
- * Implements `MigrationFacet.auditFence`. Returns `undefined` if the cluster is not currently subject to the
- * audit.
- */
+/** Returns `undefined` if the cluster is not currently subject to the audit. */
 export async function auditFence(
   sessions: Sessions,
   pair: Pair,
@@ -58,8 +50,7 @@ export async function auditFence(
     locatePrimary(sessions, pair[side]),
     ifReachable(locatePrimary(sessions, pair[otherSide(side)])),
   ]);
-  // If the other cluster does not accept writes (`open`) either, a cutover is in progress and uses the audit
-  // slot.
+  // If the other cluster does not accept writes either, a cutover is in progress and uses the audit slot.
   if (peer && !(await peer.withClient((client) => readSideState(client, otherSide(side)))).open)
     return undefined;
   return longSession(server, ctx, session, async (client) => {

@@ -43,11 +43,9 @@ import { ensureApplyRole } from '../ddl/apply-role.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
- * watchdog, happens here, before writes are blocked. The sender is the cluster to be fenced, and the receiver
- * will take over its writes.
+ * watchdog, happens here, before writes are blocked.
  *
- * Fencing revokes `LOGIN` and activates the database fence, which rejects either logins or, with triggers,
- * writes (`method`). An earlier attempt may have left its record (`FenceFact`, a JSON row) on the sender:
+ * An earlier attempt may have left its `FenceFact` on the sender:
  *
  *   record                  state                                       preparation
  *   none                    the sender accepts writes (`open`)          start a new fence
@@ -64,7 +62,6 @@ export interface FenceSessions {
   readonly onSender: ClientBase;
   /** The session on the sender that holds the table locks. */
   readonly locker: ClientBase;
-  /** The session on the receiver. */
   readonly onReceiver: ClientBase;
   /** Opens another session on the sender, which must not write. `close` ends it. */
   readonly openReader: () => Promise<ClientBase>;
@@ -73,7 +70,6 @@ export interface FenceSessions {
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
   /** The migrated tables, which the fence locks. */
   readonly tables: readonly string[];
-  /** The table of marker rows, whose arrival proves that the receiver has caught up. */
   readonly markers: string;
   /** The roles of standbys and consumers that keep `LOGIN`, in addition to rollgate's role. */
   readonly exemptRoles: readonly string[];
@@ -139,7 +135,7 @@ export async function openFenceSessions(
     await requireFenceable(sender, receiver, direction);
     if (priorFence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
     if (priorFence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
-    // The interrupted cutover may already have disabled (muted) the sender's publication.
+    // The interrupted cutover may already have muted the sender.
     await sender.withClient((client) => unmuteSender(client, direction));
   }
 
@@ -288,7 +284,6 @@ async function requireFenceable(
   );
 }
 
-/** A session opened in advance to hold a snapshot. See held-snapshot.ts. */
 interface SnapshotHolder {
   /** Takes a snapshot, makes the server hold it and returns its ID. */
   take(): Promise<string>;
@@ -352,8 +347,6 @@ function startUnfenceWatchdog(
   { side, attempt }: { side: Side; attempt: string },
   lifetimeMs: number,
 ): void {
-  // In the record, `until` is the deadline in epoch seconds, and `logins` lists the roles that lost `LOGIN`.
-  // The two included blocks lift the database fence and terminate the sessions that it made read-only.
   const text = `DO $watch$
     DECLARE
       ends timestamptz := clock_timestamp() + interval '${Math.ceil(lifetimeMs)} ms';

@@ -1,9 +1,8 @@
 import type { ClientBase } from 'pg';
 
 /*
- * The cutover of a major upgrade pauses writes while it fences the active cluster and waits for the other one
- * to catch up. The plan and the cutover use this estimate to detect a write pause limit that network latency
- * makes impossible to meet.
+ * The plan and the cutover use this estimate to detect a write pause limit that network latency makes
+ * impossible to meet.
  */
 
 /** The number of sequential round trips between the table locks and the end of `fence`, rounded up. */

@@ -9,13 +9,9 @@ import { alterEachTable, alteringSession } from '../alter-tables.js';
 import { whileDdlPaused } from '../ddl/journal.js';
 
 /*
- * Manages the table triggers that reject writes on the inactive cluster of a major upgrade (the method
- * `triggers` in database-fence.ts). They do nothing until the database has the setting `rollgate.fenced`, so
- * they can be created before the write pause. Their function has its own schema, which stays on a retired
- * source.
- *
- * rollgate's own sessions pass by setting `rollgate.fenced` to `off`. `bypassDdlGuard` and
- * `guardBypassSetting` pass a different barrier, the event triggers that block DDL during the upgrade.
+ * These triggers do nothing until the database has the setting `rollgate.fenced`, so they can be created
+ * before the write pause. rollgate's own sessions pass by setting it to `off`. The trigger function has its
+ * own schema, which stays on a retired source.
  */
 
 /** A set-returning SQL expression for the `name=value` entries of ALTER DATABASE ... SET. */

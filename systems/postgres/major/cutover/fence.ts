@@ -42,11 +42,8 @@ import { type PerDatabase, withParts } from '../databases/scope.js';
 import { recordAdditionalFence } from './additional-databases.js';
 
 /*
- * The first half of the cutover or failback of a major upgrade. It fences the sender (the cluster that has
- * the writes) and waits for the receiver to catch up. Afterward, cut-over.ts activates the receiver, or
- * unfence.ts reverts the fence. See ../README.md.
- *
- * The sender's `FenceFact` and the receiver's permit, both JSON rows, determine what a crash leaves behind:
+ * The first half of a cutover or failback. The sender's `FenceFact` and the receiver's permit determine what
+ * a crash leaves behind:
  *
  *   completed step      `FenceFact`             permit  if the worker dies
  *   tables-locked       none                    no      the table locks end with its sessions
@@ -68,7 +65,6 @@ export interface FenceOptions {
   readonly maxWritePauseMs: number;
   /** The time limit for long transactions to finish and the lag to shrink, before any write is blocked. */
   readonly timeoutMs: number;
-  /** Pauses the clients in the connection poolers. See {@link MigrationFacet.fence}. */
   readonly hold?: ((primary: string) => Promise<void>) | undefined;
   readonly accept?: readonly string[];
   readonly onStep?: (step: FenceStep) => Promise<void>;
@@ -171,8 +167,6 @@ interface PreparedDatabase extends FenceSessions {
 
 async function prepareDatabase(prepared: FenceSessions, direction: Direction): Promise<PreparedDatabase> {
   await requireSameReceiver(prepared, direction);
-  // Fails if a write was committed while the sender's publication was disabled, and so was never
-  // replicated.
   await requireAllSent(prepared.onSender, prepared.sender.node, direction);
   // A resumed fence already blocks writes, so it leaves the sequences to `cutOver`.
   const sequences = prepared.priorFence
@@ -233,8 +227,7 @@ async function waitUntilReady(
       await waitForLowLag(prepared, direction, pauseMs, deadline, ctx);
       await requireStandbys(prepared, direction, Math.max(0, deadline - Date.now()), ctx);
     }
-    // The audit slot lets the cutover decode the WAL for writes that bypassed the fence. `prepareAuditSlot`
-    // creates it and times a trial run. An upgrade that an earlier release started has no such slot.
+    // A legacy upgrade has no audit slot.
     if (markers === legacyMarkerTable) return pauseMs;
     const decodeMs = await sender.withClient(
       (client) => prepareAuditSlot(client, sender, direction, trialMs),
@@ -294,7 +287,6 @@ async function waitForLowLag(
 }
 
 /**
- * Pauses the clients in the connection poolers.
  * @returns the deadline for the table locks, which keeps paused clients from waiting longer than other
  * writers
  */
@@ -464,8 +456,8 @@ async function disableLogins(
       until,
     };
     const name = fenceFact(senderOf(direction));
-    // Take over the prior record only if no other attempt has, and no concurrent cutover has disabled the
-    // sender's publication (`muted`).
+    // Take over the prior record only if no other attempt has, and no concurrent cutover has muted the
+    // sender.
     const { rowCount } = priorFence
       ? await onSender.query(
           `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3 AND value -> 'muted' IS NULL`,

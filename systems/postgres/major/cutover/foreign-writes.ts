@@ -12,13 +12,12 @@ import { changedRelations, flushForDecoding } from './stray-writes.js';
 import { countUnlistedLargeObjects } from '../unreplicated/large-objects.js';
 
 /*
- * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot `rollgate_look` stays on the
- * cluster for as long as it receives replication. Each call decodes the new WAL, records the tables that were changed by anything but
- * rollgate's subscription, and only then advances the slot. A crash therefore repeats a finding but cannot lose one.
+ * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot
+ * `rollgate_look` stays on the cluster for as long as it receives replication. Each call decodes the new WAL,
+ * records the tables that were changed by anything but rollgate's subscription, and only then advances the
+ * slot. A crash therefore repeats a finding but cannot lose one.
  *
- * The fenced cluster is the one of a major upgrade that must reject clients: the target before the cutover,
- * and the source after it. Its data publication is muted (publishes nothing), so decoding uses a separate
- * audit publication. A fact is a named JSON row in rollgate's bookkeeping table.
+ * The data publication is muted, so decoding uses a separate audit publication.
  */
 
 /**

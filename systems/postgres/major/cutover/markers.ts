@@ -5,18 +5,10 @@ import { waitUntil } from '../../../../util/poll.js';
 import { queryLsn } from '../../server/primary.js';
 import { yieldsRows } from '../../server/query.js';
 
-/*
- * A marker is a row in a replicated table. Logical replication applies transactions in commit order, so the
- * arrival of a marker proves that the subscriber has caught up.
- */
-
 /** Returns a unique marker name, so that an earlier marker cannot be mistaken for the new one. */
 export const newMarker = (prefix: string): string => `${prefix}/${randomUUID()}`;
 
-/**
- * Inserts a marker row, which replicates after all earlier commits.
- * @returns an LSN after the marker
- */
+/** @returns an LSN after the marker */
 export async function writeMarker(client: ClientBase, table: string, name: string): Promise<Position> {
   // Flushing this commit also flushes all earlier asynchronous commits.
   await client.query(
@@ -26,11 +18,10 @@ export async function writeMarker(client: ClientBase, table: string, name: strin
   return queryLsn(client, 'SELECT pg_current_wal_lsn()::text');
 }
 
-/** Returns whether the receiver has applied a marker, and therefore every commit before it. */
 export const hasMarker = (client: ClientBase, table: string, name: string): Promise<boolean> =>
   yieldsRows(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
 
-/** Waits for a marker to be applied. Returns false on timeout. */
+/** Returns false on timeout. */
 export function waitForMarker(
   client: ClientBase,
   table: string,

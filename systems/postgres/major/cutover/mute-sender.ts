@@ -8,19 +8,8 @@ import { fenceFact, type FenceFact, readSideState } from './side-state.js';
 import { countStrayWrites } from './stray-writes.js';
 
 /*
- * Mutes and unmutes the sender, the cluster that gives up the writes in the cutover of a major upgrade. The
- * two clusters subscribe to each other, so the sender would otherwise send the receiver's rows back. A muted
- * publication publishes no operations, so a client write that bypasses the fence (the block on client access)
- * is then never replicated.
- *
- * The state is in the sender's fence record (`FenceFact`), a JSON row or "fact" in the bookkeeping table:
- * - `attempt` identifies the fencing attempt that owns the record.
- * - `muted` is the LSN at which the publication was muted, and is absent while it publishes.
- * - `last` is the transaction ID (XID) up to which no client write was found. While it is the newest XID, the
- *   check for such writes can skip decoding the WAL. `null` forces decoding.
- *
- * The publication and `muted` change in one commit, under the record's row lock. Only a completed fence,
- * whose final LSN is recorded, is ever muted, so code that lifts an incomplete fence need not unmute.
+ * The publication and the `muted` field of the sender's `FenceFact` change in one commit, under the fact's
+ * row lock. Only a completed fence is ever muted, so code that lifts an incomplete fence need not unmute.
  */
 
 /**
@@ -68,8 +57,8 @@ const decodeMs = 3000;
  * transaction. Writes made while it was muted are recorded, so that {@link requireAllSent} blocks the next
  * cutover. Does nothing if the sender is not fenced.
  *
- * The caller must first delete the permit, the fact that allows the receiver to accept writes. Otherwise, a
- * concurrent cutover could activate the receiver, and its rows would loop.
+ * The caller must first delete the permit. Otherwise, a concurrent cutover could activate the receiver, and
+ * its rows would loop.
  */
 export async function unmuteSender(
   client: ClientBase,
@@ -118,9 +107,9 @@ async function countUnsentChanges(
 }
 
 /**
- * Verifies that the sender has published every change. The fence writes a marker row and takes its arrival as
- * proof that the receiver is up to date, but markers are replicated even while the data is muted.
- * @throws GATE_HELD, which blocks the cutover
+ * A marker does not prove that the sender has published every change, because markers are replicated even
+ * while the data is muted.
+ * @throws GATE_HELD
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isMutedWhileOpen(client, direction)) {

@@ -23,12 +23,6 @@ import { sequentially, withDatabaseName } from '../databases/each.js';
 import { remainingDatabases } from '../databases/record.js';
 import { qualifiedTable } from '../databases/findings.js';
 
-/*
- * Disaster recovery for a major upgrade whose target cluster (`destination`) was lost after the cutover. At
- * that point, the source is fenced (rejects clients), its `forward` publication is muted (publishes nothing),
- * and it subscribes to the target through reverse replication (`back`).
- */
-
 /**
  * Enables writes on the source again after the target was permanently lost, and removes rollgate's objects.
  *

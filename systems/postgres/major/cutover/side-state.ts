@@ -12,11 +12,7 @@ import { queryRow, queryAll } from '../../server/query.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /*
- * Defines the facts (named JSON rows in the bookkeeping schema) that determine which cluster of a major
- * upgrade accepts writes.
- *
- * A cutover moves writes from the sender (`source`) to the receiver (`destination`, the target), which then
- * replicates `back`. A failback swaps the roles. Each line is one commit:
+ * These facts determine which cluster accepts writes. Each line is one commit of a cutover or failback:
  *
  *   step                  sender's `fence` fact  receiver's facts            accepts writes
  *   before                none                   no permit                   sender
@@ -31,7 +27,7 @@ import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /** Identifies a cluster and the upgrade in which it takes part. */
 export interface ClusterIdentity {
-  /** The system identifier, which all nodes of a cluster share. */
+  /** The system identifier. */
   readonly server: string;
   /** The OID of the bookkeeping schema, which each upgrade recreates, or `null` outside an upgrade. */
   readonly bookkeeping: string | null;
@@ -162,8 +158,8 @@ export const readClusterIdentity = (client: ClientBase): Promise<ClusterIdentity
   );
 
 /**
- * Compares the cluster of `client` with the receiver recorded in a fence. `ended` means that the cluster has
- * left that upgrade. It then has the writes, because only finalization leaves a fenced cluster behind.
+ * `ended` means that the cluster has left the fence's upgrade. It then has the writes, because only
+ * finalization leaves a fenced cluster behind.
  */
 export async function compareWithReceiver(
   client: ClientBase,

@@ -4,12 +4,6 @@ import type { Server } from '../../server/primary.js';
 import { queryValues, pollUntilEmpty, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 
-/*
- * Used while a major upgrade moves writes between clusters, in a cutover (direction `forward`) or a failback.
- * The cluster that gives up the writes is fenced by catalog changes such as NOLOGIN, which reach its standbys
- * through the WAL.
- */
-
 /**
  * Waits until the standbys of a Patroni cluster have flushed the primary's current WAL. Patroni can promote
  * any standby at any time, and one that lacks the fence would accept writes again. A disconnected standby

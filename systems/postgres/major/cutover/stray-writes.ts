@@ -9,11 +9,9 @@ import { slotName } from '../databases/scope.js';
 import { type Server } from '../../server/primary.js';
 
 /*
- * In the cutover of a major upgrade, the sender (the cluster that gives up the writes) is fenced against
- * clients, and its publication is muted so that it publishes nothing. This module detects stray writes, which
- * bypassed the fence. Replication does not reveal them, because a muted publication skips them and the
- * subscriber still acknowledges their LSN. The WAL is therefore decoded through a separate audit slot, with a
- * publication that is never muted.
+ * Detects stray writes, which bypassed the sender's fence. Replication does not reveal them, because a muted
+ * publication skips them and the subscriber still acknowledges their LSN. The WAL is therefore decoded
+ * through a separate audit slot, with a publication that is never muted.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  */
 
@@ -99,14 +97,13 @@ export async function countStrayWrites(
   fence: Pick<FenceFact, 'last' | 'marker'>,
   { afterLsn, decodeMs }: { afterLsn: string; decodeMs: number },
 ): Promise<StrayWriteCheck> {
-  // `fence.last` is the transaction ID up to which no stray write was found. A snapshot's xmax is one past
-  // the newest completed ID, so `last + 1` means that nothing has completed since, and decoding can be
-  // skipped. A newer ID does not prove a stray write, because an automatic ANALYZE also uses one.
+  // A snapshot's xmax is one past the newest completed ID, so `last + 1` means that nothing has completed
+  // since, and decoding can be skipped. A newer ID does not prove a stray write, because an automatic ANALYZE
+  // also uses one.
   const isLatestQuery = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
   const lastXid = fence.last ?? null;
   if ((await scalar<boolean | null>(client, isLatestQuery, [lastXid])) === true)
     return { kind: 'counted', changes: 0, tables: [], last: lastXid };
-  // Only a legacy upgrade, which an earlier release started, records no marker with its fence.
   const isLegacy = fence.marker === undefined;
   const slot = await scalar<string>(
     client,

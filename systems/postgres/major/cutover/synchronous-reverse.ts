@@ -4,10 +4,7 @@ import { counted } from '../../../../core/format.js';
 import { streamName } from '../../server/objects.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 
-/*
- * After the cutover of a major upgrade, the source subscribes to the target. If the target's commits wait for
- * that reverse subscription, a failback loses no acknowledged write.
- */
+/* If the target's commits wait for the reverse subscription, a failback loses no acknowledged write. */
 
 /**
  * The value of `synchronous_standby_names` for synchronous reverse replication, or the reason why there is

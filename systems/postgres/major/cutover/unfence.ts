@@ -26,9 +26,7 @@ import { remainingDatabases } from '../databases/record.js';
 import { concurrently } from '../databases/each.js';
 
 /*
- * The cutover of a major upgrade fences the sender by revoking `LOGIN` and changing database settings, and
- * records that in a `FenceFact`, a JSON row. Once the receiver has caught up, the record gets the final LSN
- * (`position`), and the receiver gets a permit, a row that it must consume to accept writes.
+ * The action depends on the sender's `FenceFact` and on the state of the receiver:
  *
  *   record         receiver                              action
  *   none           not consulted                         clean up
@@ -36,13 +34,11 @@ import { concurrently } from '../databases/each.js';
  *   `position`     `closed` after its permit is revoked  lift the fence, and clean up
  *   `position`     `open`, `ended` or `another server`   fail with PRIMARY_MOVED
  *
- * Cleanup releases the validation snapshot on each cluster, and the sender's audit slot, which detects writes
- * that bypass the fence.
+ * Cleanup releases the validation snapshot on each cluster, and the sender's audit slot.
  */
 
 /**
- * Reverts the fence of an unfinished cutover, so that the sender (the cluster that had the writes) accepts
- * clients again.
+ * Reverts the fence of an unfinished cutover.
  *
  * If the fence has no recorded LSN, the receiver has no permit to accept writes and is not consulted, since
  * it may be the cluster that failed. Otherwise, the permit is revoked first. A concurrent cutover then fails,
@@ -86,8 +82,6 @@ export async function unfence(
   }
   const receiver = await locatePrimary(sessions, pair[receiverOf(direction)]);
   const state = await receiver.withClient(async (client) => {
-    // Besides `another server`, the result can be `ended`: the receiver has finalized this upgrade and has
-    // the writes.
     const fenceState = await compareWithReceiver(client, fence);
     if (fenceState !== 'the same') return fenceState;
     await dropFacts(client, [permitFact(receiverOf(direction))]);
@@ -110,7 +104,7 @@ export async function unfence(
   if (fence.databases) await revertAdditional(sessions, { sender, receiver }, direction);
   if (fence.hasSlots) await revertHandover(sessions, { sender, receiver }, direction, ctx);
   await sender.withClient((client) =>
-    // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
+    // The cutover may have muted the publication. Unmute it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );
   await release();

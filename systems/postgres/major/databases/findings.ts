@@ -2,8 +2,6 @@ import { escapeIdentifier } from 'pg';
 import { listed, type Obstacle, type Pair } from '../../../../core/index.js';
 import { databaseOf, migratedDatabases } from './scope.js';
 
-/* Combines what the checks have found in each migrated database. */
-
 /** Adds the database to a table's quoted name, unless only one is migrated. */
 export const qualifiedTable = ({ source }: Pick<Pair, 'source'>, table: string): string =>
   migratedDatabases(source).length === 1 ? table : `${escapeIdentifier(databaseOf(source))}.${table}`;

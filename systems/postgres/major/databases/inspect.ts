@@ -12,8 +12,6 @@ import { mergeMessages, mergeObstacles, qualifiedTable } from './findings.js';
 import { isValidDatabase } from './record.js';
 import { databaseOf, pairsFor, type PerDatabase, serverIn } from './scope.js';
 
-/* Selects the databases that a major upgrade migrates, and combines their inspections for the plan. */
-
 interface Database {
   readonly name: string;
   readonly encoding: string;

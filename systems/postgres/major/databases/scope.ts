@@ -5,9 +5,8 @@ import { type Server, serverOf } from '../../server/primary.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 
 /*
- * A major upgrade migrates the *main* database, which the cluster file names, and any number of *additional*
- * databases, which have the same name on both clusters. Most code handles the one database to which its
- * `ClusterSpec` connects. This module attaches the list of all databases to such a spec.
+ * Attaches the list of all migrated databases to the `ClusterSpec` of one. An additional database has the
+ * same name on both clusters.
  */
 
 interface ScopedCluster extends ClusterSpec {
@@ -23,11 +22,9 @@ export const migratedDatabases = (cluster: ScopedCluster): readonly [string, ...
 export const isAdditional = (cluster: ClusterSpec): boolean =>
   databaseOf(cluster) !== migratedDatabases(cluster)[0];
 
-/** Attaches the additional databases to the spec of the main database. */
 export const withAdditional = (cluster: ClusterSpec, names: readonly string[]): ScopedCluster =>
   names.length === 0 ? cluster : { ...cluster, migrated: [databaseOf(cluster), ...names] };
 
-/** One item for each migrated database. */
 export type PerDatabase<T> = readonly [main: T, ...additional: T[]];
 
 export function pairsFor(pair: Pair, additional: readonly string[]): PerDatabase<Pair> {
@@ -60,7 +57,6 @@ export const slotName = (cluster: ClusterSpec, base: string): string =>
     ? `${base}_${createHash('sha256').update(databaseOf(cluster)).digest('hex').slice(0, 12)}`
     : base;
 
-/** Returns the names of the slots of all migrated databases. */
 export const slotNames = (cluster: ClusterSpec, bases: readonly string[] = rollgateSlots): string[] =>
   migratedDatabases(cluster).flatMap((name) =>
     bases.map((base) => slotName(inDatabase(cluster, name), base)),

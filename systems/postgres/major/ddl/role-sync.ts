@@ -32,9 +32,9 @@ import {
 } from './role-changes.js';
 
 /*
- * Event triggers do not fire for roles, so the worker copies their changes from the active cluster (the sender)
- * to the inactive one: with each fence audit, before each comparison, and at the fence. `LOGIN` goes into the
- * receiver's saved list, which its activation applies. The roles that rollgate connects as are left alone.
+ * Event triggers do not fire for roles, so the worker copies their changes to the inactive cluster: with each
+ * fence audit, before each comparison, and at the fence. `LOGIN` goes into the receiver's saved list, which
+ * its activation applies. The roles that rollgate connects as are left alone.
  */
 
 /** The fact on the target that holds a {@link SyncRecord}. */

@@ -1,8 +1,6 @@
 import { escapeLiteral } from 'pg';
 import { bookkeeping } from '../../server/objects.js';
 
-/* Names and SQL builders for the server-side code that replicates DDL. See ../README.md. */
-
 export const journalTable = `${bookkeeping}.ddl_journal`;
 export const baselineTable = `${bookkeeping}.ddl_baseline`;
 export const privilegesTable = `${bookkeeping}.ddl_privileges`;
@@ -25,7 +23,6 @@ export const entrySettings = `SET search_path = pg_catalog, ${bookkeeping}, pg_t
   SET lc_monetary = 'C' SET standard_conforming_strings = on SET array_nulls = on SET xmloption = content
   SET transform_null_equals = off SET jit = off SET plan_cache_mode = force_generic_plan`;
 
-/** Returns SQL that creates a PL/pgSQL function in the bookkeeping schema. */
 export const routine = (header: string, body: string): string =>
   `CREATE FUNCTION ${bookkeeping}.${header} LANGUAGE plpgsql AS ${escapeLiteral(body)};`;
 

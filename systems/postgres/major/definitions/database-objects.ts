@@ -23,15 +23,8 @@ import {
 } from './definition.js';
 
 /*
- * A major upgrade runs these catalog queries on both clusters and compares the results, because logical
- * replication does not replicate DDL. They describe everything except relations: routines, types, extensions,
- * roles, settings and the database itself. rollgate's own objects and settings are excluded.
- *
- * Each row has a unique name (`object`), the containing object (`parent`), and the attributes to compare as
- * JSON (`aspects`), in which the key `''` holds the definition itself. `parsed` lists the fragments whose
- * text varies between versions, which the target reparses before they are compared. `privileges` adds one
- * aspect per grantee; its `kind` is the `acldefault` type for a NULL ACL. `majors.local` is the version of
- * the queried server, and `majors.lower` the older of the two.
+ * The schema comparison's queries for everything except relations. rollgate's own objects and settings are
+ * excluded.
  */
 
 const upgradePublications = rollgatePublications.map((n) => escapeLiteral(n)).join(', ');
@@ -55,7 +48,7 @@ const catalogQuery = (
 const collationLocale = (major: number): string =>
   `quote_literal(o.${major >= 17 ? 'colllocale' : major >= 15 ? 'colliculocale' : 'collcollate'})`;
 
-/** Describes the rarely used object types. https://www.postgresql.org/docs/18/catalogs.html */
+/** https://www.postgresql.org/docs/18/catalogs.html */
 const rareObjects: DefinitionQuery = (majors) =>
   [
     catalogQuery(
@@ -174,7 +167,7 @@ const eventTriggers: DefinitionQuery = () =>
     { where: `NOT starts_with(o.evtname, ${escapeLiteral(ddlGuard)})` },
   );
 
-/** Describes the user's publications. https://www.postgresql.org/docs/18/catalog-pg-publication.html */
+/** https://www.postgresql.org/docs/18/catalog-pg-publication.html */
 const publications: DefinitionQuery = ({ local }) =>
   catalogQuery(
     'pg_publication',

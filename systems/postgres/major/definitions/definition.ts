@@ -1,7 +1,5 @@
 import { isExtensionMember } from '../bookkeeping.js';
 
-/* Types and SQL builders for the schema comparison of a major upgrade. */
-
 /** Describes a database object as text, without OIDs, so that it can be compared across clusters. */
 export interface Definition {
   /** The containing object. If it exists on only one cluster, its children are not reported separately. */
@@ -92,13 +90,11 @@ export function privileges(
         WHERE ${lower >= 17 ? 'true' : "x.privilege_type <> 'MAINTAIN'"}) e GROUP BY who) g)`;
 }
 
-/** Returns an SQL expression that builds {@link Definition.aspects} from named SQL expressions. */
 export const aspects = (pairs: Readonly<Record<string, string>>): string =>
   `jsonb_build_object(${Object.entries(pairs)
     .map(([name, value]) => `'${name}', (${value})::text`)
     .join(', ')})`;
 
-/** Returns an SQL expression that prints a boolean as `yes` or `no`. */
 export const yesNo = (condition: string): string => `CASE WHEN ${condition} THEN 'yes' ELSE 'no' END`;
 
 /** Returns an SQL expression that translates a one-letter catalog code into its label. */
@@ -107,7 +103,6 @@ export const codeLabel = (column: string, labels: Readonly<Record<string, string
     .map(([value, meaning]) => `WHEN '${value}' THEN '${meaning}'`)
     .join(' ')} ELSE ${column}::text END`;
 
-/** An SQL expression that joins the elements of an array in sorted order. */
 export const sortedList = (array: string): string =>
   `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${array}) o)`;
 

@@ -15,13 +15,6 @@ import { forcedRowSecurity, relationQueries } from './relations.js';
 import { readKeywords, respell, unquoteKeywords } from './spelling.js';
 import { applyRole } from '../../server/objects.js';
 
-/*
- * Logical replication does not replicate DDL, so a major upgrade compares the schemas of its source and
- * target (`destination`) clusters. A `Definition` has a unique name (`object`), its container (`parent`), and
- * its attributes as text (`aspects`, where the key `''` is the definition itself). `parsed` holds the
- * fragments that each PostgreSQL version may print differently.
- */
-
 const queries: readonly DefinitionQuery[] = [...relationQueries, ...databaseQueries];
 
 /**
@@ -66,7 +59,6 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
   };
 }
 
-/** Returns the roles that a cluster uses for `pg_rewind`. */
 const rewindRoles = (client: ClientBase): Promise<string[]> =>
   queryValues(client, `SELECT r.rolname::text FROM pg_roles r WHERE ${isRewindRole}`);
 

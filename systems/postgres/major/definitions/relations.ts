@@ -14,18 +14,6 @@ import {
   yesNo,
 } from './definition.js';
 
-/*
- * A major upgrade runs these catalog queries on both clusters and compares the results, because logical
- * replication does not replicate DDL. They describe schemas, relations and their columns, constraints,
- * indexes and other parts.
- *
- * Each row has a unique name (`object`), the containing object (`parent`), and the attributes to compare as
- * JSON (`aspects`), in which the key `''` holds the definition itself. `parsed(kind, context, texts)` lists
- * the fragments whose text varies between versions, which the target reparses before they are compared; the
- * context of an expression is its FROM clause. `privileges` adds one aspect per grantee; its `kind` is the
- * `acldefault` type for a NULL ACL. `majors.local` is the version of the queried server.
- */
-
 /** An SQL expression for the type and name of relation `c` in schema `n`, such as `table public.orders`. */
 const relationLabel = `${codeLabel('c.relkind', {
   r: 'table',

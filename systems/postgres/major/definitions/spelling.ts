@@ -8,10 +8,6 @@ import type { Definition, Parsed } from './definition.js';
  * views and expressions from parse trees, and the output varies by version (16 omits the table name from view
  * columns). Parsing the output can also yield a different but equivalent tree (IN over varchar, BETWEEN next
  * to AND). When two texts differ, the target therefore parses and prints both, and the results are compared.
- *
- * The comparison is between the source and target clusters of a major upgrade. A `Definition` describes one
- * object: `aspects` are its attributes as text, `parsed.texts` the fragments of them that come from parse
- * trees, and `parsed.of` the context needed to parse those.
  */
 
 /**
@@ -98,10 +94,7 @@ const asView = (query: string): RoundTrip => ({
   read: "SELECT pg_get_viewdef('pg_temp.rollgate_text'::regclass)",
 });
 
-/**
- * The context is the FROM clause of an expression, the table of a rule, or FUNCTION or PROCEDURE. `ROW(…) IS
- * NULL` turns any list of expressions into one valid view column.
- */
+/** `ROW(…) IS NULL` turns any list of expressions into one valid view column. */
 const roundTrips: Readonly<Record<Parsed['kind'], (text: string, context: string) => RoundTrip>> = {
   query: asView,
   expression: (text, context) =>

@@ -28,7 +28,7 @@ const fixedMs = { rows: 5000, standby: 15_000 };
 /** The time and round trips that each table adds in all steps together. */
 const perTable = { ms: 5, roundTrips: 10 };
 
-/** Implements `MigrationFacet.measure`. Sampling is limited in time, so a large database takes about ten seconds. */
+/** Sampling is limited in time, so a large database takes about ten seconds. */
 export const createMeasure =
   (sessions: Sessions, walLimit: WalLimit | undefined): NonNullable<MigrationFacet['measure']> =>
   async (pair, { tables, databases = [] }, { copy, validation }, ctx) => {

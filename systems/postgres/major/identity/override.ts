@@ -37,7 +37,6 @@ interface Override {
 const readOverrides = async (client: ClientBase): Promise<Override[]> =>
   (await readFact<Override[]>(client, identitiesFact)) ?? [];
 
-/** Describes the temporary identities for the plan. */
 export async function identityNotes(client: ClientBase): Promise<string[]> {
   const tables = await queryValues<string>(
     client,

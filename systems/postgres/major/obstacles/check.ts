@@ -5,11 +5,6 @@ import { locatePrimary } from '../../server/primary.js';
 import { queryValues, queryRow, queryRows, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
-/*
- * The framework for the preflight checks of a major upgrade. A check queries a primary through a read-only
- * session and returns obstacles, which block the upgrade until they are fixed or acknowledged.
- */
-
 /** A read-only session on the primary of one cluster, with the server properties that the checks need. */
 export interface Inspected {
   readonly side: Side;
@@ -79,7 +74,6 @@ export function obstaclesFrom<T>(
   return first === undefined ? [] : obstacleOn({ node }, obstacle(first, rows));
 }
 
-/** Returns the result of a check that has found one blocker on a node. */
 export function obstacleOn({ node }: Pick<Inspected, 'node'>, obstacle: Omit<Obstacle, 'node'>): Obstacle[] {
   return [{ node, ...obstacle }];
 }
@@ -154,7 +148,6 @@ const readServerInfo = (
             (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) AS superuser`,
   );
 
-/** Opens an inspection session on the primary of each cluster. */
 export const inspectPrimaries = <T>(
   sessions: Sessions,
   pair: Pair,

@@ -19,10 +19,6 @@ import { searchPathCheck } from './search-path.js';
  * Preflight checks for the code that runs when a row is written: check constraints, domains, generated
  * columns, index expressions and partition keys. The copy and replication run this code again, later, with
  * other privileges and an empty `search_path`. It could then reject valid rows or escalate privileges.
- *
- * The checks belong to a major upgrade, which copies the rows to a new cluster and then replicates in either
- * direction. Each reports a blocker if its query returns rows, and `acceptAs` names the `--accept` value that
- * waives it. The DDL guard is the set of event triggers that freezes the schema during the upgrade.
  */
 
 /**
@@ -96,10 +92,6 @@ const hashedEnums = `${typeParts}
                    JOIN pg_type e ON e.oid = p.oid AND e.typtype = 'e'
                   WHERE a.attrelid = t.partrelid AND a.attnum = ANY (t.partattrs))) ORDER BY 1`;
 
-/**
- * Returns the checks for code that would reject existing rows on the other cluster, or run with excessive
- * privileges.
- */
 export function codeChecks(server: Inspected): UpgradeCheck[] {
   const label = serverLabel(server);
   return [

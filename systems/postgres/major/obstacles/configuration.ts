@@ -6,12 +6,6 @@ import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeChe
 import { showValue, differs, labelOf, namesOf } from '../../../../core/safety/facts.js';
 import type { NodeFacts } from '../../../../core/ports/safety.js';
 
-/*
- * A major upgrade moves clients to a separately configured target cluster (`destination`). These checks
- * compare the two primaries and return blockers (obstacles), which an operator can waive with `--accept` and
- * the name in `acceptAs`.
- */
-
 /** Returns the preflight checks for server configuration that would change for clients at the cutover. */
 export const configurationChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   { what: 'the server settings', run: () => settingObstacles(source, destination) },
@@ -56,7 +50,6 @@ async function hbaObstacles(source: Inspected, destination: Inspected): Promise<
   });
 }
 
-/** Describes how the target's `pg_hba.conf` rules differ from the source's. */
 export function differingRules(onSource: readonly string[], onTarget: readonly string[]): string {
   const missing = onSource.filter((rule) => !onTarget.includes(rule));
   const extra = onTarget.filter((rule) => !onSource.includes(rule));

@@ -16,11 +16,6 @@ import {
 import { isAdditional, migratedDatabases } from '../databases/scope.js';
 import { isValidDatabase } from '../databases/record.js';
 
-/*
- * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be
- * migrated, and differences in encoding, locale or collation version.
- */
-
 /**
  * These databases exist on nearly every server. https://www.postgresql.org/docs/18/manage-ag-templatedbs.html
  */

@@ -11,12 +11,6 @@ import { roleObstacles } from './roles.js';
 import { hasTablespace, readDatabaseTablespace } from '../tablespace.js';
 import { willCreateDatabase } from './databases.js';
 
-/*
- * A major upgrade restores the source's schema and rows into a target cluster (`destination`) that the
- * operator provides. Each check here queries the two primaries, and `obstaclesFrom` turns a nonempty list of
- * findings into one blocker.
- */
-
 /** Returns the preflight checks that the target is empty and supports everything that the source uses. */
 export function destinationChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [

@@ -24,7 +24,6 @@ const fieldOf = ({ items }: TreeNode, name: string): TreeNode | string | undefin
 
 const childrenOf = (node: TreeNode): TreeNode[] => node.items.filter((item) => typeof item !== 'string');
 
-/** Returns a scalar field. */
 export function textField(node: TreeNode, name: string): string | undefined {
   const value = fieldOf(node, name);
   return typeof value === 'string' ? value : undefined;
@@ -37,5 +36,4 @@ export function nodesField(node: TreeNode, name: string): TreeNode[] {
   return value.type === '' ? childrenOf(value) : [value];
 }
 
-/** Returns a node and all nodes below it. */
 export const allNodes = (node: TreeNode): TreeNode[] => [node, ...childrenOf(node).flatMap(allNodes)];

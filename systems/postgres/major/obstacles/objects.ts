@@ -4,11 +4,7 @@ import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
 import { type Inspected, nameCheck, serverLabel, type UpgradeCheck, rowCheck } from './check.js';
 
-/*
- * Preflight checks for a major upgrade by logical replication. Each reports one blocker if its query returns
- * rows. They ignore rollgate's own objects: the event triggers that block DDL (`ddlGuard`),
- * and the triggers that reject writes on the inactive (fenced) cluster.
- */
+/* These checks ignore the triggers of the DDL guard and of the fence. */
 
 /**
  * Finds ALWAYS and REPLICA triggers, which would repeat their work when the subscriber applies a row.

@@ -6,11 +6,7 @@ import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
 import { majorOf, nameCheck, serverLabel } from './check.js';
 import { usesFullIdentity } from '../identity/choice.js';
 
-/*
- * A major upgrade replicates from the source to a new target cluster (`destination`), and in reverse after
- * the cutover so that a rollback remains possible. The old version must therefore work as both publisher and
- * subscriber. Each check reports one blocker if it finds anything.
- */
+/* Reverse replication requires the old version to work as both publisher and subscriber. */
 
 /**
  * The minor releases of May 8, 2025, by major version. In earlier ones, logical decoding can use stale

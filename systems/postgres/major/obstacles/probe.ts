@@ -13,8 +13,8 @@ export const probeLoginObstacle = (node: string, message: string, hbaLocation: s
 });
 
 /**
- * Checks that `pg_hba.conf` admits the write probe, the client with which rollgate detects lost writes. Its
- * role does not exist yet, but the server reports a missing rule before it looks up the role.
+ * The write probe's role does not exist yet, but the server reports a missing `pg_hba.conf` rule before it
+ * looks up the role.
  */
 export const probeLoginCheck = (
   sessions: Sessions,

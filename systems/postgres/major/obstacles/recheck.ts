@@ -19,12 +19,6 @@ import { objectChecks } from './objects.js';
 import { identityCheck, checkSuperuser, serverChecks, synchronousChecks } from './server.js';
 import { missingIdentityCheck, tableChecks } from './tables.js';
 
-/*
- * In a cutover (direction `forward`), the source is the sender and the target (`destination`) the receiver of
- * the writes. In a failback (`back`), the roles are reversed. An obstacle is a blocker. The DDL guard is the
- * set of event triggers that blocks schema changes during the upgrade.
- */
-
 /**
  * Repeats the preflight checks during a major upgrade, before writes switch clusters. They find data on the
  * sender that is not replicated, and conditions that keep either server from sending or applying changes.

@@ -9,9 +9,8 @@ import { readFact } from '../bookkeeping.js';
 import { databaseFact } from '../role-settings.js';
 
 /*
- * A major upgrade copies the source's roles to the target cluster (`destination`), and sets the application
- * roles there to NOLOGIN until the cutover. A role that already exists on the target keeps its attributes and
- * memberships, so they must not conflict with the source's, but it receives the source's password.
+ * A role that already exists on the target keeps its attributes and memberships, so they must not conflict
+ * with the source's. It receives the source's password.
  */
 
 interface Role {

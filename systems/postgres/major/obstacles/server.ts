@@ -40,14 +40,8 @@ import {
 import { isAdditional, migratedDatabases, slotNames } from '../databases/scope.js';
 
 /*
- * Server-level preflight checks for a major upgrade: versions, privileges, replication settings, resource
- * limits and disk space.
- *
- * The upgrade copies the source to a target cluster (`destination`), replicates to it, and replicates in
- * reverse after the cutover. The fence is the step that locks clients out of the inactive cluster. An
- * obstacle is a blocker, which an operator can waive if it has `acceptAs`. rollgate's subscriptions and WAL
- * senders are named after its slots, so `slotNames` excludes all three when the checks are repeated
- * during an upgrade.
+ * rollgate's subscriptions and WAL senders are named after its slots, so `slotNames` excludes all three when
+ * the checks are repeated during an upgrade.
  */
 
 /**

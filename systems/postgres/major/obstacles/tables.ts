@@ -8,13 +8,6 @@ import { identityIndex, isReplicated, tablesWithoutIdentity, usesFullIdentity } 
 import { columnsWithoutEquality, hasTemporaryEquality } from '../identity/equality.js';
 import { isExtensionConfig } from '../unreplicated/catalog.js';
 
-/*
- * Table-level preflight checks for a major upgrade. Each reports one blocker if its query returns rows. The
- * imported SQL fragments define the aliases: `userTables` joins `pg_class c` and `pg_namespace n`, and
- * `userColumns` adds `pg_attribute a`. `typeParts` is the CTE `parts`, which pairs each column type (`root`)
- * with itself and every type nested in it (`oid`).
- */
-
 interface Column {
   /** The name, qualified with its schema and table. */
   readonly name: string;
@@ -30,7 +23,6 @@ const tableAndColumn = new RegExp(`^(${name}\\.${name})\\.`);
 const tableOf = (column: string): string => tableAndColumn.exec(column)?.[1] ?? '…';
 const withType = ({ name, type }: Column): string => `${name} (${type})`;
 
-/** The select list for a {@link Column}. */
 const column = `format('%s.%I', ${relationName}, a.attname) AS name, format_type(a.atttypid, NULL) AS type`;
 
 /**

@@ -8,15 +8,11 @@ import { yieldsRows, scalar } from '../../server/query.js';
 import { readSideState } from '../cutover/side-state.js';
 
 /*
- * Prevents replication loops while the two clusters of a major upgrade subscribe to each other. Before
- * PostgreSQL 16, a publisher cannot filter out the changes that it applied as a subscriber. The inactive
- * cluster's publication is therefore muted: it keeps its tables but publishes no operations. Decoding uses
- * the publication as it was at the time of each change, however late the change is read.
+ * Prevents replication loops while the two clusters subscribe to each other. Before PostgreSQL 16, a
+ * publisher cannot filter out the changes that it applied as a subscriber. The inactive cluster's publication
+ * is therefore muted: it keeps its tables but publishes no operations. Decoding uses the publication as it
+ * was at the time of each change, however late the change is read.
  * https://www.postgresql.org/docs/17/sql-alterpublication.html
- *
- * The inactive cluster is fenced (rejects clients), and the active one is `open`. The source publishes the
- * direction `forward`, and the target `back`. Marker rows are rollgate's test writes, whose arrival shows
- * that the subscriber has caught up.
  */
 
 export const allOperations = 'insert, update, delete, truncate';

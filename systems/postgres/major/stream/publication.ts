@@ -22,14 +22,8 @@ import { catalogScan, hasJournal, refreshBaseline, whileDdlPaused } from '../ddl
 import { journalTable } from '../ddl/routines.js';
 
 /*
- * Manages the publisher's part of a major upgrade's logical replication: its publications and replication
- * slots.
- *
- * The source publishes the direction `forward`, and the target `back`. The inactive cluster is fenced
- * (rejects clients), and its data publication is muted (publishes no operations) so that rows do not loop.
- * The other two publications are never muted. One carries marker rows, whose arrival proves that the
- * subscriber has caught up. The audit publication is only decoded locally, to detect writes that bypassed the
- * fence.
+ * Only the data publication is ever muted, not those for markers and the audit. The audit publication is only
+ * decoded locally.
  */
 
 const quoted = (table: string): string => table.split('.').map(escapeIdentifier).join('.');
@@ -148,9 +142,8 @@ async function readPublication(client: ClientBase, name: string): Promise<string
   );
 }
 
-/** The state of a replication slot. https://www.postgresql.org/docs/17/view-pg-replication-slots.html */
+/** https://www.postgresql.org/docs/17/view-pg-replication-slots.html */
 export interface StreamSlot {
-  /** Whether a WAL sender is using the slot. */
   readonly active: boolean;
   /** Whether the slot is unusable because WAL that it needs was removed (`max_slot_wal_keep_size`). */
   readonly lost: boolean;

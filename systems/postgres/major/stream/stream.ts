@@ -48,25 +48,19 @@ import { needsApplyRole } from '../ddl/apply-role.js';
 import { versionNumber } from '../cutover/database-fence.js';
 
 /*
- * At most one cluster of a major upgrade accepts writes. The other is fenced against clients, and its
- * publication publishes nothing (is muted) so that rows do not loop. `readSideState` tells them apart:
+ * The handling of a cluster's slots depends on its `SideState`:
  *
  *   cluster               state                    its outgoing slot           `auditSlot` is created by
  *   active                `open`                   cannot be recreated safely  (not audited)
  *   target, never active  no `opened`, no `fence`  can be recreated            starting the forward stream
  *   previously active     `fence`                  can be recreated            the cutover or failback
- *
- * The audit slot detects client writes on a fenced cluster while it receives replication. Marker rows prove
- * by their arrival that the receiver has caught up. `limitRetainedWal` starts a watchdog that drops a slot
- * before it fills the disk. `primaryOrError` returns an error value for an unreachable cluster.
  */
 
 export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopStream'>;
 
 /**
- * Starts, observes and stops the logical replication of a major upgrade. A stream runs `forward` (source to
- * target) or `back`. It consists of a publication and a slot on the sender and a subscription on the
- * receiver, all with the same name. Marker rows have a separate publication.
+ * A stream consists of a publication and a slot on the sender and a subscription on the receiver, all with
+ * the same name. Marker rows have a separate publication.
  * https://www.postgresql.org/docs/17/logical-replication.html
  */
 export function createStream(sessions: Sessions, walLimit?: WalLimit): StreamFacet {
@@ -88,8 +82,8 @@ export function createStream(sessions: Sessions, walLimit?: WalLimit): StreamFac
 const longTimeout = { statementTimeoutMs: 60_000 };
 
 /**
- * Creates the audit slot on a target that has never accepted writes (`opened`). Later, each cutover creates
- * that slot on the cluster that it fences. A legacy upgrade, which an earlier release started, has none.
+ * Creates the audit slot on a target that has never accepted writes. Later, each cutover creates that slot on
+ * the cluster that it fences. A legacy upgrade has none.
  */
 async function startDestinationAudit(
   sessions: Sessions,

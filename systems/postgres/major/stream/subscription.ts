@@ -25,14 +25,7 @@ import { journalTable } from '../ddl/routines.js';
 import { dropApplyRole, transferToApplyRole } from '../ddl/apply-role.js';
 import { hideSubscriptionSql, showSubscriptionSql } from '../dumps/subscription.js';
 
-/*
- * Manages the subscriber's part of a major upgrade's logical replication.
- *
- * A fact is a named JSON row in rollgate's bookkeeping table. The DDL guard is the set of event triggers that
- * blocks schema changes during the upgrade.
- */
-
-/** The state of a subscription. https://www.postgresql.org/docs/17/catalog-pg-subscription.html */
+/** https://www.postgresql.org/docs/17/catalog-pg-subscription.html */
 export interface StreamSubscription {
   readonly enabled: boolean;
   readonly slot: string | null;
@@ -304,7 +297,6 @@ function tlsParameters(tls: PostgresSettings['tls']): (readonly [string, string]
   ];
 }
 
-/** Returns whether the subscription has a running worker. */
 export const isApplying = (client: ClientBase, subscription: string): Promise<boolean> =>
   yieldsRows(
     client,

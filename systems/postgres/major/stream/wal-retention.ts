@@ -8,12 +8,6 @@ import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseSnapshot } from '../held-snapshot.js';
 import { slotName } from '../databases/scope.js';
 
-/*
- * Limits the WAL that the replication slots of a major upgrade retain: those of logical replication
- * (`forward`, `back`), those of physical standbys, and the audit slot, which detects client writes on the
- * inactive (fenced) cluster. A fact is a named JSON row in rollgate's bookkeeping table.
- */
-
 /** Returns how many bytes of WAL a server may retain for one of rollgate's slots. */
 export type WalLimit = (sender: Server, ctx: EffectContext) => Promise<number>;
 

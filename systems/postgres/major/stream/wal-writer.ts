@@ -11,10 +11,6 @@ import { dropFacts, readFact, writeFact } from '../bookkeeping.js';
  * worker that flushes each commit would serialize all clients behind its flushes. Instead, it commits
  * asynchronously and the WAL writer flushes commits in groups. Either way, a commit is acknowledged only
  * after it is flushed.
- *
- * Reverse replication runs after the cutover of a major upgrade, from the new cluster to the old one
- * (`receiver`), so that a rollback loses no writes. A fact is a named JSON row in rollgate's bookkeeping
- * table.
  */
 
 /**

@@ -5,13 +5,7 @@ import { yieldsRows, hasSqlState, queryRow, sqlState } from '../../server/query.
 import { applicationName, keepalives, type DedicatedSession } from '../../server/sessions.js';
 import { shareLockSql } from '../ddl/journal.js';
 
-/*
- * The locking primitives with which exact-cut.ts takes matching snapshots of both clusters. The publisher's
- * snapshot is taken under table locks and followed by a marker row, at which a trigger pauses the subscriber.
- *
- * Such a pair of snapshots is a cut, at which a major upgrade compares its source and target while writes
- * continue.
- */
+/* The locking primitives of exact-cut.ts. */
 
 /** A snapshot whose exporting transaction is still open. */
 export interface ExportedSnapshot {
@@ -20,7 +14,6 @@ export interface ExportedSnapshot {
   readonly sees: string;
 }
 
-/** A snapshot with the LSN at which it was taken. */
 export interface SnapshotAtLsn extends ExportedSnapshot {
   readonly position: string;
 }
@@ -68,7 +61,6 @@ const isLockFailure = (error: unknown): boolean =>
   hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected') ||
   hasSqlState(error, 'idle_in_transaction_session_timeout', 'transaction_timeout');
 
-/** Exports the snapshot of the session's transaction. */
 export const exportSnapshot = ({ client }: DedicatedSession): Promise<SnapshotAtLsn> =>
   queryRow(
     client,

@@ -22,18 +22,9 @@ import { type ExactCut, takeExactCut } from './exact-cut.js';
 import { cutLock, type ExportedSnapshot, openLockSession } from './cut-locks.js';
 import { readSnapshot } from './row-hash.js';
 
-/*
- * Provides the snapshots at which a major upgrade compares its source and target (`destination`). A snapshot
- * is held under a name by a sleeping server session, which outlives the worker. While replication runs in a
- * `direction`, `takeExactCut` pauses writes briefly to export snapshots of both clusters after the same
- * commit. Before that, the source's snapshot for the initial copy (the `export`) is used. A fact is a named
- * JSON row in rollgate's bookkeeping table.
- */
-
 /**
- * Creates and releases cuts. A cut (consistency point) is a pair of held snapshots, one on each cluster, that
- * must contain the same rows, so validation can compare them while writes continue. A cut exists only once it
- * is recorded on the target. Unrecorded snapshots are left over from an interrupted attempt and are released.
+ * A cut exists only once it is recorded on the target. Unrecorded snapshots are left over from an interrupted
+ * attempt and are released.
  */
 export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationFacet, 'cut' | 'releaseCut'> {
   return {
@@ -116,7 +107,7 @@ async function holdAndRecord(
 
 /**
  * Holds a snapshot and verifies it, because a concurrent attempt may hold a different one under the same
- * name. `exported.sees` is the original's `pg_current_snapshot()`, which importing preserves, unlike the ID.
+ * name. Importing a snapshot preserves its `pg_current_snapshot()`, unlike its ID.
  */
 async function holdExactly(
   server: Server,

@@ -31,13 +31,6 @@ import { isAdditional } from '../databases/scope.js';
 import { withJournal } from '../ddl/journal.js';
 import { isApplying } from '../stream/subscription.js';
 
-/*
- * Lets a major upgrade compare its source and target (`destination`) while clients keep writing. The sender
- * is the publisher, which is the source in the direction `forward`. A marker is a row in a replicated table
- * of rollgate's. `ensureCutTrigger` installs a trigger on the receiver that requests an advisory lock on each
- * marker's name, so holding that lock pauses the apply worker.
- */
-
 interface CutOptions {
   readonly name: string;
   readonly direction: Direction;

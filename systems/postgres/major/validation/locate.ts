@@ -17,9 +17,8 @@ import { truncateValue, rowsByCtid, rowsByKey, type ShownRow, formatDifference }
 const maxBatchRows = 200_000;
 
 /**
- * Implements the search for mismatched rows in a table that failed validation, using the cut (a pair of
- * matching snapshots). Both clusters hash their rows into buckets by key. The rows of differing buckets are
- * then compared by hash, and each unmatched row is looked up by key in the other cluster's whole table.
+ * Both clusters hash their rows into buckets by key. The rows of differing buckets are then compared by hash,
+ * and each unmatched row is looked up by key in the other cluster's whole table.
  */
 export function createLocate({ sessions }: { sessions: Sessions }): MigrationFacet['locate'] {
   return async (pair, cut, table, { limit, values }, ctx) => {
@@ -220,7 +219,6 @@ const readBucketRows = (
     [buckets],
   );
 
-/** Returns the sorted numbers of the buckets that differ. */
 function diffBuckets(first: Buckets, second: Buckets): readonly number[] {
   const all = new Set([...first.keys(), ...second.keys()]);
   return [...all]

@@ -17,12 +17,8 @@ import { rangeScanSql, wasRewritten } from '../pages.js';
 import { lockAtSnapshot, type SnapshotTable } from '../ddl/snapshot.js';
 
 /*
- * Computes the table checksums with which a major upgrade validates its copy. Each server hashes its own rows
- * at a held snapshot, in a way that gives equal results across PostgreSQL versions.
- *
- * A held snapshot is exported by a sleeping session, whose `application_name` starts with `holdPrefix` and
- * ends with the snapshot ID. A cut is a pair of such snapshots, one per cluster (`side`), that must contain
- * the same rows.
+ * Each server hashes its own rows at a held snapshot, in a way that gives equal results across PostgreSQL
+ * versions.
  */
 
 export interface TableColumn {

@@ -1,12 +1,6 @@
 import { escapeIdentifier } from 'pg';
 import { asText, rowHash, type TableColumn, type TableScan } from './row-hash.js';
 
-/*
- * Fetches and formats the rows that differ between the source and target clusters of a major upgrade. A
- * `TableScan` is a table in a session at the validation snapshot. `key` names the columns of its replica
- * identity or primary key.
- */
-
 /** The display text of a column value, with the length and hash of the whole value. */
 interface ShownValue {
   /** The text, truncated unless the column is part of the key, or `null` for NULL. */
@@ -27,7 +21,6 @@ const shownLength = 200;
 
 export const truncateValue = (text: string | null): string | null => text?.slice(0, shownLength) ?? null;
 
-/** Fetches rows by CTID. */
 export async function rowsByCtid(
   { client, table, columns }: TableScan,
   key: readonly string[],

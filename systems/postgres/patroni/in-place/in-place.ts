@@ -25,7 +25,6 @@ function withPromotionTags(cluster: ClusterSpec, { shared }: PatroniFacts): Clus
   };
 }
 
-/** Creates the in-place major upgrade with the supervisor and the checks for each cluster's failover manager. */
 export function inPlaceWithManagers(deps: Dependencies): InPlaceFacet {
   const [patroni, services] = [createPatroniSupervisor(deps), createServiceSupervisor(deps)];
   const base = createInPlace(deps, (cluster) => (isManaged(cluster) ? patroni : services));

@@ -5,8 +5,6 @@ import { queryValues, scalar } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
 import type { PreflightNode } from './node.js';
 
-/* Compares `pg_hba.conf` between the primary and the promotion candidates before a switchover. */
-
 const loopback = "'^(127\\.|::1$|samehost$)'";
 
 /**

@@ -6,14 +6,6 @@ import type { PreflightNode } from './node.js';
 import { type LoginResult, type Psql, createPsql, type UntestedLogin } from './psql.js';
 import { type LoginFailure, loginRemedy } from './remedy.js';
 
-/*
- * A preflight check that tests the replication connections that a switchover will need.
- *
- * `psql` runs on the follower's host. Its result is `ended` with an exit code, or `untried` if it could not
- * be run. A failed login blocks the switchover, whereas an untried one is a risk that an operator can
- * acknowledge (`acceptAs`).
- */
-
 /** A promotion candidate, and a node that would have to start streaming from it. */
 export interface ReplicationPair {
   readonly follower: PreflightNode;

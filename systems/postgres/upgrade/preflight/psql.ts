@@ -6,8 +6,6 @@ import { findServerBinary } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import type { PreflightNode } from './node.js';
 
-/* Opens test replication connections with `psql` on a node's host, for the switchover preflight checks. */
-
 export interface LoginResult {
   readonly kind: 'ended';
   readonly code: number;

@@ -48,7 +48,6 @@ export const firstColumn =
   (client: ClientBase): Promise<T[]> =>
     queryValues<T>(client, statement);
 
-/** Runs {@link queryNodes} on every node of the cluster. */
 export function queryAllNodes<T>(sessions: Sessions, cluster: ClusterSpec, query: NodeQuery<T>) {
   const ids = cluster.nodes.map((n) => n.id);
   return queryNodes(sessions, cluster, ids, query);

@@ -17,7 +17,6 @@ export function quorumObstacles(
 ): PreflightObstacle[] {
   const isNode = (name: string): boolean =>
     cluster.nodes.some((n) => n.id.toLowerCase() === name.toLowerCase());
-  // `applies` is false for a WAL archiver, which stores WAL without replaying it.
   const unlisted = nodes.flatMap((upstream) =>
     upstream.standbys.filter((s) => !isNode(s.name)).map((s) => ({ ...s, upstream: upstream.id })),
   );

@@ -5,8 +5,6 @@ import { queryValues } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
 import type { PreflightNode } from './node.js';
 
-/* Turns the error from a failed test of a replication login into instructions for the operator. */
-
 /** A failed login. `elsewhere` means that the connection succeeded but reached the wrong server. */
 export interface LoginFailure {
   readonly kind: 'failed';

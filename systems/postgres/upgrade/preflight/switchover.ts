@@ -39,7 +39,6 @@ export async function checkSwitchover(
   const following = nodes
     .filter((n) => !staying.includes(n.id))
     .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
-  // Large clusters are tested with a sample of the pairs.
   const pairs = await pairsToTry(deps.sessions, cluster, replicationPairs(following, candidates), candidates);
   const [logins, clients] = await Promise.all([
     checkLogins(deps, cluster, pairs, connection, ctx),

@@ -14,10 +14,8 @@ import { debeziumAfterSwitchover } from '../../server/debezium-steps.js';
 
 /*
  * Consumers depend on the primary and must follow it after a switchover. They are WAL archiving, logical
- * subscribers, the virtual IP and repmgr.
- *
- * `accept` lists the risks that the operator has acknowledged. A consumer whose loss was acknowledged does
- * not count as stalled.
+ * subscribers, the virtual IP and repmgr. A consumer whose loss the operator has acknowledged does not count
+ * as stalled.
  */
 
 /** Returns why the consumer has not made progress yet, or `undefined` once it has. */
@@ -31,10 +29,6 @@ const asCheck =
     return hint === undefined || problem.isPermanent ? problem.message : `${problem.message}. ${hint}`;
   };
 
-/**
- * Creates the facet that lists working consumers before a switchover, and reports those that have not resumed
- * after it.
- */
 export const createConsumers = ({ sessions, host }: ArchiveDependencies): ConsumersFacet => ({
   list: (cluster, primary) =>
     sessions.withClient(cluster, primary, async (client): Promise<Consumer[]> => {
@@ -46,7 +40,6 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
       return (await yieldsRows(client, archivingWorks)) ? [{ kind: 'archive' }, ...consumers] : consumers;
     }),
 
-  // Returns cleanup tasks for the slots and unarchived WAL left on the previous primaries, `nodes`.
   findAbandoned: async (cluster, { nodes, accept }) => [
     ...(isAcknowledged('logical-slots-lost', accept)
       ? await findAbandonedSlots(sessions, cluster, nodes)

@@ -4,8 +4,6 @@ import { queryValues } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
 import { firstColumn, queryAllNodes } from '../preflight/query-nodes.js';
 
-/* A preflight check for data that a switchover would lose because it is not written to the WAL. */
-
 /** The databases of a primary; a replica returns none. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
 const databases = `SELECT datname::text FROM pg_database WHERE NOT pg_is_in_recovery() AND datallowconn AND datconnlimit <> -2 ORDER BY 1`;
 

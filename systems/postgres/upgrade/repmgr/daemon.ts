@@ -3,8 +3,8 @@ import type { Sessions } from '../../server/sessions.js';
 import { recordOf, type Repmgr } from './metadata.js';
 
 /**
- * The state that repmgrd, repmgr's failover daemon, keeps in its server's shared memory. After a server
- * restart, the daemon counts as not running until it has reconnected.
+ * The state that repmgrd keeps in its server's shared memory. After a server restart, the daemon counts as
+ * not running until it has reconnected.
  */
 interface Daemon {
   readonly node: NodeId;

@@ -14,11 +14,6 @@ import {
 import { formatLsn } from '../../server/primary.js';
 import type { Sessions } from '../../server/sessions.js';
 
-/*
- * Parses `pg_control`, from which a switchover learns whether a server shut down cleanly and where its WAL
- * ends. This module also holds the types and helpers that the switchover steps share.
- */
-
 const controlFile = 'global/pg_control';
 
 export async function readControl(host: NodeHost, ctx: EffectContext): Promise<ControlFile> {

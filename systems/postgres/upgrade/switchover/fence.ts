@@ -16,12 +16,8 @@ interface FenceOptions extends Limits {
 
 /**
  * Fences the primary and returns its final LSN. The step verifies the server's role and identity, writes the
- * guard (a `standby.signal` file that prevents a restart as primary), lets the caller pause clients, and
- * shuts the server down cleanly. Repeating it returns the existing fence.
- *
- * This is the first step of a switchover that blocks writes. The candidate (`heir`) is promoted only after it
- * has replayed to that LSN. `epoch` is the timeline on which the primary was observed, and `cleanPrimary`
- * means that `pg_control` shows a clean shutdown as a primary.
+ * guard, lets the caller pause clients, and shuts the server down cleanly. Repeating it returns the existing
+ * fence.
  */
 export const fence =
   (deps: SwitchoverDependencies) =>
@@ -72,7 +68,7 @@ export const fence =
         if (!standby) await host.files.remove(standbySignal, ctx);
         throw error;
       }
-      // `enough` ends the wait before the process exits. It is polled frequently because writes are blocked.
+      // The shutdown is polled frequently because writes are blocked.
       await host.lifecycle.stop(launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isShutDown }, ctx);
     }
     const control = finalControl ?? (await readControl(host, ctx));

@@ -4,9 +4,8 @@ import { tryParseJson } from '../../../../util/json.js';
 import { standbySignal } from '../replica.js';
 
 /*
- * A guard records that rollgate stopped a node, its role (`was`), and the promotion candidate (`heir`). It is
- * stored as JSON in `standby.signal`, which makes PostgreSQL start as a standby and whose content the server
- * ignores. https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION
+ * The guard is stored as JSON in `standby.signal`, whose content the server ignores.
+ * https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION
  *
  *   standby.signal         rollgate.resume   state of the node
  *   absent                 absent            ordinary primary

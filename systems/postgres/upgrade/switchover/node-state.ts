@@ -34,8 +34,7 @@ import { readResumeGuard, readSignal } from './guard.js';
  *   any                         running, guarded as primary   `closing`
  *   any, or unreadable          any                           `unknown`
  *
- * Guarded means that `standby.signal` exists and rollgate has recorded its intent to stop the node (`guard`).
- * `epoch` is the timeline, and `ours` means that rollgate stopped the node.
+ * Guarded means that `standby.signal` exists and the node has a guard.
  */
 
 /** The minimum timeout of a status query. {@link queryInTime} extends it for slow nodes. */
@@ -54,7 +53,7 @@ export const observeNodes =
     const results = await Promise.all(
       nodes.map(async (spec) => {
         const cached = known.find((n) => n.node === spec.id);
-        // `closed` is a primary that has shut down cleanly. `promote` verifies its fence again.
+        // `promote` verifies the fence again.
         if (cached?.kind === 'closed') return cached;
         const query = queryInTime(cluster, spec.id, quick ? quickMs : minTimeoutMs, () =>
           queryStatus(deps, cluster, spec.id),
@@ -97,7 +96,6 @@ function deriveState(
   { node, server, onHost }: { node: string; server: ServerStatus | string; onHost: HostFacts | string },
   senderOf: (replica: string) => string | undefined,
 ): NodeState {
-  // `guard` is the record that rollgate stopped the node, and `latest` is the newest timeline on its disk.
   const { guard, latest } = typeof onHost === 'string' ? {} : onHost;
   const base = { node, ...(guard && { guard }), ...(latest !== undefined && { latest }) };
   if (typeof server !== 'string') {
@@ -150,8 +148,6 @@ async function inspectHost(
   // https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
   const next = (control.timeline + 1).toString(16).toUpperCase().padStart(8, '0');
   const hasHistory = (await host.files.read(`pg_wal/${next}.history`, ctx)) !== undefined;
-  // While a node is being restored as the primary, it cannot have `standby.signal`, so its guard is in a
-  // separate file.
   const guard = signal.guard ?? resuming;
   return {
     status,
@@ -197,7 +193,6 @@ function stateFromHost(
   }
   // An unresponsive standby has no position, so it cannot be selected for promotion.
   if (inRecovery) return { ...base, kind: 'replica' };
-  // `closing` is a guarded primary that has not written its shutdown checkpoint yet.
   if (standby && guard?.was === 'primary' && status.kind === 'running') return { ...base, kind: 'closing' };
   const process = status.kind === 'unknown' ? status.reason : `process ${status.pid} is running`;
   return {

@@ -29,10 +29,6 @@ const followWithinMs = 200;
  * intact, that no other node is a primary, and that the candidate has replayed exactly to the fence's LSN. A
  * retry accepts a candidate that was already promoted at that LSN.
  *
- * `fence` comes from the previous step of the switchover, which shut down the old primary (`fence.node`)
- * cleanly at `fence.position`. That step also wrote a guard, a `standby.signal` file with rollgate's record
- * in it, so that the node cannot restart as a primary.
- *
  * `options.begun` means that an interrupted promotion may already have created a timeline:
  *
  *   candidate   required replay LSN                         action
@@ -44,8 +40,7 @@ export const promote =
   async (cluster, candidate, fence, options, ctx) => {
     const { sessions, lead } = deps;
     const others = othersOf(cluster, fence.node).filter((id) => id !== candidate);
-    // `lead` promotes through a cluster manager, which repoints the replicas itself. Replicas in `staying`
-    // keep their upstream.
+    // A cluster manager repoints the replicas itself.
     const followers = lead ? [] : others.filter((id) => options.staying?.includes(id) !== true);
     /**
      * Ignores failures, which must not leave the cluster without a primary. A later `rejoin` step repairs
@@ -87,8 +82,7 @@ export const promote =
         client,
         `SELECT ${timelineSql} AS timeline, ${signalFileExists} AS "hasSignalFile"`,
       );
-      // `epoch` is the fenced primary's timeline. An interrupted promotion (`begun`) may already have used
-      // the next one.
+      // An interrupted promotion may already have used the next timeline.
       const isNext = timeline === fence.epoch + 1 || (options.begun && timeline > fence.epoch);
       if (!isNext) {
         throw new RollgateError(
@@ -184,7 +178,6 @@ async function recordCandidate(
       'rollgate did not promote a node. Find out what changed standby.signal. The run continues from the current cluster state.',
     );
   }
-  // The guard is rollgate's record in `standby.signal`, and `heir` is its promotion candidate.
   if (guard.heir === candidate) return;
   await writeGuard(host, { runId: ctx.runId, was: 'primary', heir: candidate, at }, ctx);
 }

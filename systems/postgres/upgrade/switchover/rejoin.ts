@@ -12,9 +12,8 @@ import { clearGuard, clearResumeGuard } from './guard.js';
 import { respondsAs, awaitRole, ensureStopped } from './resume.js';
 
 /**
- * Makes a node stream from `upstream` after a switchover. A running replica is repointed. Any other node is
- * stopped, reconfigured and started as a replica. The guard, which marks the node's switchover as unfinished,
- * is cleared last.
+ * A running replica is repointed. Any other node is stopped, reconfigured and started as a replica. The guard
+ * is cleared last, because it marks the node's switchover as unfinished.
  */
 export const rejoin =
   (deps: SwitchoverDependencies): FencedSwitchover['rejoin'] =>
@@ -52,19 +51,12 @@ export const rejoin =
     const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
     if (!(await sessions.withClient(cluster, node, (client) => yieldsRows(client, delayQuery))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
-    // Drop obsolete slots and resume synchronization. The replicas in `staying` keep their upstream and their
-    // slots.
     await cleanUpSlots(sessions, cluster, node, staying);
-    // The guard is the content of `standby.signal`, or a separate file after an attempt to restore the node
-    // as the primary.
     await clearGuard(host, ctx);
     await clearResumeGuard(host, ctx);
   };
 
-/**
- * Waits until `node` streams from `upstream`.
- * @throws `NODE_UNHEALTHY` on timeout.
- */
+/** @throws `NODE_UNHEALTHY` on timeout. */
 export async function awaitStream(
   { sessions }: Pick<SwitchoverDependencies, 'sessions'>,
   cluster: ClusterSpec,

@@ -6,15 +6,6 @@ import { hostUnknown, othersOf, readControl, type SwitchoverDependencies } from 
 import { clearResumeGuard, writeGuard, writeResumeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
-/*
- * The steps that recover from a failed or interrupted switchover. `core/switchover/next-step.ts` decides
- * which one applies.
- *
- * The fence shuts the primary down with a guard, a record in `standby.signal` that permits rollgate to
- * restart the node. `restorePrimary` must remove that file, so it first writes the guard to one that
- * PostgreSQL ignores. `cleanPrimary` means that `pg_control` shows a primary's shutdown checkpoint.
- */
-
 /**
  * How long to wait for a server to exit after its shutdown checkpoint. Only archiving or a standby can delay
  * the exit.

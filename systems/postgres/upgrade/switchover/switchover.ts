@@ -29,15 +29,12 @@ import { forceStopPrimary, cancelPromotion, restorePrimary, restartCandidate } f
  * server ends all sessions, sends its WAL through the shutdown checkpoint to the replicas, and exits.
  * `pg_control` then gives the final LSN, and `standby.signal` ensures that a restart cannot create a second
  * primary. https://www.postgresql.org/docs/17/server-shutdown.html
- *
- * `core/switchover/next-step.ts` selects each step. The normal order is `prepare`, `fence`, `promote` and `rejoin`.
  */
 export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover => ({
   kind: 'fence',
   look: observeNodes(deps),
   rehearse: (...input) => checkSwitchover(deps, ...input),
   prepare: (...input) => prepare(deps, ...input),
-  // `fence` tells the caller when to pause the clients.
   callsBeforeStop: true,
   fence: (cluster, primary, options, ctx) =>
     withOpenSessions(deps, cluster, othersOf(cluster, primary), ctx, () =>
