@@ -1,82 +1,71 @@
 import tseslint from 'typescript-eslint';
 import importX from 'eslint-plugin-import-x';
 
-/** The project paths that each top-level directory may import. ARCHITECTURE.md explains the layers. */
+/** The paths that each top-level directory may import. ARCHITECTURE.md explains the layers. */
 const layers = {
   core: [],
   workflows: ['core'],
-  util: ['core'],
-  activities: ['core', 'util'],
-  shell: ['core', 'util'],
-  systems: ['core', 'util', 'shell'],
-  hosts: ['core', 'util', 'shell'],
-  // The PgBouncer scripts need the names of the objects that rollgate creates in PostgreSQL.
-  routers: ['core', 'util', 'shell', 'systems/postgres/server/objects.ts'],
-  compat: ['core', 'util'],
-  registry: ['core', 'util', 'shell', 'systems', 'hosts', 'routers', 'compat'],
-  // These activities declare the types of the Temporal queries that they need.
-  temporal: ['core', 'util', 'activities/index.ts', 'activities/switchover'],
-  report: ['core', 'util'],
-  spec: [
+  adapters: ['core'],
+  activities: ['core', 'adapters'],
+  worker: ['core', 'adapters', 'activities'],
+  // The client validates and prints settings, but loads no system, host or router. It loads the worker on demand.
+  client: [
     'core',
-    'util',
+    'adapters/util',
+    'adapters/temporal',
+    'adapters/spec',
+    'adapters/registry/settings.ts',
+    'adapters/registry/plugins.ts',
+    'adapters/registry/plugin-api.ts',
+    'adapters/registry/released-host.ts',
+    'adapters/registry/codec.ts',
+    'adapters/systems/postgres/settings.ts',
+    'adapters/systems/postgres/backup/settings.ts',
+    'adapters/systems/program/protocol.ts',
+    'adapters/hosts/artifact-digest.ts',
+    'adapters/hosts/installed/access.ts',
+    'adapters/hosts/installed/major/commands.ts',
+    'adapters/hosts/installed/tasks/commands.ts',
+    'adapters/discovery/setup/index.ts',
+    'activities/report',
+    'worker/index.ts',
+    'worker/embedded',
+  ],
+};
+
+/** The sibling directories that each part of `adapters` may import, in addition to `util`. */
+const adapterLayers = {
+  util: [],
+  shell: [],
+  systems: ['shell'],
+  hosts: ['shell'],
+  // The PgBouncer scripts need the names of the objects that rollgate creates in PostgreSQL.
+  routers: ['shell', 'systems/postgres/server/objects.ts'],
+  registry: ['shell', 'systems', 'hosts', 'routers'],
+  temporal: [],
+  spec: [
     'registry/settings.ts',
     'registry/plugins.ts',
     'systems/program/protocol.ts',
     'temporal/train-payload.ts',
   ],
-  requests: ['core', 'util', 'registry/plugins.ts', 'temporal', 'spec'],
-  inventory: ['core', 'util', 'activities', 'registry', 'temporal', 'spec'],
-  hooks: ['core', 'util', 'activities/effect.ts'],
-  trains: ['core', 'util', 'temporal', 'hooks'],
-  probe: ['core', 'util', 'hosts/local', 'registry'],
-  discovery: ['core', 'util', 'shell', 'systems', 'hosts', 'routers', 'registry'],
-  conformance: ['core', 'util', 'activities', 'systems', 'routers', 'registry'],
-  worker: [
-    'core',
-    'util',
-    'activities',
-    'registry',
-    'temporal',
-    'probe',
-    'report',
-    'requests',
-    'inventory',
-    'hooks',
-    'trains',
-    'discovery',
-    'conformance',
-    // The worker imports only the type of the authentication that it is given.
-    'embedded/auth/index.ts',
-  ],
-  embedded: ['core', 'util', 'hosts/local', 'registry', 'temporal', 'worker'],
-  // The client validates and prints settings, but loads no adapter. It loads the worker only on demand.
-  client: [
-    'core',
-    'util',
-    'compat',
-    'temporal',
-    'report',
-    'spec',
-    'requests',
-    'registry/settings.ts',
-    'registry/plugins.ts',
-    'registry/plugin-api.ts',
-    'registry/codec.ts',
-    'systems/postgres/settings.ts',
-    'systems/postgres/backup/settings.ts',
-    'systems/program/protocol.ts',
-    'hosts/artifact-digest.ts',
-    'hosts/installed/access.ts',
-    'hosts/installed/major/commands.ts',
-    'hosts/installed/tasks/commands.ts',
-    'worker/index.ts',
-    'embedded',
-    'discovery/setup/index.ts',
-  ],
+  discovery: ['shell', 'systems', 'hosts', 'routers', 'registry'],
 };
 
-/** The sibling directories that each part of `systems/postgres` may import, in addition to `settings.ts`. */
+/** The adapters that these directories may import, in addition to `util`. Other activities use only `core/ports`. */
+const adapterUsers = {
+  'activities/*.ts': [],
+  'activities/!(launch|inventory|train|probe)/**': [],
+  'activities/launch': ['registry/plugins.ts', 'temporal', 'spec'],
+  'activities/inventory': ['registry', 'temporal', 'spec'],
+  'activities/train': ['temporal'],
+  'activities/probe': ['hosts/local', 'registry'],
+  'worker/*.ts': ['registry', 'temporal', 'discovery'],
+  'worker/conformance': ['systems', 'routers', 'registry'],
+  'worker/embedded': ['hosts/local', 'registry', 'temporal'],
+};
+
+/** The sibling directories that each part of `adapters/systems/postgres` may import, in addition to `settings.ts`. */
 const postgresLayers = {
   server: [],
   upgrade: ['server'],
@@ -150,7 +139,15 @@ export default tseslint.config(
           basePath: import.meta.dirname,
           zones: [
             ...importZones('.', layers, 'node_modules'),
-            ...importZones('./systems/postgres', postgresLayers, 'settings.ts'),
+            ...importZones('./adapters', adapterLayers, 'util'),
+            // The client loads the reports, and the probe is a process of its own.
+            ...importZones('./activities', { report: [], probe: [] }, 'report'),
+            ...Object.entries(adapterUsers).map(([target, allowed]) => ({
+              target: `./${target}`,
+              from: './adapters',
+              except: ['util', ...allowed].map((path) => `./${path}`),
+            })),
+            ...importZones('./adapters/systems/postgres', postgresLayers, 'settings.ts'),
           ],
         },
       ],
@@ -159,7 +156,7 @@ export default tseslint.config(
   { rules: { complexity: ['error', 25] } },
   { ignores: ['test/releases/**'], rules: { 'no-restricted-syntax': ['error', literalSpread] } },
   {
-    files: ['{core,activities,systems,hosts,routers,client}/**/*.ts'],
+    files: ['{core,adapters,activities,client}/**/*.ts'],
     ignores: ['core/risks.ts'],
     rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
   },
@@ -215,7 +212,7 @@ export default tseslint.config(
   },
   {
     // The Kubernetes client declares the JSON objects of the API as classes, which are used only as types.
-    files: ['{hosts,lab}/kubernetes/*.ts'],
+    files: ['{adapters/hosts,lab}/kubernetes/*.ts'],
     rules: {
       '@typescript-eslint/no-unsafe-class-instance-assignment': 'off',
       '@typescript-eslint/no-misused-spread': 'off',

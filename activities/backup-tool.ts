@@ -3,8 +3,8 @@ import type { BackupFindings, BackupHandover, BackupToolFacet } from '../core/po
 import type { MajorTarget } from '../core/run/backup-activities.js';
 import type { InPlaceRunSpec } from '../core/run/specs.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
-import { facetOf, requestOf } from './in-place/job.js';
-import { isOldPrimaryUp } from './in-place/old-primary.js';
+import { facetOf, requestOf } from './kinds/in-place-upgrade/job.js';
+import { isOldPrimaryUp } from './kinds/in-place-upgrade/old-primary.js';
 
 const noFindings: BackupFindings = { obstacles: [], notes: [] };
 

@@ -20,7 +20,7 @@ import {
   type Switchover,
   type VersionSwitchFacet,
 } from '../core/index.js';
-import { poll, sleep as delay } from '../util/poll.js';
+import { poll, sleep as delay } from '../adapters/util/poll.js';
 import { requireOpenWindow } from './not-after.js';
 import { startHeartbeats } from './heartbeats.js';
 import { createProgressReporter } from './progress.js';

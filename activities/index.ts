@@ -1,17 +1,17 @@
 import type { Activities } from '../core/index.js';
 import { createChangingActivities } from './changing.js';
 import type { ActivityDependencies } from './effect.js';
-import { createFormationChanging, createFormationReading } from './formation.js';
-import { createSeedActivities } from './seed.js';
-import { createGrowthActivities } from './growth.js';
-import { createMigrationChanging, createMigrationReading } from './migration.js';
+import { createFormationChanging, createFormationReading } from './kinds/cluster-formation/activities.js';
+import { createSeedActivities } from './kinds/cluster-growth/seed.js';
+import { createGrowthActivities } from './kinds/cluster-growth/activities.js';
+import { createMigrationChanging, createMigrationReading } from './kinds/major-upgrade/activities.js';
 import { createProbeStallActivities } from './probe-stalls.js';
 import { createReadingActivities } from './reading.js';
-import { createStorageActivities } from './storage.js';
+import { createStorageActivities } from './kinds/storage-change/activities.js';
 import { createWindowActivities } from './windows.js';
-import { createInPlaceActivities } from './in-place/index.js';
-import { createMaintenanceActivities } from './maintenance/index.js';
-import { createTaskActivities } from './maintenance/task.js';
+import { createInPlaceActivities } from './kinds/in-place-upgrade/activities.js';
+import { createMaintenanceActivities } from './kinds/maintenance/activities.js';
+import { createTaskActivities } from './kinds/maintenance/task.js';
 import { createBackupToolActivities } from './backup-tool.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';

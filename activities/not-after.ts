@@ -4,7 +4,7 @@ import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Rout
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';
 import type { PrimaryRestartInput } from '../core/run/activities.js';
-import { isOldPrimaryUp } from './in-place/old-primary.js';
+import { isOldPrimaryUp } from './kinds/in-place-upgrade/old-primary.js';
 
 /*
  * Prevents a step from starting after its maintenance window has closed. A step that has already made a

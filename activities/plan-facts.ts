@@ -36,7 +36,7 @@ import { pinArtifacts } from './pin-artifacts.js';
 import { runPreflight, withoutRedundant } from './preflight.js';
 import { checkRouting } from './routing-obstacles.js';
 import { routersOf } from '../core/plan/input.js';
-import { combinedCluster } from './cutover-clients.js';
+import { combinedCluster } from './kinds/major-upgrade/cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
 import { inspectTemplates } from './templates.js';
 import { inspectSafety } from './safety/inspect.js';

@@ -5,8 +5,8 @@ import { withCalendars, withStageCalendars } from '../core/schedule/plan-schedul
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, reading, requireFacet } from './effect.js';
 import { identifyNodes } from './identify-nodes.js';
-import { makeDrainPlan, makePlan, makeSwitchPlan } from './make-plan.js';
-import { makePipelinePlan } from './pipeline-plan.js';
+import { makeDrainPlan, makePlan, makeSwitchPlan } from './kinds/rolling-upgrade/plan.js';
+import { makePipelinePlan } from './pipeline.js';
 import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
 import { awaitOrchestrator, findDrift } from './templates.js';

@@ -1,4 +1,4 @@
-import { inventoryKeyOf, workerName } from '../temporal/worker-identity.js';
+import { inventoryKeyOf, workerName } from '../adapters/temporal/worker-identity.js';
 
 /** Checks that either no worker on a task queue has an inventory, or all have one with the same key. */
 export function checkInventory(workers: readonly { readonly identity: string }[]): {

@@ -3,9 +3,13 @@ import { whyUnreachable, whyUnhealthy } from '../core/gates/checks.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, searchAttributes, valueOf } from '../core/index.js';
 import { orAccept } from '../core/plan/input.js';
-import { registrationCommands, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
-import { asRollgateError, noNamespace } from '../temporal/errors.js';
-import { versionMismatch } from '../temporal/worker-identity.js';
+import {
+  registrationCommands,
+  missingSearchAttributes,
+  temporalAddress,
+} from '../adapters/temporal/connection.js';
+import { asRollgateError, noNamespace } from '../adapters/temporal/errors.js';
+import { versionMismatch } from '../adapters/temporal/worker-identity.js';
 import { checkInventory } from './diagnose-inventory.js';
 import { type Session, type SessionSource, listWorkers } from './session.js';
 

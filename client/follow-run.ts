@@ -1,13 +1,13 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { ControlAction, ControlInput, ControlReply, RunState } from '../core/index.js';
 import { controlActions, currentFailure, isOver } from '../core/index.js';
-import { hasCode } from '../temporal/errors.js';
+import { hasCode } from '../adapters/temporal/errors.js';
 import { readCurrentState, waitForEnd } from './follow-workflow.js';
 import { type PublicRunState, withFormerNames } from './former-names.js';
 import { withLiveEvents } from './live-events.js';
 import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './run-handle.js';
 import type { SessionSource } from './session.js';
-import { storedStep } from '../spec/former-spellings.js';
+import { storedStep } from '../adapters/spec/former-spellings.js';
 import { withSignature } from './signing.js';
 import { withLiveProgress } from './live-progress.js';
 import { withLiveRetries } from './live-retries.js';

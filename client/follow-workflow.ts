@@ -3,9 +3,9 @@ import type { WorkflowExecutionDescription, WorkflowHandle } from '@temporalio/c
 import { QueryNotRegisteredError } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
 import { RollgateError, statusQuery } from '../core/index.js';
-import { asRollgateError, grpcCode, grpcErrorIn } from '../temporal/errors.js';
-import { isOpen, queryStatus, readState, stateAtEnd } from '../temporal/executions.js';
-import { poll, sleep } from '../util/poll.js';
+import { asRollgateError, grpcCode, grpcErrorIn } from '../adapters/temporal/errors.js';
+import { isOpen, queryStatus, readState, stateAtEnd } from '../adapters/temporal/executions.js';
+import { poll, sleep } from '../adapters/util/poll.js';
 import { responseTimeoutMs, describeLatest, type WaitOptions } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
 import type { WorkflowKey } from '../core/api/launch.js';

@@ -16,12 +16,12 @@ export type {
   StartMaintenanceInput,
   StartSwitchInput,
 } from './run-start.js';
-export type { StartDrainInput } from '../temporal/runs.js';
-export type { RejoinOptions } from './drain.js';
+export type { StartDrainInput } from '../adapters/temporal/runs.js';
+export type { RejoinOptions } from './kinds/node-drain/drain.js';
 export type { PublicRunState as RunState } from './former-names.js';
 export type { RunHandle, WaitOptions } from './run-handle.js';
 export type { RunFilter, RunListing } from './run-list.js';
-export type { TrainSpecs } from '../spec/train-problems.js';
+export type { TrainSpecs } from '../adapters/spec/train-problems.js';
 export type { TrainAsker, TrainHandle } from './train/handle.js';
 export type { TrainListing } from './train/list.js';
 export type { PlannedCluster, TrainPlan } from './train/plan.js';
@@ -44,7 +44,7 @@ export {
   SpecError,
   type Specs,
   type SpecProblem,
-} from '../spec/index.js';
+} from '../adapters/spec/index.js';
 // The interfaces that plugins implement. `rollgate/core` exports the types that they refer to.
 export type {
   DataSystem,
@@ -60,8 +60,8 @@ export type {
   Router,
   RouterDependencies,
 } from './core.js';
-export { loadPlugins, type Plugins } from '../registry/plugins.js';
-export { connectTemporal, type TemporalConnection } from '../temporal/connection.js';
+export { loadPlugins, type Plugins } from '../adapters/registry/plugins.js';
+export { connectTemporal, type TemporalConnection } from '../adapters/temporal/connection.js';
 export {
   ClusterFormationSpec,
   ClusterGrowthSpec,

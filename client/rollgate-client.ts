@@ -23,8 +23,8 @@ import {
 } from '../core/index.js';
 import type { FollowUp } from '../core/ports/consumers.js';
 import type { RunMark } from '../core/train/state.js';
-import { rethrowFor } from '../temporal/errors.js';
-import { describeIfExists, describeRun, firstRunIdOf, isOpen } from '../temporal/executions.js';
+import { rethrowFor } from '../adapters/temporal/errors.js';
+import { describeIfExists, describeRun, firstRunIdOf, isOpen } from '../adapters/temporal/executions.js';
 import {
   attributeOf,
   type StartDrainInput,
@@ -33,9 +33,9 @@ import {
   kindsOfRuns,
   type RunStart,
   runStartOf,
-} from '../temporal/runs.js';
+} from '../adapters/temporal/runs.js';
 import { type Check, diagnose } from './diagnose.js';
-import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
+import { drainNode, rejoinNode, type RejoinOptions } from './kinds/node-drain/drain.js';
 import { createRunHandle } from './follow-run.js';
 import { type RunHandle, executeWorkflow, type WaitOptions } from './run-handle.js';
 import { listRuns, type RunFilter, type RunListing } from './run-list.js';
@@ -52,12 +52,12 @@ import {
   submitRun,
 } from './run-start.js';
 import { type ConnectEmbedded, createSessionSource, type WorkerSeen, listWorkers } from './session.js';
-import type { TrainSpecs } from '../spec/train-problems.js';
+import type { TrainSpecs } from '../adapters/spec/train-problems.js';
 import { createTrainHandle, getTrain, type TrainHandle } from './train/handle.js';
 import { listTrains, type TrainListing } from './train/list.js';
 import { planTrain, type TrainPlan } from './train/plan.js';
 import { validateAndPack, startTrain } from './train/start.js';
-import { requireNoRun, validationInput, type ValidationOptions } from './validation.js';
+import { requireNoRun, validationInput, type ValidationOptions } from './kinds/major-upgrade/validation.js';
 import { nameInWorkflowId } from '../core/api/launch.js';
 import { currentUser } from './current-user.js';
 import { signStart } from './signing.js';

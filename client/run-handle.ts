@@ -6,8 +6,8 @@ import {
   WorkflowUpdateRPCTimeoutOrCancelledError,
 } from '@temporalio/client';
 import { type ControlInput, type ControlReply, messageOf, RollgateError } from '../core/index.js';
-import { asRollgateError } from '../temporal/errors.js';
-import { firstRunIdOf, isOpen, sendUpdate } from '../temporal/executions.js';
+import { asRollgateError } from '../adapters/temporal/errors.js';
+import { firstRunIdOf, isOpen, sendUpdate } from '../adapters/temporal/executions.js';
 import type { PublicRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, detectStall } from './session.js';
 import type { WorkflowKey } from '../core/api/launch.js';

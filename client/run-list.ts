@@ -8,8 +8,8 @@ import {
   withoutSearchAttributes,
   workflowIdOf,
 } from '../core/index.js';
-import { asRollgateError, hasCode, lacksSearchAttribute } from '../temporal/errors.js';
-import { attributeOf, kindsOfRuns } from '../temporal/runs.js';
+import { asRollgateError, hasCode, lacksSearchAttribute } from '../adapters/temporal/errors.js';
+import { attributeOf, kindsOfRuns } from '../adapters/temporal/runs.js';
 import { createRunHandle } from './follow-run.js';
 import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';

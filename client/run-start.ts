@@ -11,8 +11,8 @@ import {
   workflowIdOf,
 } from '../core/index.js';
 import type { GrowthRunSpec, InPlaceRunSpec, MaintenanceRunSpec, StorageRunSpec } from '../core/run/specs.js';
-import { lacksSearchAttribute, rethrowFor } from '../temporal/errors.js';
-import { type RunStart, startRun } from '../temporal/runs.js';
+import { lacksSearchAttribute, rethrowFor } from '../adapters/temporal/errors.js';
+import { type RunStart, startRun } from '../adapters/temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
 

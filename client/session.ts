@@ -5,9 +5,9 @@ import {
   type WorkflowHandle,
 } from '@temporalio/client';
 import { RollgateError } from '../core/index.js';
-import { loadCodec } from '../registry/codec.js';
-import { connectTemporal } from '../temporal/connection.js';
-import { sleepUnlessAborted, waitUntil } from '../util/poll.js';
+import { loadCodec } from '../adapters/registry/codec.js';
+import { connectTemporal } from '../adapters/temporal/connection.js';
+import { sleepUnlessAborted, waitUntil } from '../adapters/util/poll.js';
 import proto from '@temporalio/proto';
 
 /*

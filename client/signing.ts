@@ -9,8 +9,8 @@ import {
 import { controlText, startText } from '../core/policy/signed-text.js';
 import { isRestricted, type Starter, stepActions } from '../core/policy/state.js';
 import { awaitedWindow, currentFailure, awaitedApproval } from '../core/run/status.js';
-import { requestIdsOf } from '../temporal/runs.js';
-import { signText } from '../util/ssh-signature.js';
+import { requestIdsOf } from '../adapters/temporal/runs.js';
+import { signText } from '../adapters/util/ssh-signature.js';
 import { currentUser } from './current-user.js';
 import type { RunHandle } from './run-handle.js';
 

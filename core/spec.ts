@@ -4,7 +4,7 @@ import { policyFields } from './policy/spec.js';
 import { absoluteTime, dayNames, timePatterns } from './schedule/syntax.js';
 import { formationStages } from './spec-constants.js';
 import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './spec-values.js';
-import { taskFields } from './kinds/maintenance/spec.js';
+import { taskFields } from './spec-tasks.js';
 
 /**
  * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an

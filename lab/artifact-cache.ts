@@ -13,8 +13,8 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { digestDirectory, fingerprintDirectory } from '../hosts/artifact-digest.js';
-import { ifExists } from '../util/errors.js';
+import { digestDirectory, fingerprintDirectory } from '../adapters/hosts/artifact-digest.js';
+import { ifExists } from '../adapters/util/errors.js';
 
 export interface CachedArtifact {
   readonly directory: string;

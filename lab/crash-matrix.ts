@@ -1,6 +1,6 @@
 import { outcomeOf } from '../core/run/status.js';
 import { parseArgs } from 'node:util';
-import { connectTemporal, registerSearchAttributes } from '../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../adapters/temporal/connection.js';
 import type { PlannedFault } from './faults.js';
 import { runWithMachines } from './machines/machine.js';
 import { crashScenarios, machineCrashScenarios } from './scenario/crash/index.js';

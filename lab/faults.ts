@@ -9,7 +9,7 @@ import type {
   WorkerInterceptors,
 } from '@temporalio/worker';
 import type { Context } from '@temporalio/activity';
-import { scriptChannel, type ScriptRun } from '../shell/scripts.js';
+import { scriptChannel, type ScriptRun } from '../adapters/shell/scripts.js';
 
 /* Fault injection for the workers of tests and demos. See `faultInterceptors`. */
 

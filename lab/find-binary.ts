@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-export { cacheDirectory } from '../embedded/state.js';
+export { cacheDirectory } from '../worker/embedded/state.js';
 
 /** Returns the first working binary with this name on the PATH, or `undefined` if there is none. */
 export async function onPath(name: string): Promise<string | undefined> {

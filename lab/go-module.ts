@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cp, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { digestDirectory } from '../hosts/artifact-digest.js';
+import { digestDirectory } from '../adapters/hosts/artifact-digest.js';
 import { withCondaPackage } from './conda-forge.js';
 import { cacheArtifact, type CachedArtifact } from './artifact-cache.js';
 

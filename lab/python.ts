@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { errorCode } from '../util/errors.js';
+import { errorCode } from '../adapters/util/errors.js';
 import { cacheArtifact } from './artifact-cache.js';
 
 /**

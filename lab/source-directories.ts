@@ -9,4 +9,4 @@ const { include } = JSON.parse(readFileSync(inCheckout('tsconfig.build.json'), '
 export const sourceDirectories: readonly string[] = include.filter((directory) => directory !== 'lab');
 
 /** The source directories that contain shell scripts for database and proxy hosts. */
-export const scriptDirectories: readonly string[] = ['shell', 'hosts', 'routers', 'systems', 'discovery'];
+export const scriptDirectories: readonly string[] = ['adapters'];

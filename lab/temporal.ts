@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '@temporalio/client';
 import { messageOf } from '../core/index.js';
-import { errorCode } from '../util/errors.js';
+import { errorCode } from '../adapters/util/errors.js';
 import { cacheDirectory } from './find-binary.js';
 import { freePort } from './free-port.js';
-import { findTemporal } from '../embedded/temporal-binary.js';
+import { findTemporal } from '../worker/embedded/temporal-binary.js';
 
 /**
  * A development server has one history shard, which polls its task queue at most 20 times per second. After a

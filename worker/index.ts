@@ -1,12 +1,12 @@
 import { runWorkerProcess, type WorkerOptions } from './run.js';
 
-export { testAdapter, type CheckResult as Tried } from '../conformance/index.js';
+export { testAdapter, type CheckResult as Tried } from './conformance/index.js';
 export {
   type Discovered,
   type DiscoveredUpgrade,
   discoverCluster,
   discoverUpgrade,
-} from '../discovery/index.js';
+} from '../adapters/discovery/index.js';
 export { createLogger, type WorkerOptions, workflowBundle } from './run.js';
 
 /**

@@ -1,6 +1,6 @@
 import { Worker } from '@temporalio/worker';
 import { messageOf } from '../core/index.js';
-import { isOpen, lateQueryMessage } from '../temporal/executions.js';
+import { isOpen, lateQueryMessage } from '../adapters/temporal/executions.js';
 
 /*
  * A query that waits for a worker can arrive with events that no workflow task has handled yet. The SDK (as of 1.28)

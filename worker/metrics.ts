@@ -4,8 +4,8 @@ import type { Logger } from 'pino';
 import { launchMemoOf, nameInWorkflowId } from '../core/api/launch.js';
 import { messageOf, waitingPhases, workflowIdOf } from '../core/index.js';
 import { type TrainStatus, trainWorkflowType } from '../core/train/state.js';
-import { attributeOf, kindsOfRuns } from '../temporal/runs.js';
-import { sleepUnlessAborted } from '../util/poll.js';
+import { attributeOf, kindsOfRuns } from '../adapters/temporal/runs.js';
+import { sleepUnlessAborted } from '../adapters/util/poll.js';
 
 const updateIntervalMs = 15_000;
 const outcomeRetentionMs = 24 * 3_600_000;

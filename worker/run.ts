@@ -6,8 +6,8 @@ import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/wo
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
 import { createBackupWorkerActivities } from '../activities/switchover/backup-worker.js';
-import { createCutoverBackupActivities } from '../activities/cutover-backup.js';
-import { createTrainActivities } from '../activities/train.js';
+import { createCutoverBackupActivities } from '../activities/kinds/major-upgrade/cutover-backup.js';
+import { createTrainActivities } from '../activities/train/activities.js';
 import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
 import {
@@ -18,23 +18,23 @@ import {
   readNamespaceId,
   nativeConnectOptions,
   registerSearchAttributes,
-} from '../temporal/connection.js';
-import type { RequestAuth } from '../embedded/auth/index.js';
-import { loadCodec } from '../registry/codec.js';
+} from '../adapters/temporal/connection.js';
+import type { RequestAuth } from './embedded/auth/index.js';
+import { loadCodec } from '../adapters/registry/codec.js';
 import { publishMetrics } from './metrics.js';
-import { loadPlugins } from '../registry/plugins.js';
-import { attemptStatusReader, backupQueue, listBackupQueues } from '../temporal/backup-workers.js';
-import { createTrainPorts } from '../trains/ports.js';
-import { workerIdentity } from '../temporal/worker-identity.js';
+import { loadPlugins } from '../adapters/registry/plugins.js';
+import { attemptStatusReader, backupQueue, listBackupQueues } from './backup-workers.js';
+import { createTrainPorts } from '../activities/train/ports.js';
+import { workerIdentity } from '../adapters/temporal/worker-identity.js';
 import { wireDependencies } from './wiring.js';
-import { createLaunchActivities } from '../requests/activities.js';
-import { createHookActivities } from '../hooks/activities.js';
-import { createPolicyActivities } from '../inventory/policy/activities.js';
-import { createCallerLookup } from '../inventory/caller.js';
-import { guardActivities } from '../inventory/guard.js';
-import { openInventory } from '../inventory/open.js';
-import { withTrustedMetrics } from '../inventory/rules/trains.js';
-import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
+import { createLaunchActivities } from '../activities/launch/activities.js';
+import { createHookActivities } from '../activities/hooks/activities.js';
+import { createPolicyActivities } from '../activities/inventory/policy/activities.js';
+import { createCallerLookup } from '../activities/inventory/caller.js';
+import { guardActivities } from '../activities/inventory/guard.js';
+import { openInventory } from '../activities/inventory/open.js';
+import { withTrustedMetrics } from '../activities/inventory/rules/trains.js';
+import { createWorkflowLookup } from './workflow-lookup.js';
 import { serveHealth } from './health.js';
 import { QuerySafeWorker } from './late-queries.js';
 
@@ -115,7 +115,7 @@ async function loadSdkSettings({ codec, interceptors }: WorkerOptions, auth: Req
   const payloadCodecs = codec === undefined ? undefined : await loadCodec(codec);
   const dataConverter = payloadCodecs && {
     payloadCodecs,
-    failureConverterPath: distPath('../temporal/encoded-failures.cjs'),
+    failureConverterPath: distPath('../adapters/temporal/encoded-failures.cjs'),
   };
   const codePath = dataConverter ? distPath('../workflow-bundle-encoded.cjs') : workflowBundle;
   if (!auth) return { dataConverter, interceptors, bundle: { codePath } };

@@ -2,12 +2,12 @@ import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type ActivityDependencies, effectInProgress } from '../activities/index.js';
-import { createAdapters } from '../registry/adapters.js';
-import type { Plugins } from '../registry/plugins.js';
-import { createHistoryChecker } from '../probe/history-checker.js';
-import { createProbeRunner } from '../probe/runner.js';
-import { writeArtifacts } from '../report/write-artifacts.js';
-import { createSecretResolver } from '../registry/secrets.js';
+import { createAdapters } from '../adapters/registry/adapters.js';
+import type { Plugins } from '../adapters/registry/plugins.js';
+import { createHistoryChecker } from '../activities/probe/history-checker.js';
+import { createProbeRunner } from '../activities/probe/runner.js';
+import { writeArtifacts } from '../activities/report/write-artifacts.js';
+import { createSecretResolver } from '../adapters/registry/secrets.js';
 
 interface WiringOptions {
   /** The output directory for reports, probe journals and backups. It is unrelated to `spec.artifacts`. */
@@ -43,7 +43,7 @@ export function wireDependencies(options: WiringOptions): ActivityDependencies {
       system,
       directory,
       // The probe process starts from this module, and loads the plugins again.
-      entry: fileURLToPath(new URL('../probe/main.js', import.meta.url)),
+      entry: fileURLToPath(new URL('../activities/probe/main.js', import.meta.url)),
       plugins: plugins?.modules,
       history: createHistoryChecker({ program: checker === '' ? undefined : resolve(checker) }),
     }),

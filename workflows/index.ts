@@ -1,19 +1,19 @@
 import { CancellationScope } from '@temporalio/workflow';
-import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
-import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
+import { clusterFormation as form } from './kinds/cluster-formation/cluster-formation.js';
+import { clusterGrowth as grow } from './kinds/cluster-growth/cluster-growth.js';
 import { internalEntry, planEntry, runEntry } from './launch/entry.js';
 import * as plans from './plan.js';
-import { nodeDrain as drain } from './node-drain/node-drain.js';
+import { nodeDrain as drain } from './kinds/node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
-import { releaseTrain as train } from './release-train/release-train.js';
-import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js';
-import { storageChange as changeStorage } from './storage-change/storage-change.js';
-import { maintenance as maintain } from './maintenance/maintenance.js';
-import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
-import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
-import * as migration from './major-upgrade/procedure.js';
+import { releaseTrain as train } from './train/release-train.js';
+import { rollingUpgrade as upgrade } from './kinds/rolling-upgrade/rolling-upgrade.js';
+import { storageChange as changeStorage } from './kinds/storage-change/storage-change.js';
+import { maintenance as maintain } from './kinds/maintenance/maintenance.js';
+import { storageMigration as migrate } from './kinds/major-upgrade/major-upgrade.js';
+import { versionSwitch as switchLevel } from './kinds/version-switch/version-switch.js';
+import * as migration from './kinds/major-upgrade/procedure.js';
 import { launch } from './launch/launcher.js';
-import { inPlaceUpgrade as upgradeInPlace } from './in-place-upgrade/in-place-upgrade.js';
+import { inPlaceUpgrade as upgradeInPlace } from './kinds/in-place-upgrade/in-place-upgrade.js';
 
 /*
  * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.

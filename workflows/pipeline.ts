@@ -9,7 +9,7 @@ import type { PlanTokens } from '../core/policy/state.js';
 import { documentOf } from '../core/run/documents.js';
 import type { PipelineInput } from '../core/run/input.js';
 import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../core/run/state.js';
-import { growthStage } from './cluster-growth/cluster-growth.js';
+import { growthStage } from './kinds/cluster-growth/cluster-growth.js';
 import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
 import { failStep } from './engine/failure.js';
@@ -19,11 +19,11 @@ import { planChanged } from './engine/prepare.js';
 import { type Run, createRun } from './engine/run.js';
 import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
-import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
-import { maintenanceStage } from './maintenance/maintenance.js';
-import { migrationStage } from './major-upgrade/major-upgrade.js';
-import { storageStage } from './storage-change/storage-change.js';
-import { switchStage } from './version-switch/version-switch.js';
+import { upgradeStage } from './kinds/rolling-upgrade/rolling-upgrade.js';
+import { maintenanceStage } from './kinds/maintenance/maintenance.js';
+import { migrationStage } from './kinds/major-upgrade/major-upgrade.js';
+import { storageStage } from './kinds/storage-change/storage-change.js';
+import { switchStage } from './kinds/version-switch/version-switch.js';
 
 /**
  * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a

@@ -7,10 +7,10 @@ import {
   type BackupWorkerActivities,
   type TakeoverResult,
 } from '../../core/index.js';
-import { logFailure } from '../../util/log-failure.js';
-import { poll } from '../../util/poll.js';
+import { logFailure } from '../../adapters/util/log-failure.js';
+import { poll } from '../../adapters/util/poll.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
-import { settlePrimary } from '../settle-primary.js';
+import { settlePrimary } from './settle-primary.js';
 import { type Journal, reportOf } from './journal.js';
 
 /*

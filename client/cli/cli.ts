@@ -84,7 +84,7 @@ export function createCli(context: CliContext, program: Command): Cli {
   async function createInvocation(): Promise<Invocation> {
     const invocation = createLocalInvocation();
     const { taskQueue, codec, signingKey, log } = invocation;
-    const { connectEmbedded } = await import('../../embedded/connect.js');
+    const { connectEmbedded } = await import('../../worker/embedded/connect.js');
     client = await context.createClient({ taskQueue, codec, signingKey }, () =>
       connectEmbedded(invocation, { ...context, log }),
     );

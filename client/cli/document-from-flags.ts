@@ -1,7 +1,7 @@
 import type { ZodType } from 'zod';
 import { RollgateError } from '../../core/errors.js';
 import type { ClusterSpec } from '../../core/spec.js';
-import type { Mistake } from '../../spec/cross-checks.js';
+import type { Mistake } from '../../adapters/spec/cross-checks.js';
 import type { ConfirmOptions } from './launch.js';
 
 /**

@@ -4,7 +4,7 @@ import { RollgateError } from '../../core/errors.js';
 import type { FormationStage, RunState } from '../../core/index.js';
 import { formationStages, namePattern, nameRule } from '../../core/spec-constants.js';
 import { durationMs, durationPattern, durationRules, maxDurationMs } from '../../core/spec-durations.js';
-import { formerMajorUpgradeFlag, storedStep } from '../../spec/former-spellings.js';
+import { formerMajorUpgradeFlag, storedStep } from '../../adapters/spec/former-spellings.js';
 import { shellQuote } from './shell-quote.js';
 
 export const fileOption = (contents: string): Option =>

@@ -4,7 +4,7 @@ import { counted } from '../../core/format.js';
 import type { Plan, RunState } from '../../core/index.js';
 import { chaptersOf, isOver } from '../../core/pipeline/chapter.js';
 import { outcomeOf, awaitedApproval } from '../../core/run/status.js';
-import { describeProblem, SpecError, type SpecProblem } from '../../spec/spec-error.js';
+import { describeProblem, SpecError, type SpecProblem } from '../../adapters/spec/spec-error.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
 /**

@@ -1,6 +1,6 @@
 import { Command, Help, Option } from 'commander';
 import { defaultTaskQueue } from '../../core/run/control.js';
-import { version } from '../../temporal/worker-identity.js';
+import { version } from '../../adapters/temporal/worker-identity.js';
 import {
   type Cli,
   type CliContext,
@@ -13,25 +13,25 @@ import { adapterCommand } from './commands/adapter.js';
 import { completionCommand } from './commands/completion.js';
 import { controlCommand, plainControls } from './commands/control.js';
 import { discoverCommand } from './commands/discover.js';
-import { drainCommand, rejoinCommand } from './commands/drain.js';
+import { drainCommand, rejoinCommand } from '../kinds/node-drain/commands.js';
 import { digestCommand, schemaCommand } from './commands/files.js';
 import { embeddedCommand } from './commands/embedded.js';
 import { explainCommand } from './commands/explain.js';
-import { formCommand } from './commands/form.js';
-import { changeStorageCommand, growCommand } from './commands/grow.js';
+import { formCommand } from '../kinds/cluster-formation/commands.js';
+import { changeStorageCommand, growCommand } from '../kinds/cluster-growth/commands.js';
 import { hostAccessCommand } from './commands/host-access.js';
 import { initCommand } from './commands/init.js';
-import { formerMajorCommands, majorCommand } from './commands/major.js';
+import { formerMajorCommands, majorCommand } from '../kinds/major-upgrade/commands.js';
 import { rescheduleCommand } from './commands/reschedule.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
 import { planCommand, startCommand } from './commands/start.js';
 import { trainCommand } from './commands/train.js';
-import { upgradeCommand } from './commands/upgrade.js';
+import { upgradeCommand } from '../kinds/rolling-upgrade/commands.js';
 import { doctorCommand, workerCommand } from './commands/worker.js';
 import { examples } from './examples.js';
 import { pluginOption } from './options.js';
 import { exitCodes, printError } from './print-error.js';
-import { maintainCommand, restartCommand } from './commands/maintain.js';
+import { maintainCommand, restartCommand } from '../kinds/maintenance/commands.js';
 
 /** `argv` excludes the name of the executable. */
 export async function runCli(argv: readonly string[], context: CliContext): Promise<number> {

@@ -15,7 +15,7 @@ import {
   awaitedWindow,
 } from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, retryTexts, windowTexts } from '../../core/run/view.js';
-import { artifactsDirectory, stateDirectory } from '../../embedded/state.js';
+import { artifactsDirectory, stateDirectory } from '../../worker/embedded/state.js';
 import type { RunHandle } from '../run-handle.js';
 import { approvalKey, promptForApproval } from './approval-prompt.js';
 import type { Invocation } from './cli.js';

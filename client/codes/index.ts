@@ -1,12 +1,12 @@
 import { etcdCodes } from './etcd.js';
 import { hostCodes } from './hosts.js';
-import { majorUpgradeCodes } from './migrations.js';
+import { majorUpgradeCodes } from '../kinds/major-upgrade/codes.js';
 import { patroniCodes } from './patroni.js';
 import { planCodes } from './plans.js';
 import { postgresCodes } from './postgres.js';
 import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
-import { taskCodes } from './tasks.js';
+import { taskCodes } from '../kinds/maintenance/codes.js';
 import { valkeyCodes } from './valkey.js';
 import { vaultCodes } from './vault.js';
 

@@ -1,6 +1,6 @@
 import type { ErrorCode } from '../../core/index.js';
 import type { CodeExplanation } from './explanation.js';
-import { taskErrorCodes } from './tasks.js';
+import { taskErrorCodes } from '../kinds/maintenance/codes.js';
 import { kubernetesCodes } from './kubernetes.js';
 
 export const runCodes = {

@@ -2,16 +2,16 @@ import type { WorkflowExecutionDescription } from '@temporalio/client';
 import { type ControlReply, Name, RollgateError } from '../../core/index.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { type Train, trainIdOf } from '../../core/train/state.js';
-import { hasCode, rethrowFor } from '../../temporal/errors.js';
-import { describeRun, firstRunIdOf } from '../../temporal/executions.js';
+import { hasCode, rethrowFor } from '../../adapters/temporal/errors.js';
+import { describeRun, firstRunIdOf } from '../../adapters/temporal/executions.js';
 import { readCurrentState, waitForEnd } from '../follow-workflow.js';
 import { sendControl, type WaitOptions } from '../run-handle.js';
 import type { SessionSource } from '../session.js';
-import type { TrainSpecs } from '../../spec/train-problems.js';
+import type { TrainSpecs } from '../../adapters/spec/train-problems.js';
 import { validateAndPack } from './start.js';
 import { nameInWorkflowId } from '../../core/api/launch.js';
 import { requireUnsignedStarts } from '../../core/train/signed-start.js';
-import { unpack } from '../../temporal/train-payload.js';
+import { unpack } from '../../adapters/temporal/train-payload.js';
 
 /** The operator name and reason to record with a request to a release train. */
 export type TrainAsker = Pick<TrainControlInput, 'by' | 'reason'>;

@@ -1,5 +1,5 @@
 import { trainWorkflowType } from '../../core/train/state.js';
-import { rethrowFor } from '../../temporal/errors.js';
+import { rethrowFor } from '../../adapters/temporal/errors.js';
 import { listWorkflows } from '../run-list.js';
 import type { Session } from '../session.js';
 import { nameInWorkflowId } from '../../core/api/launch.js';

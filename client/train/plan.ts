@@ -6,8 +6,8 @@ import { zoneOf } from '../../core/train/decide/draft.js';
 import { needsSignedStart, unsignedStartRefusal } from '../../core/train/signed-start.js';
 import type { TrainCluster } from '../../core/train/state.js';
 import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../../core/train/upgrade.js';
-import { hasCode } from '../../temporal/errors.js';
-import type { TrainSpecs } from '../../spec/train-problems.js';
+import { hasCode } from '../../adapters/temporal/errors.js';
+import type { TrainSpecs } from '../../adapters/spec/train-problems.js';
 import { validateAndPack } from './start.js';
 import { runSettingsOf, trainTarget } from '../../core/train/operation.js';
 

@@ -1,11 +1,11 @@
 import { RollgateError } from '../../core/index.js';
 import { type TrainDocuments, trainIdOf } from '../../core/train/state.js';
-import { rethrowFor } from '../../temporal/errors.js';
-import { startUnlessRunning } from '../../temporal/runs.js';
-import { packTrain, trainStartOf } from '../../temporal/train-payload.js';
+import { rethrowFor } from '../../adapters/temporal/errors.js';
+import { startUnlessRunning } from '../../adapters/temporal/runs.js';
+import { packTrain, trainStartOf } from '../../adapters/temporal/train-payload.js';
 import type { Session } from '../session.js';
-import { formatPath } from '../../spec/document-schemas.js';
-import { trainProblems, type TrainSpecs } from '../../spec/train-problems.js';
+import { formatPath } from '../../adapters/spec/document-schemas.js';
+import { trainProblems, type TrainSpecs } from '../../adapters/spec/train-problems.js';
 
 /**
  * Specs that were built in code have not passed the checks of `loadSpecs`.

@@ -1,4 +1,4 @@
-/* What a run stores about its cluster's policy. `inventory/policy/guard.ts` explains how workers enforce it. */
+/* What a run stores about its cluster's policy. `activities/inventory/policy/guard.ts` explains how workers enforce it. */
 
 export interface Verification {
   /** Whether `by` is the name of a key in the cluster's policy that signed the request. */

@@ -53,8 +53,11 @@ import type { RunState, StageSpec, Stall } from './state.js';
 import type { Takeover } from './takeover.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { MigrationFacet } from '../ports/migration.js';
-import type { InPlaceChangingActivities, InPlaceReadingActivities } from './in-place-activities.js';
-import type { TaskChangingActivities, TaskReadingActivities } from './task-activities.js';
+import type {
+  InPlaceChangingActivities,
+  InPlaceReadingActivities,
+} from '../kinds/in-place-upgrade/activities.js';
+import type { TaskChangingActivities, TaskReadingActivities } from '../kinds/maintenance/activities.js';
 import type { VersionSelection } from '../ports/node/template.js';
 import type { SafetyActivities } from '../safety/state.js';
 import type { BackupChangingActivities, BackupReadingActivities } from './backup-activities.js';

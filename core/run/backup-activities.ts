@@ -1,7 +1,7 @@
 import type { Pair } from '../kinds/major-upgrade/migration.js';
 import type { BackupRequest, StoredBackup } from '../ports/backup-tool.js';
 import type { FollowUp } from '../ports/consumers.js';
-import type { InPlaceTarget } from './in-place-activities.js';
+import type { InPlaceTarget } from '../kinds/in-place-upgrade/activities.js';
 import type { RunTarget } from './node-activities.js';
 
 export type MajorTarget =

@@ -30,7 +30,7 @@ import type { PolicyState, Verification } from '../policy/state.js';
 import type { DataProgress } from './progress.js';
 import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
 import type { NodeWork } from '../kinds/maintenance/next-step.js';
-import type { TaskProgress } from './task-activities.js';
+import type { TaskProgress } from '../kinds/maintenance/activities.js';
 import type { SeedProgress } from '../ports/seed.js';
 import type { VersionSelection } from '../ports/node/template.js';
 import type { StepType } from '../plan/step-types.js';

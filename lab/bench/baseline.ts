@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunState } from '../../core/index.js';
-import { createProbeRunner } from '../../probe/runner.js';
-import { createHosts } from '../../registry/hosts.js';
-import { createSecretResolver } from '../../registry/secrets.js';
-import { createSystems } from '../../registry/systems.js';
+import { createProbeRunner } from '../../activities/probe/runner.js';
+import { createHosts } from '../../adapters/registry/hosts.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
+import { createSystems } from '../../adapters/registry/systems.js';
 import { inCheckout } from '../checkout.js';
 import { sampleContext } from '../postgres/sample-cluster.js';
 import type { Sample, ScenarioSetup } from '../scenario/run.js';
@@ -44,7 +44,7 @@ export async function measureScript<S extends Sample>(
   const sample = await make({ directory: join(work, 'cluster'), name: 'bench' });
   const { cluster } = sample;
   const systems = createSystems({ host: createHosts(), secrets: createSecretResolver() });
-  const entry = inCheckout('dist/probe/main.js');
+  const entry = inCheckout('dist/activities/probe/main.js');
   const probe = createProbeRunner({ system: systems, directory: join(work, 'artifacts'), entry });
   const ctx = { ...sampleContext, runId: 'bench' };
   try {

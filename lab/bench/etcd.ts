@@ -1,7 +1,7 @@
 import { nodeSpec } from '../../core/index.js';
-import { createLocalHost } from '../../hosts/local/host.js';
-import { launch } from '../../systems/etcd/launch.js';
-import { waitUntil } from '../../util/poll.js';
+import { createLocalHost } from '../../adapters/hosts/local/host.js';
+import { launch } from '../../adapters/systems/etcd/launch.js';
+import { waitUntil } from '../../adapters/util/poll.js';
 import { createEtcdSampleCluster } from '../etcd/cluster.js';
 import { isHealthy } from '../etcd/inspect.js';
 import type { EtcdSampleCluster } from '../etcd/sample-cluster.js';

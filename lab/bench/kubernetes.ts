@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { createRollgateClient, type RollgateClient } from '../../client/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { sleep } from '../../util/poll.js';
+import { sleep } from '../../adapters/util/poll.js';
 import { post } from '../etcd/inspect.js';
 import { kubectl } from '../kubernetes/commands.js';
 import { type ClientResult, createEtcdSet, readMembers, withEtcdClient } from '../kubernetes/etcd.js';

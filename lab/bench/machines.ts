@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { buildInvocation } from '../../shell/invocation.js';
-import { openShell } from '../../shell/shell.js';
+import { buildInvocation } from '../../adapters/shell/invocation.js';
+import { openShell } from '../../adapters/shell/shell.js';
 import { machineName, sshConfig } from '../machines/machine.js';
 import {
   createMachineCluster,

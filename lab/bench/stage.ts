@@ -1,5 +1,5 @@
 import { currentFailure, outcomeOf, type RunState } from '../../core/index.js';
-import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../adapters/temporal/connection.js';
 import { startTemporal } from '../temporal.js';
 
 /* Setup and result checks that the benchmarks share. */

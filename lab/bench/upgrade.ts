@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
 import { nodeSpec, type RunState } from '../../core/index.js';
-import { createLocalHost } from '../../hosts/local/host.js';
+import { createLocalHost } from '../../adapters/hosts/local/host.js';
 import { inCheckout } from '../checkout.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import { slotOf } from '../postgres/configuration.js';

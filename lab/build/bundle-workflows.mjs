@@ -8,12 +8,12 @@ const inDist = (path) => fileURLToPath(new URL(`../../dist/${path}`, import.meta
 const quiet = { trace() {}, debug() {}, info() {}, log() {}, warn: console.warn, error: console.error };
 const options = {
   workflowsPath: inDist('workflows/index.js'),
-  workflowInterceptorModules: [inDist('embedded/auth/workflow-interceptors.js')],
+  workflowInterceptorModules: [inDist('worker/embedded/auth/workflow-interceptors.js')],
   logger: quiet,
 };
 const { code } = await bundleWorkflowCode(options);
 await writeFile(inDist('workflow-bundle.js'), withoutRoot(code));
-const failureConverterPath = inDist('temporal/encoded-failures.cjs');
+const failureConverterPath = inDist('adapters/temporal/encoded-failures.cjs');
 const encoded = await bundleWorkflowCode({ ...options, failureConverterPath });
 await writeFile(inDist('workflow-bundle-encoded.cjs'), withoutRoot(encoded.code));
 

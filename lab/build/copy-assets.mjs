@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 
 const assetsIn = (directory) =>
   readdirSync(directory, { recursive: true }).filter((path) => /\.(sh|py|css)$/.test(path));
-for (const directory of ['shell', 'hosts', 'routers', 'systems', 'report', 'discovery']) {
+for (const directory of ['adapters', 'activities']) {
   for (const path of assetsIn(directory)) cpSync(`${directory}/${path}`, `dist/${directory}/${path}`);
 }
 for (const path of assetsIn('dist')) {

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { loadSpecs } from '../../spec/index.js';
+import { loadSpecs } from '../../adapters/spec/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import { inCheckout } from '../checkout.js';
 import { boot, cutPower, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { formatMs } from '../../core/format.js';
 import { awaitedApproval } from '../../core/index.js';
-import { sleep, waitUntil } from '../../util/poll.js';
+import { sleep, waitUntil } from '../../adapters/util/poll.js';
 import type { PlannedFault } from '../faults.js';
 import {
   type ClientReport,

@@ -1,8 +1,8 @@
 import { outcomeOf } from '../../core/run/status.js';
 import { styleText } from 'node:util';
 import type { Outcome, RunState } from '../../core/index.js';
-import { summarize } from '../../report/summarize.js';
-import { renderText } from '../../report/text.js';
+import { summarize } from '../../activities/report/summarize.js';
+import { renderText } from '../../activities/report/text.js';
 import type { PlannedFault } from '../faults.js';
 
 /* Console output that the demos share. */

@@ -8,8 +8,8 @@ import { createRollgateClient, type RollgateClient, type RunHandle } from '../..
 import { isOver, RollgateError, type Outcome, type Plan, type RunState } from '../../core/index.js';
 import { describePlan } from '../../core/plan/describe.js';
 import { stepName } from '../../core/plan/step-name.js';
-import { writeArtifacts } from '../../report/write-artifacts.js';
-import { connectTemporal } from '../../temporal/connection.js';
+import { writeArtifacts } from '../../activities/report/write-artifacts.js';
+import { connectTemporal } from '../../adapters/temporal/connection.js';
 import { faultFiles, firedFaults, type PlannedFault } from '../faults.js';
 import { startTemporal, type TemporalServer } from '../temporal.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';

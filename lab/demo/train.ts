@@ -16,7 +16,7 @@ import {
   waitsOf,
   sumProbeResults,
 } from '../../core/train/view.js';
-import { writeTrainReport } from '../../report/write-artifacts.js';
+import { writeTrainReport } from '../../activities/report/write-artifacts.js';
 import { withBrokenTarget } from '../postgres/binaries.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';

@@ -1,6 +1,6 @@
 import { z, type ZodType } from 'zod';
 import { type ClusterSpec, known, messageOf, type NodeId, type Observed, unknown } from '../../core/index.js';
-import { EtcdSettings } from '../../systems/etcd/settings.js';
+import { EtcdSettings } from '../../adapters/systems/etcd/settings.js';
 
 /*
  * A minimal etcd client with which tests verify a cluster. It calls the JSON gateway with `fetch` instead of

@@ -10,10 +10,10 @@ import {
   nodeSpec,
   NodeSpec,
 } from '../../core/index.js';
-import { createLocalHost } from '../../hosts/local/host.js';
-import { layoutOf } from '../../hosts/local/layout.js';
-import { launch } from '../../systems/etcd/launch.js';
-import { ifExists } from '../../util/errors.js';
+import { createLocalHost } from '../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
+import { launch } from '../../adapters/systems/etcd/launch.js';
+import { ifExists } from '../../adapters/util/errors.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdMember, type EtcdStatus, getAt, membersAt, putAt, statusOf } from './inspect.js';
 

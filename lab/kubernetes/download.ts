@@ -1,6 +1,6 @@
 import { copyFile, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { findTemporal } from '../../embedded/temporal-binary.js';
+import { findTemporal } from '../../worker/embedded/temporal-binary.js';
 import { cacheArtifact } from '../artifact-cache.js';
 import { withCondaPackage } from '../conda-forge.js';
 import { prepareEtcd, prepareGoTool, usualEtcdVersions } from '../etcd/binaries.js';

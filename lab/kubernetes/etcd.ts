@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { fromBase64, toBase64 } from '../../systems/etcd/client.js';
-import { sleep } from '../../util/poll.js';
+import { fromBase64, toBase64 } from '../../adapters/systems/etcd/client.js';
+import { sleep } from '../../adapters/util/poll.js';
 import { prepareEtcd, usualEtcdVersions } from '../etcd/binaries.js';
 import { type EtcdStatus, post, statusOf } from '../etcd/inspect.js';
 import { until } from '../postgres/sample-cluster.js';

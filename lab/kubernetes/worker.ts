@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
 import { apiVersion, ClusterSpec } from '../../core/index.js';
-import { discoverCluster } from '../../discovery/index.js';
+import { discoverCluster } from '../../adapters/discovery/index.js';
 import { inCheckout } from '../checkout.js';
 import { buildImage, execute, imageName, kubectl, namespace, nodeAddress } from './commands.js';
 import { awaitReady } from './statefulset.js';

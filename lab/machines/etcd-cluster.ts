@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterSpec } from '../../core/index.js';
-import { sudoers } from '../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
+import { sudoers } from '../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
 import { type EtcdVersion, prepareEtcd } from '../etcd/binaries.js';
 import { isHealthy, statusOf } from '../etcd/inspect.js';
 import type { Sample } from '../scenario/run.js';

@@ -1,8 +1,8 @@
 import type { z } from 'zod';
 import type { ClusterSpec } from '../../core/index.js';
-import { taskFields } from '../../core/kinds/maintenance/spec.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
-import { taskSudoers } from '../../hosts/installed/tasks/commands.js';
+import { taskFields } from '../../core/spec-tasks.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
+import { taskSudoers } from '../../adapters/hosts/installed/tasks/commands.js';
 import { onMachine } from './machine.js';
 import { machineOf } from './postgres-cluster.js';
 

@@ -1,6 +1,6 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { sudoers } from '../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
+import { sudoers } from '../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
 import {
   boot,
   isUp,

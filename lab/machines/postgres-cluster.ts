@@ -1,8 +1,8 @@
 import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { sudoers } from '../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
-import { queryValues } from '../../systems/postgres/server/query.js';
+import { sudoers } from '../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
+import { queryValues } from '../../adapters/systems/postgres/server/query.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
 import {

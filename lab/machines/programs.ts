@@ -1,6 +1,6 @@
 import { prepareEtcd, prepareGoTool, usualEtcdVersions } from '../etcd/binaries.js';
 import { majorOfSample, preparePostgres, samplePgDump } from '../postgres/binaries.js';
-import { findTemporal } from '../../embedded/temporal-binary.js';
+import { findTemporal } from '../../worker/embedded/temporal-binary.js';
 
 /*
  * Downloads and builds all binaries for `with-machines.sh` in advance, because the test network has no

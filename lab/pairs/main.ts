@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../adapters/temporal/connection.js';
 import { runWithMachines } from '../machines/machine.js';
 import { sweepAfterwards } from '../sweep.js';
 import { startTemporal } from '../temporal.js';

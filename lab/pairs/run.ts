@@ -15,7 +15,7 @@ import {
   type RunState,
 } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { connectTemporal } from '../../temporal/connection.js';
+import { connectTemporal } from '../../adapters/temporal/connection.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';
 import type { Change, Pair } from './generate.js';
 import type { Writer } from './writer.js';

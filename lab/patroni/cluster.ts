@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { routeRule, sudoers } from '../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
+import { routeRule, sudoers } from '../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
 import { grantAccessScript, machineAddress, machineName, onMachine } from '../machines/machine.js';
 import {

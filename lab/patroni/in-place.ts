@@ -1,7 +1,7 @@
 import { InPlaceUpgradeSpec } from '../../core/spec.js';
-import { sudoers } from '../../hosts/installed/access.js';
-import { majorSudoers } from '../../hosts/installed/major/commands.js';
-import { InstalledHostSettings } from '../../hosts/installed/settings.js';
+import { sudoers } from '../../adapters/hosts/installed/access.js';
+import { majorSudoers } from '../../adapters/hosts/installed/major/commands.js';
+import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';
 import { boot, cutPower, grantAccessScript, onMachine, resetMachines } from '../machines/machine.js';
 import { machineOf } from '../machines/postgres-cluster.js';
 import { shop } from '../postgres/shop.js';

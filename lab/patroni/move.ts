@@ -1,11 +1,11 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { Client } from 'pg';
-import { settlePrimary } from '../../activities/settle-primary.js';
+import { settlePrimary } from '../../activities/switchover/settle-primary.js';
 import type { EffectContext, FencedSwitchover, NodeHost, NodeSpec } from '../../core/index.js';
-import { createHosts } from '../../registry/hosts.js';
-import { createRouters } from '../../registry/routers.js';
-import { createSystems } from '../../registry/systems.js';
-import { createSecretResolver } from '../../registry/secrets.js';
+import { createHosts } from '../../adapters/registry/hosts.js';
+import { createRouters } from '../../adapters/registry/routers.js';
+import { createSystems } from '../../adapters/registry/systems.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
 import { killSelf } from '../faults.js';
 import type { SwitchoverRequest } from './mover.js';
 

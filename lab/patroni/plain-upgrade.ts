@@ -1,4 +1,4 @@
-import { waitUntil } from '../../util/poll.js';
+import { waitUntil } from '../../adapters/util/poll.js';
 import { machineAddress, onMachine } from '../machines/machine.js';
 import { callPatroniApi, dataDirOf, type PatroniCluster } from './cluster.js';
 import { routerMachine } from './routers.js';

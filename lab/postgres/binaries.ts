@@ -12,7 +12,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ClusterSpec } from '../../core/index.js';
-import { digestDirectory } from '../../hosts/artifact-digest.js';
+import { digestDirectory } from '../../adapters/hosts/artifact-digest.js';
 import { withCondaPackage } from '../conda-forge.js';
 import { cacheArtifact, type CachedArtifact } from '../artifact-cache.js';
 import { prepareDebianPackages } from '../debian.js';

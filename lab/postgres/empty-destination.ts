@@ -1,9 +1,9 @@
 import { chown, copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../core/index.js';
-import { layoutOf } from '../../hosts/local/layout.js';
-import { resolveOwner } from '../../hosts/local/run-as.js';
-import { ifExists } from '../../util/errors.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
+import { resolveOwner } from '../../adapters/hosts/local/run-as.js';
+import { ifExists } from '../../adapters/util/errors.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../artifact-cache.js';
 import { preparePostgres, type SampleVersion } from './binaries.js';

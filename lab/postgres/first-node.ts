@@ -5,8 +5,8 @@ import { chmod, chown, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Client } from 'pg';
-import type { Layout } from '../../hosts/local/layout.js';
-import type { ProcessOwner } from '../../hosts/local/run-as.js';
+import type { Layout } from '../../adapters/hosts/local/layout.js';
+import type { ProcessOwner } from '../../adapters/hosts/local/run-as.js';
 import { majorOfSample, type SampleVersion } from './binaries.js';
 import { hasScramIterations, pgHbaConf, scramIterations, superuser } from './configuration.js';
 

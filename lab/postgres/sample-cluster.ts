@@ -11,10 +11,10 @@ import {
   nodeSpec,
   type NodeSpec,
 } from '../../core/index.js';
-import { createLocalHost } from '../../hosts/local/host.js';
-import { layoutOf } from '../../hosts/local/layout.js';
-import { inspectProcess } from '../../hosts/local/process-facts.js';
-import { ifExists } from '../../util/errors.js';
+import { createLocalHost } from '../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
+import { inspectProcess } from '../../adapters/hosts/local/process-facts.js';
+import { ifExists } from '../../adapters/util/errors.js';
 import { superuser } from './configuration.js';
 
 /* Controls a local sample PostgreSQL cluster (created by `cluster.ts`) and simulates node failures. */

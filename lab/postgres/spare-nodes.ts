@@ -1,7 +1,7 @@
 import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { layoutOf } from '../../hosts/local/layout.js';
-import { resolveOwner } from '../../hosts/local/run-as.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
+import { resolveOwner } from '../../adapters/hosts/local/run-as.js';
 import { freePort } from '../free-port.js';
 import { clusterDocument, replicationUser, sampleNode } from './configuration.js';
 import { openSampleCluster, type SampleCluster } from './sample-cluster.js';

@@ -3,7 +3,7 @@ import { chown, mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { nodeSpec } from '../../core/index.js';
-import { layoutOf } from '../../hosts/local/layout.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
 import type { SampleCluster } from './sample-cluster.js';
 
 /* Helpers for testing storage changes on a local sample PostgreSQL cluster. */

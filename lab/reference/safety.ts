@@ -7,9 +7,9 @@ import {
   type SafetyRule,
   safetyRules,
 } from '../../core/safety/rules.js';
-import { createAdapters } from '../../registry/adapters.js';
-import { createSecretResolver } from '../../registry/secrets.js';
-import { builtInSystems } from '../../registry/systems.js';
+import { createAdapters } from '../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
+import { builtInSystems } from '../../adapters/registry/systems.js';
 
 function cell(support: RuleSupport): string {
   if ('covers' in support) return capitalized(support.covers);

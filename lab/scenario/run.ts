@@ -13,10 +13,10 @@ import {
   type RunState,
 } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { readJournal } from '../../hosts/local/journal.js';
-import { layoutOf } from '../../hosts/local/layout.js';
-import type { JournalLine } from '../../hosts/records/journal.js';
-import { connectTemporal } from '../../temporal/connection.js';
+import { readJournal } from '../../adapters/hosts/local/journal.js';
+import { layoutOf } from '../../adapters/hosts/local/layout.js';
+import type { JournalLine } from '../../adapters/hosts/records/journal.js';
+import { connectTemporal } from '../../adapters/temporal/connection.js';
 import { faultFiles, firedFaults, startedCalls, type FiredFault, type PlannedFault } from '../faults.js';
 import { createSampleCluster, type SampleClusterOptions } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';

@@ -1,6 +1,6 @@
 import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Product } from '../../systems/valkey/context.js';
+import type { Product } from '../../adapters/systems/valkey/context.js';
 import { withCondaPackage } from '../conda-forge.js';
 import { cacheArtifact, type CachedArtifact } from '../artifact-cache.js';
 

@@ -4,7 +4,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import type { Product } from '../../systems/valkey/context.js';
+import type { Product } from '../../adapters/systems/valkey/context.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../artifact-cache.js';

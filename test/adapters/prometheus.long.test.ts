@@ -10,9 +10,9 @@ import type { MetricCheck } from '../../core/train/spec.js';
 import { installCondaBinary } from '../../lab/conda-forge.js';
 import { cacheDirectory } from '../../lab/find-binary.js';
 import { freePort } from '../../lab/free-port.js';
-import { createSecretResolver } from '../../registry/secrets.js';
-import { createMetric } from '../../hooks/prometheus.js';
-import { runCheck } from '../../hooks/run-check.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
+import { createMetric } from '../../activities/hooks/prometheus.js';
+import { runCheck } from '../../activities/hooks/run-check.js';
 
 const { signal } = new AbortController();
 let [directory, prometheus] = ['', ''];

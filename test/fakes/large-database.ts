@@ -7,7 +7,7 @@ const identifier = (text: string): string => `"${text.padStart(63, '_')}"`;
 
 /**
  * Adds tables without stored rows to a `MigrationModel`. The results have the form of those in
- * `systems/postgres/major`, and each name consists of three identifiers of PostgreSQL's maximum length.
+ * `adapters/systems/postgres/major`, and each name consists of three identifiers of PostgreSQL's maximum length.
  */
 export class LargeDatabase {
   readonly tables: ReadonlyMap<string, TableSize>;

@@ -1,5 +1,5 @@
 import { type DataSystem, type ErrorCode, RollgateError } from '../../core/index.js';
-import { findDetached } from '../../systems/program/attach.js';
+import { findDetached } from '../../adapters/systems/program/attach.js';
 import type { Model, ModelNode } from './model.js';
 
 /* Simulates leadership transfer, replica attachment and leadership handover for a `Model`. */

@@ -1,5 +1,5 @@
 import { RollgateError } from '../../core/index.js';
-import { taskFields } from '../../core/kinds/maintenance/spec.js';
+import { taskFields } from '../../core/spec-tasks.js';
 import type { DcsFacet } from '../../core/ports/dcs.js';
 import type { HostFacts, NodeTasks } from '../../core/ports/node/tasks.js';
 import type { Model } from './model.js';

@@ -8,7 +8,7 @@ import { readMembers, withEtcdClient } from '../../lab/kubernetes/etcd.js';
 import { awaitReady, setImage } from '../../lab/kubernetes/statefulset.js';
 import { deleteWorkerPod } from '../../lab/kubernetes/worker.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { sleep } from '../../util/poll.js';
+import { sleep } from '../../adapters/util/poll.js';
 import {
   all,
   approvalOf,

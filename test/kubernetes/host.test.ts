@@ -1,10 +1,10 @@
 import { beforeAll, expect, test } from 'vitest';
 import { type EffectContext, NodeSpec } from '../../core/index.js';
-import { discoverCluster } from '../../discovery/index.js';
-import { createKubernetesHost } from '../../hosts/kubernetes/host.js';
+import { discoverCluster } from '../../adapters/discovery/index.js';
+import { createKubernetesHost } from '../../adapters/hosts/kubernetes/host.js';
 import { apply, imageName, kubectl, namespace } from '../../lab/kubernetes/commands.js';
 import { awaitReady, createStatefulSet, hostOf, setImage } from '../../lab/kubernetes/statefulset.js';
-import { etcdProcess } from '../../systems/etcd/launch.js';
+import { etcdProcess } from '../../adapters/systems/etcd/launch.js';
 
 const name = 'idle';
 const { signal } = new AbortController();

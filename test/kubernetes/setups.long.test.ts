@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { parseSpecs } from '../../spec/index.js';
+import { parseSpecs } from '../../adapters/spec/index.js';
 import { type ClusterSpec, type Plan } from '../../core/index.js';
 import { MaintenanceSpec, RollingUpgradeSpec } from '../../core/spec.js';
 import { inCheckout } from '../../lab/checkout.js';

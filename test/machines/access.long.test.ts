@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterSpec, EffectContext, LaunchSpec, NodeSpec } from '../../core/index.js';
 import { machineName, onMachine, sshConfig } from '../../lab/machines/machine.js';
 import { createMachineCluster, etc, type MachineCluster } from '../../lab/machines/postgres-cluster.js';
-import { createHosts } from '../../registry/hosts.js';
+import { createHosts } from '../../adapters/registry/hosts.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

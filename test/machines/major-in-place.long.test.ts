@@ -16,7 +16,7 @@ import {
 } from '../../lab/machines/machine.js';
 import { packagedNode } from '../../lab/machines/majors.js';
 import { createMachineCluster, etc, packageOf } from '../../lab/machines/postgres-cluster.js';
-import { loadScript } from '../../shell/load-script.js';
+import { loadScript } from '../../adapters/shell/load-script.js';
 import { spawnCli } from '../support/client/cli-process.js';
 
 let directory: string;
@@ -243,7 +243,7 @@ it("upgrades Debian's own PostgreSQL 15 with the commands from the README", asyn
 });
 
 it('detects a data directory in an image layer, until it has been renamed once', async () => {
-  const script = loadScript(import.meta.url, '../../systems/postgres/in-place/host/check-paths.sh');
+  const script = loadScript(import.meta.url, '../../adapters/systems/postgres/in-place/host/check-paths.sh');
   const data = '/var/lib/postgresql/17/main';
   const check = `sh -s ${data}.state ${data} ${data} ${data}.new '' '' 18 <<'END'\n${script}\nEND\nls ${data}/..`;
   expect(await onMachine(1, check)).toBe(`image-layer ${data}\nmain`);

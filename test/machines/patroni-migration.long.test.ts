@@ -1,6 +1,6 @@
 import { Client } from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
-import { combinedCluster } from '../../activities/cutover-clients.js';
+import { combinedCluster } from '../../activities/kinds/major-upgrade/cutover-clients.js';
 import {
   type ClusterSpec,
   migrationIn,
@@ -10,7 +10,7 @@ import {
   awaitedApproval,
 } from '../../core/index.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../registry/routers.js';
+import { createRouters } from '../../adapters/registry/routers.js';
 import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';
 import { expectNoClientErrors } from './routers.js';
 import { runLog } from './upgrade.js';

@@ -7,7 +7,7 @@ import { type ClusterSpec, type EffectContext, nodeSpec } from '../../core/index
 import { execPrefix, machineAddress, onMachine } from '../../lab/machines/machine.js';
 import { createMachineCluster, type MachineCluster, unit } from '../../lab/machines/postgres-cluster.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../registry/routers.js';
+import { createRouters } from '../../adapters/registry/routers.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -15,7 +15,7 @@ import {
 import { lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../registry/routers.js';
+import { createRouters } from '../../adapters/registry/routers.js';
 import { behindRouters, expectNoClientErrors, bypassHaproxy, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {

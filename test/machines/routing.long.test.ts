@@ -16,7 +16,7 @@ import { createMachineCluster, type MachineCluster, unit } from '../../lab/machi
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
-import { createRouters } from '../../registry/routers.js';
+import { createRouters } from '../../adapters/registry/routers.js';
 import { routerContract } from '../support/hosts/router-contract.js';
 import { behindRouters, expectNoClientErrors, haproxy, bypassHaproxy, pgbouncer } from './routers.js';
 

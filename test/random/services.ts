@@ -5,7 +5,7 @@ import type { Sample, ScenarioSetup } from '../../lab/scenario/run.js';
 import { valkeyVersions } from '../../lab/valkey/binaries.js';
 import { adminPassword, createDeployment } from '../../lab/valkey/deployment.js';
 import { createVaultCluster } from '../../lab/vault/cluster.js';
-import { withConnection } from '../../systems/valkey/connection.js';
+import { withConnection } from '../../adapters/systems/valkey/connection.js';
 import { configFileOf } from '../support/valkey-config.js';
 import type { KeyStore } from './key-client.js';
 

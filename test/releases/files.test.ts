@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { jsonSchema, loadSpecs, parseSpecs } from '../../spec/index.js';
-import { adapterSchema, type JsonSchema } from '../../spec/json-schema.js';
+import { jsonSchema, loadSpecs, parseSpecs } from '../../adapters/spec/index.js';
+import { adapterSchema, type JsonSchema } from '../../adapters/spec/json-schema.js';
 import type { Kind } from '../../core/index.js';
 import { ofRelease, readJson, type Release, releases } from './release.js';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { RunState } from '../../core/index.js';
-import { writeArtifacts } from '../../report/write-artifacts.js';
+import { writeArtifacts } from '../../activities/report/write-artifacts.js';
 import { replayErrors } from '../support/replay.js';
 import { fullReleases, ofRelease, readJson } from './release.js';
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { EffectContext } from '../../core/index.js';
-import type { Api } from '../../hosts/kubernetes/api.js';
-import { createLock, readState } from '../../hosts/kubernetes/lease.js';
-import type { PodNode } from '../../hosts/kubernetes/objects.js';
-import { KubernetesHostSettings } from '../../hosts/kubernetes/settings.js';
+import type { Api } from '../../adapters/hosts/kubernetes/api.js';
+import { createLock, readState } from '../../adapters/hosts/kubernetes/lease.js';
+import type { PodNode } from '../../adapters/hosts/kubernetes/objects.js';
+import { KubernetesHostSettings } from '../../adapters/hosts/kubernetes/settings.js';
 import { ofRelease, readJson } from './release.js';
 
 it('R-KEEP-2: the Lease of 1a2bcf69 keeps its lock, progress and fencing token', async () => {

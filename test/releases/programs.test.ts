@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../core/spec.js';
-import { invokeAdapter as askAdapter } from '../../systems/program/adapter.js';
+import { invokeAdapter as askAdapter } from '../../adapters/systems/program/adapter.js';
 import {
   type Arguments,
   BaseRequest as Question,
   requests,
   type Verb,
-} from '../../systems/program/protocol.js';
-import { loadPlugins } from '../../registry/plugins.js';
+} from '../../adapters/systems/program/protocol.js';
+import { loadPlugins } from '../../adapters/registry/plugins.js';
 import { fullReleases, ofRelease, readJson, releases } from './release.js';
 import { createUserProject, type UserProject } from './user-project.js';
 

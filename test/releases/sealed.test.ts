@@ -1,10 +1,10 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { describe, expect, it } from 'vitest';
-import { guardActivities } from '../../inventory/guard.js';
-import { nothingPinned } from '../../inventory/pin.js';
-import { createSealer } from '../../inventory/sealer.js';
-import { createSecretResolver } from '../../registry/secrets.js';
+import { guardActivities } from '../../activities/inventory/guard.js';
+import { nothingPinned } from '../../activities/inventory/pin.js';
+import { createSealer } from '../../activities/inventory/sealer.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
 import { ofRelease, readJson } from './release.js';
 
 interface Event {

@@ -1,7 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inCheckout } from '../../lab/checkout.js';
-import { versionMismatch as otherRelease, version, workerIdentity } from '../../temporal/worker-identity.js';
+import {
+  versionMismatch as otherRelease,
+  version,
+  workerIdentity,
+} from '../../adapters/temporal/worker-identity.js';
 import { releasedVersions, releases } from './release.js';
 
 it.each(releases)('a worker of %s is reported as mismatched', (release) => {

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { isParsedInput } from '../../core/api/parsed-input.js';
-import { kindsOfRuns } from '../../temporal/runs.js';
+import { kindsOfRuns } from '../../adapters/temporal/runs.js';
 import { schemaError } from '../support/client/workflow-schema.js';
 import { fullReleases, ofRelease, readJson } from './release.js';
 

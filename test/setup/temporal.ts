@@ -1,6 +1,6 @@
 import type { TestProject } from 'vitest/node';
 import { startTemporal } from '../../lab/temporal.js';
-import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../adapters/temporal/connection.js';
 
 declare module 'vitest' {
   interface ProvidedContext {

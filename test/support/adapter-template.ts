@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import { ClusterSpec } from '../../core/index.js';
 import { inCheckout } from '../../lab/checkout.js';
-import { invokeAdapter } from '../../systems/program/adapter.js';
-import type { AdapterResponse, Arguments, Verb } from '../../systems/program/protocol.js';
+import { invokeAdapter } from '../../adapters/systems/program/adapter.js';
+import type { AdapterResponse, Arguments, Verb } from '../../adapters/systems/program/protocol.js';
 import { rollgate } from './client/rollgate.js';
 
 const run = promisify(execFile);

@@ -7,7 +7,7 @@ import { vi } from 'vitest';
 import { workflowIdOf } from '../../core/run/control.js';
 import { freePort } from '../../lab/free-port.js';
 import { startTemporal } from '../../lab/temporal.js';
-import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../adapters/temporal/connection.js';
 import { settings } from '../setup/temporal.js';
 
 /**

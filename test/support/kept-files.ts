@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ToolRun } from '../../core/index.js';
-import type { HostContext } from '../../systems/postgres/clone/host-context.js';
-import { listKeptFiles } from '../../systems/postgres/clone/kept-files.js';
+import type { HostContext } from '../../adapters/systems/postgres/clone/host-context.js';
+import { listKeptFiles } from '../../adapters/systems/postgres/clone/kept-files.js';
 
 /** Returns the contents of the files that rollgate lists as kept for a local data directory, by relative path. */
 export async function readKeptFiles(dataDir: string): Promise<Record<string, string>> {

@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest';
 import { type ClusterSpec, type EffectContext, groupsIn } from '../../core/index.js';
 import { createDeployment } from '../../lab/valkey/deployment.js';
-import { createAdapters } from '../../registry/adapters.js';
-import { createSecretResolver } from '../../registry/secrets.js';
+import { createAdapters } from '../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../adapters/registry/secrets.js';
 
 /** Starts a deployment for the current test, with helpers that call the built-in system directly. */
 export async function startSystem(options: Parameters<typeof createDeployment>[0]) {

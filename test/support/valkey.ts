@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { outcomeOf, type RunState } from '../../core/index.js';
 import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
-import type { Summary } from '../../report/summary-schema.js';
+import type { Summary } from '../../activities/report/summary-schema.js';
 import { runLog } from '../machines/upgrade.js';
 
 /* Assertions on the results and reports of Valkey Cluster upgrades. */

@@ -5,7 +5,7 @@ import { outcomeTexts } from '../../core/run/wording.js';
 
 /**
  * Returns the final state of a completed run. Any other outcome fails the workflow, so that Temporal's lists
- * and metrics reflect it. The failure carries the state in its details, where `temporal/executions.ts` reads
+ * and metrics reflect it. The failure carries the state in its details, where `adapters/temporal/executions.ts` reads
  * it.
  */
 export function workflowResult(state: RunState): RunState {

@@ -13,7 +13,7 @@ import type { RunCalendars } from '../../core/schedule/calendar.js';
 
 /*
  * Verifies the signatures of control requests, so that a run keeps waiting after an invalid one. This code does not
- * enforce the policy: workers do that in `inventory/policy/guard.ts`.
+ * enforce the policy: workers do that in `activities/inventory/policy/guard.ts`.
  */
 
 /** A client waits 10 s for the response to a request. */

@@ -9,14 +9,14 @@ import {
 import { stepName } from '../../../core/plan/step-name.js';
 import { phaseOf, awaitedApproval } from '../../../core/run/status.js';
 import { approveCommand } from '../../../core/run/view.js';
-import { hasCode } from '../../../temporal/errors.js';
+import { hasCode } from '../../../adapters/temporal/errors.js';
 import type { RunHandle } from '../../run-handle.js';
-import { buildDowngrade } from '../../downgrade.js';
+import { buildDowngrade } from '../../kinds/rolling-upgrade/downgrade.js';
 import type { Invocation } from '../cli.js';
 import { type ConfirmOptions, confirm } from '../launch.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
-import { confirmAndUpgrade } from './upgrade.js';
+import { confirmAndUpgrade } from '../../kinds/rolling-upgrade/actions.js';
 import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signControl } from '../../signing.js';
 

@@ -4,7 +4,7 @@ import { counted, plural } from '../../../core/format.js';
 import { apiVersion, listed, RollgateError } from '../../../core/index.js';
 import { NodeName } from '../../../core/spec.js';
 import type { Discovered, DiscoveredUpgrade } from '../../../worker/index.js';
-import { kindName, selectedTargetHosts } from '../../../spec/former-spellings.js';
+import { kindName, selectedTargetHosts } from '../../../adapters/spec/former-spellings.js';
 import type { Invocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 import { checkName } from '../options.js';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { aligned } from '../../../core/format.js';
-import { send } from '../../../embedded/protocol.js';
-import { logFile, readState, stateDirectory, unfinishedWorkflows } from '../../../embedded/state.js';
+import { send } from '../../../worker/embedded/protocol.js';
+import { logFile, readState, stateDirectory, unfinishedWorkflows } from '../../../worker/embedded/state.js';
 import type { LocalInvocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 

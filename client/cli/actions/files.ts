@@ -1,7 +1,7 @@
 import { type Kind, messageOf, RollgateError } from '../../../core/index.js';
-import { digestDirectory } from '../../../hosts/artifact-digest.js';
-import { loadPlugins } from '../../../registry/plugins.js';
-import { adapterSchema, jsonSchema, workflowSchema } from '../../../spec/index.js';
+import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
+import { loadPlugins } from '../../../adapters/registry/plugins.js';
+import { adapterSchema, jsonSchema, workflowSchema } from '../../../adapters/spec/index.js';
 import type { LocalInvocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 

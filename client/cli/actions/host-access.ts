@@ -1,16 +1,16 @@
 import type { z } from 'zod';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
-import { rootRules, routeRule, sudoers } from '../../../hosts/installed/access.js';
-import { majorSudoers } from '../../../hosts/installed/major/commands.js';
-import { taskSudoers } from '../../../hosts/installed/tasks/commands.js';
-import { hostSettings, routingSettings } from '../../../registry/settings.js';
-import { PostgresSettings } from '../../../systems/postgres/settings.js';
-import { loadSpecs } from '../../../spec/index.js';
+import { rootRules, routeRule, sudoers } from '../../../adapters/hosts/installed/access.js';
+import { majorSudoers } from '../../../adapters/hosts/installed/major/commands.js';
+import { taskSudoers } from '../../../adapters/hosts/installed/tasks/commands.js';
+import { hostSettings, routingSettings } from '../../../adapters/registry/settings.js';
+import { PostgresSettings } from '../../../adapters/systems/postgres/settings.js';
+import { loadSpecs } from '../../../adapters/spec/index.js';
 import type { LocalInvocation } from '../cli.js';
 import { installAccess, type InstallOptions } from '../init/install-access.js';
 import type { FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
-import { type BackupSettings, replaceAsRoot } from '../../../systems/postgres/backup/settings.js';
+import { type BackupSettings, replaceAsRoot } from '../../../adapters/systems/postgres/backup/settings.js';
 
 /*
  * Hosts that need identical sudoers rules share one section of the output. Only nodes whose `host` has the

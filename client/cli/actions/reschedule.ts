@@ -1,9 +1,9 @@
 import { clusterOfRun, documentOf, RollgateError } from '../../../core/index.js';
 import { effectiveCalendars } from '../../../core/run/calendars.js';
 import { type Calendar, calendarOf } from '../../../core/schedule/calendar.js';
-import { documentKinds } from '../../../spec/document-kinds.js';
-import { kindName } from '../../../spec/former-spellings.js';
-import { loadSpecs } from '../../../spec/index.js';
+import { documentKinds } from '../../../adapters/spec/document-kinds.js';
+import { kindName } from '../../../adapters/spec/former-spellings.js';
+import { loadSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../cli.js';
 import type { AuditOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';

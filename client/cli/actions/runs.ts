@@ -1,4 +1,4 @@
-import { writeArtifacts } from '../../../report/write-artifacts.js';
+import { writeArtifacts } from '../../../activities/report/write-artifacts.js';
 import { endings } from '../../former-names.js';
 import type { RunFilter, RunListing } from '../../run-list.js';
 import type { Invocation } from '../cli.js';

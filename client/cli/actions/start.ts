@@ -1,10 +1,10 @@
 import { RollgateError } from '../../../core/index.js';
-import { documentKinds } from '../../../spec/document-kinds.js';
+import { documentKinds } from '../../../adapters/spec/document-kinds.js';
 import {
   kindName,
   type MajorUpgradeSelection,
   selectedMajorUpgrade,
-} from '../../../spec/former-spellings.js';
+} from '../../../adapters/spec/former-spellings.js';
 import {
   type Specs,
   checkGrowth,
@@ -16,8 +16,8 @@ import {
   checkTarget,
   checkTrain,
   loadSpecs,
-} from '../../../spec/index.js';
-import type { TrainSpecs } from '../../../spec/train-problems.js';
+} from '../../../adapters/spec/index.js';
+import type { TrainSpecs } from '../../../adapters/spec/train-problems.js';
 import type { Invocation } from '../cli.js';
 import { launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
 import { exitCodeOfPlan } from '../print-error.js';
@@ -26,8 +26,8 @@ import { viewOfTrainPlan } from '../train/plan-view.js';
 import { reportTrainStarted } from '../train/watch.js';
 import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signStart } from '../../signing.js';
-import { planUpgrade, type UpgradeOptions } from './upgrade.js';
-import { requireNoInPlaceFlags } from './in-place.js';
+import { planUpgrade, type UpgradeOptions } from '../../kinds/rolling-upgrade/actions.js';
+import { requireNoInPlaceFlags } from '../../kinds/in-place-upgrade/actions.js';
 
 export async function start(
   invocation: Invocation,

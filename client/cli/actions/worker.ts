@@ -2,7 +2,7 @@ import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { isSelected } from '../../../core/train/fleet.js';
 import { type Check, clusterChecks } from '../../diagnose.js';
 import type { RollgateClient } from '../../rollgate-client.js';
-import { loadSpecs, parseSpecs, type Specs } from '../../../spec/index.js';
+import { loadSpecs, parseSpecs, type Specs } from '../../../adapters/spec/index.js';
 import type { Paint, Invocation } from '../cli.js';
 import type { FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';

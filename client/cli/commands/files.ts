@@ -1,7 +1,7 @@
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import type { Kind } from '../../../core/index.js';
 import type { Cli } from '../cli.js';
-import { schemaName, storedKind } from '../../../spec/former-spellings.js';
+import { schemaName, storedKind } from '../../../adapters/spec/former-spellings.js';
 
 /** Repeats the keys of `kinds`, whose module loads Zod. The type check rejects a missing key. */
 const kinds: Readonly<Record<Kind, true>> = {

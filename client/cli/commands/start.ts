@@ -8,7 +8,7 @@ import {
   addPlanOptions,
   printSignedOption,
 } from '../options.js';
-import { addUpgradeOptions, targetOption } from './upgrade.js';
+import { addUpgradeOptions, targetOption } from '../../kinds/rolling-upgrade/commands.js';
 
 export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(

@@ -4,7 +4,7 @@ import { chmod, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf, RollgateError } from '../../../core/index.js';
-import type { Questions } from '../../../discovery/setup/index.js';
+import type { Questions } from '../../../adapters/discovery/setup/index.js';
 import type { CliContext } from '../cli.js';
 
 /**

@@ -1,11 +1,11 @@
 import { stringify } from 'yaml';
 import { apiVersion } from '../../../core/index.js';
-import type { Questions, SetupContext, SetupOptions } from '../../../discovery/setup/index.js';
-import { checkCluster, parseSpecs } from '../../../spec/index.js';
+import type { Questions, SetupContext, SetupOptions } from '../../../adapters/discovery/setup/index.js';
+import { checkCluster, parseSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../cli.js';
 import { parseAddress, tlsFiles } from '../actions/discover.js';
 import { collectAccess } from '../actions/host-access.js';
-import { planUpgrade } from '../actions/upgrade.js';
+import { planUpgrade } from '../../kinds/rolling-upgrade/actions.js';
 import { fileArguments } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { passwordPath, saveClusterFile, savePassword } from './files.js';
@@ -28,7 +28,7 @@ export async function initialize(
   questions.tell('Connecting to the cluster');
   // Import these lazily, because they load the database drivers.
   const { draftCluster, findExtensionPackages, grantAccess, offerPgpass, SetupHosts } =
-    await import('../../../discovery/setup/index.js');
+    await import('../../../adapters/discovery/setup/index.js');
   const ctx = { signal, heartbeat: () => undefined, runId: 'init' };
   const setup = { options, tls: tlsFiles(options), env, questions, ctx };
   const hosts = new SetupHosts(setup);

@@ -1,5 +1,5 @@
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
-import type { RequiredAccess, SetupOptions } from '../../../discovery/setup/index.js';
+import type { RequiredAccess, SetupOptions } from '../../../adapters/discovery/setup/index.js';
 import type { LocalInvocation } from '../cli.js';
 import { createQuestions } from './questions.js';
 
@@ -15,7 +15,7 @@ export async function installAccess(
   options: InstallOptions,
 ): Promise<void> {
   // Import these lazily, because they load the database drivers.
-  const { grantAccess, SetupHosts } = await import('../../../discovery/setup/index.js');
+  const { grantAccess, SetupHosts } = await import('../../../adapters/discovery/setup/index.js');
   const ctx = { signal: context.signal, heartbeat: () => undefined, runId: 'host-access' };
   const setup = {
     options: { ...options, to: 'latest' },

@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline/promises';
 import { RollgateError } from '../../../core/index.js';
-import type { Questions } from '../../../discovery/setup/index.js';
+import type { Questions } from '../../../adapters/discovery/setup/index.js';
 import { type CliContext, Interrupted } from '../cli.js';
 
 /** Prompts on the terminal. Without one, a question that has no default fails and names its flag. */

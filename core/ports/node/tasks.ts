@@ -1,4 +1,4 @@
-import type { TaskSpec } from '../../kinds/maintenance/spec.js';
+import type { TaskSpec } from '../../spec-tasks.js';
 import type { Obstacle } from '../../view.js';
 import type { EffectContext } from '../context.js';
 

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Connection } from '@temporalio/client';
 import { searchAttributes } from '../../../core/index.js';
 import { trainAttribute } from '../../../core/train/state.js';
-import { registerSearchAttributes } from '../../../temporal/connection.js';
+import { registerSearchAttributes } from '../../../adapters/temporal/connection.js';
 import { freePort } from '../../free-port.js';
 import { startTemporal } from '../../temporal.js';
 import { withoutFaults } from '../stage.js';

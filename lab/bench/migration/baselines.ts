@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import type { ClientConfig } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import { messageOf } from '../../../core/index.js';
-import { readColumns, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
+import { readColumns, rowHash } from '../../../adapters/systems/postgres/major/validation/row-hash.js';
 import { benchTables, createTables, keysOf, rowsOf } from './data.js';
 import { session, type PairConnections } from './stage.js';
 

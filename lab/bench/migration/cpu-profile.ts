@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { errorCode } from '../../../util/errors.js';
+import { errorCode } from '../../../adapters/util/errors.js';
 
 /** CPU time in milliseconds by kind of process, such as `new-1 walsender`. */
 export type CpuProfile = ReadonlyMap<string, number>;

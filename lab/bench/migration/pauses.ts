@@ -5,8 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RunHandle } from '../../../client/index.js';
 import { migrationIn, RollgateError, type RunState } from '../../../core/index.js';
 import { StorageMigrationSpec } from '../../../core/spec.js';
-import { probeLayout } from '../../../probe/files.js';
-import { readJournal } from '../../../probe/journal.js';
+import { probeLayout } from '../../../activities/probe/files.js';
+import { readJournal } from '../../../activities/probe/journal.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
 export const writers = 8;

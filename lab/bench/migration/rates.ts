@@ -1,8 +1,8 @@
 import type { WorkflowClient } from '@temporalio/client';
 import type { Validation } from '../../../core/index.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createSystems } from '../../../registry/systems.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createSystems } from '../../../adapters/registry/systems.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
 import { type BenchRun, startRun } from './pauses.js';
 import { type DataDiff, plainCopy, plainHash } from './baselines.js';

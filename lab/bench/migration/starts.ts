@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { nodeSpec, awaitedApproval } from '../../../core/index.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import type { RunState } from '../../../core/index.js';
-import { PostgresSettings } from '../../../systems/postgres/settings.js';
+import { PostgresSettings } from '../../../adapters/systems/postgres/settings.js';
 import type { PlannedFault } from '../../faults.js';
 import { type ClientReport, countErrors, describeClientReport } from '../../patroni/clients.js';
 import type { PatroniCluster } from '../../patroni/cluster.js';

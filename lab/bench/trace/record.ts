@@ -9,8 +9,8 @@ import type { Context } from '@temporalio/activity';
 import type { WorkerInterceptors } from '@temporalio/worker';
 import { Client, type QueryConfig } from 'pg';
 import { effectInProgress } from '../../../activities/index.js';
-import { loadScript } from '../../../shell/load-script.js';
-import { scriptChannel, type ScriptRun } from '../../../shell/scripts.js';
+import { loadScript } from '../../../adapters/shell/load-script.js';
+import { scriptChannel, type ScriptRun } from '../../../adapters/shell/scripts.js';
 import { inCheckout } from '../../checkout.js';
 import type { Span } from './spans.js';
 

@@ -3,9 +3,9 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client, type ClientConfig } from 'pg';
 import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
-import { createLocalHost } from '../../../hosts/local/host.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { resolveOwner, type ProcessOwner } from '../../../hosts/local/run-as.js';
+import { createLocalHost } from '../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { resolveOwner, type ProcessOwner } from '../../../adapters/hosts/local/run-as.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../postgres/cluster.js';
 import { replicationUser, slotOf } from '../../postgres/configuration.js';
 import {

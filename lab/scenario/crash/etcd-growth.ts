@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { nodeSpec, awaitedApproval } from '../../../core/index.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { type EtcdCrash, hasData, onEtcd, withData } from './etcd.js';
 import type { CrashScenario } from './scenario.js';
 

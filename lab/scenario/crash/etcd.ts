@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { chmod, cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ChangingActivities, type ClusterSpec, valueOf, awaitedApproval } from '../../../core/index.js';
-import { digestDirectory } from '../../../hosts/artifact-digest.js';
+import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
 import { inspectMembers } from '../../etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../etcd/sample-cluster.js';
 import { type EtcdScenario, runEtcdScenario } from '../etcd.js';

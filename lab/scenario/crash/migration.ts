@@ -1,6 +1,6 @@
 import { Client, type ClientConfig } from 'pg';
 import { awaitedApproval, migrationIn, type Outcome, type Side } from '../../../core/index.js';
-import { createLocalHost } from '../../../hosts/local/host.js';
+import { createLocalHost } from '../../../adapters/hosts/local/host.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../../postgres/sample-cluster.js';
 import { type MigrationSample, type MigrationScenario, runMigrationScenario } from '../migration.js';
 import type { ScenarioContext, ScenarioResult } from '../run.js';

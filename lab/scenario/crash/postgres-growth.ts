@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { awaitedApproval } from '../../../core/index.js';
 import { withOnly } from '../../../core/with-only.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { readMode } from '../../../hosts/local/mode.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { readMode } from '../../../adapters/hosts/local/mode.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { withSpareNodes } from '../../postgres/spare-nodes.js';

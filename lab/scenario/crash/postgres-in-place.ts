@@ -10,7 +10,7 @@ import { inspectNodes } from '../leftovers.js';
 import { runOn, type ScenarioContext, type ScenarioSteps } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
 import { dataOf, newDisk } from '../../postgres/storage.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 
 /** Returns the crash scenarios (see `scenario.ts`) for an in-place upgrade of three nodes from PostgreSQL 14 to 18. */
 export const postgresInPlaceCrashes = (): Record<string, CrashScenario> => ({

@@ -23,9 +23,9 @@ const topics: readonly (readonly [source: RegExp, tests: RegExp])[] = [
   [/vault/, /vault/i],
   [/etcd/, /etcd|patroni/i],
   [/postgres/, /postgres|patroni|migration|scenario\/run/i],
-  [/^(systems\/program|conformance)\//, /program|shelf|conformance/i],
-  [/^discovery\//, /discover|\binit\b/i],
-  [/^(hosts\/installed|routers|lab\/machines)\//, /machines|rout(er|ing)/i],
+  [/^(adapters\/systems\/program|worker\/conformance)\//, /program|shelf|conformance/i],
+  [/^adapters\/discovery\//, /discover|\binit\b/i],
+  [/^(adapters\/(hosts\/installed|routers)|lab\/machines)\//, /machines|rout(er|ing)/i],
   [/^docs\/examples\//, /examples|nats|zookeeper/i],
 ];
 

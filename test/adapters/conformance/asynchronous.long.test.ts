@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
 import type { ValkeyCluster } from '../../../lab/valkey/cluster.js';
-import { testAdapter, type CheckResult } from '../../../conformance/index.js';
+import { testAdapter, type CheckResult } from '../../../worker/conformance/index.js';
 import { createValkeyReplication, replicationWith } from '../../support/valkey-replication.js';
 
 let valkey: ValkeyCluster;

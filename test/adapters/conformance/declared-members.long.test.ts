@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { CheckFailure } from '../../../conformance/check.js';
-import { createHarness } from '../../../conformance/harness.js';
-import { members } from '../../../conformance/members.js';
+import { CheckFailure } from '../../../worker/conformance/check.js';
+import { createHarness } from '../../../worker/conformance/harness.js';
+import { members } from '../../../worker/conformance/members.js';
 import { createShelfCluster, optionalFeatures } from '../../../lab/shelf/cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import { createProgramSystem } from '../../../systems/program/system.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import { createProgramSystem } from '../../../adapters/systems/program/system.js';
 import { adapterWith } from '../../support/adapter-with.js';
 
 async function check(lacks: readonly (typeof optionalFeatures)[number][], fault = '', recoveryMs = 60_000) {

@@ -5,7 +5,7 @@ import { parse, stringify } from 'yaml';
 import type { ClusterSpec } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { testAdapter } from '../../../conformance/index.js';
+import { testAdapter } from '../../../worker/conformance/index.js';
 import { adapterWith } from '../../support/adapter-with.js';
 import { rollgate } from '../../support/client/rollgate.js';
 

@@ -3,7 +3,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';
-import { testAdapter, type CheckResult } from '../../../conformance/index.js';
+import { testAdapter, type CheckResult } from '../../../worker/conformance/index.js';
 
 interface Sample {
   readonly cluster: ClusterSpec;

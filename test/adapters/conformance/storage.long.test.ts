@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
-import type { Finding } from '../../../conformance/check.js';
-import { storage } from '../../../conformance/storage.js';
-import { createHarness } from '../../../conformance/harness.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import type { Finding } from '../../../worker/conformance/check.js';
+import { storage } from '../../../worker/conformance/storage.js';
+import { createHarness } from '../../../worker/conformance/harness.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { adapterWith } from '../../support/adapter-with.js';
 
 let sample: ShelfCluster;

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { pathWithout } from '../../support/machines/stub-host.js';
 import type { CachedArtifact } from '../../../lab/artifact-cache.js';
-import { digestDirectory } from '../../../hosts/artifact-digest.js';
+import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
 
 let directory: string;
 beforeEach(async () => {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type EffectContext, type ProbeKey, RollgateError, type WriteLedger } from '../../../core/index.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
-import { createHistoryChecker } from '../../../probe/history-checker.js';
-import type { History, HistoryChecker, Operation } from '../../../probe/history.js';
+import { createHistoryChecker } from '../../../activities/probe/history-checker.js';
+import type { History, HistoryChecker, Operation } from '../../../activities/probe/history.js';
 import { createFakeStore, type FakeStoreOptions, type Fault } from '../../support/probe/fake-store.js';
 import { cluster, simulateClients, ledgerOf, runId, seeded } from '../../support/probe/simulated-probe.js';
 

@@ -5,16 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type EffectContext, nodeSpec } from '../../../core/index.js';
-import { inspectProcess } from '../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../adapters/hosts/local/process-facts.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleLaunch } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createSystems } from '../../../registry/systems.js';
-import { probeLayout } from '../../../probe/files.js';
-import { createProbeRunner } from '../../../probe/runner.js';
-import { latestSession } from '../../../probe/sessions.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createSystems } from '../../../adapters/registry/systems.js';
+import { probeLayout } from '../../../activities/probe/files.js';
+import { createProbeRunner } from '../../../activities/probe/runner.js';
+import { latestSession } from '../../../activities/probe/sessions.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { untilProgress } from '../../support/probe/progress.js';
 
 const dist = process.env['ROLLGATE_DIST'] ?? inCheckout('dist');
@@ -40,7 +40,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const probe = () => createProbeRunner({ system, directory, entry: join(dist, 'probe', 'main.js') });
+const probe = () => createProbeRunner({ system, directory, entry: join(dist, 'activities/probe/main.js') });
 const start = () => probe().start(sample.cluster, runId, options, ctx);
 const ledger = () => probe().ledger(sample.cluster, runId, ctx);
 

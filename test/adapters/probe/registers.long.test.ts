@@ -5,12 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, ProbeFacet } from '../../../core/index.js';
-import { inspectProcess } from '../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../adapters/hosts/local/process-facts.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
-import { probeLayout, type ProbeLayout } from '../../../probe/files.js';
-import { createHistoryChecker } from '../../../probe/history-checker.js';
-import { createProbeRunner } from '../../../probe/runner.js';
-import { latestSession } from '../../../probe/sessions.js';
+import { probeLayout, type ProbeLayout } from '../../../activities/probe/files.js';
+import { createHistoryChecker } from '../../../activities/probe/history-checker.js';
+import { createProbeRunner } from '../../../activities/probe/runner.js';
+import { latestSession } from '../../../activities/probe/sessions.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
 import { untilProgress } from '../../support/probe/progress.js';
 

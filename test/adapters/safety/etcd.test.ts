@@ -9,8 +9,8 @@ import { addLine } from '../../support/safety/subject.js';
 import { inspectWithoutPrimary } from '../../../activities/safety/inspect.js';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
 import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { nodeSpec } from '../../../core/index.js';
 
 it('compares the quota in use, after the file of a member was corrected', async () => {

@@ -1,12 +1,12 @@
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import { readHealth } from '../../../systems/postgres/server/health.js';
+import { readHealth } from '../../../adapters/systems/postgres/server/health.js';
 import { appendFile, utimes } from 'node:fs/promises';
-import { scalar } from '../../../systems/postgres/server/query.js';
-import { readUnloadedEdits } from '../../../systems/postgres/server/unloaded-edits.js';
-import { displayValue } from '../../../systems/postgres/server/setting-values.js';
-import { readFacts } from '../../../systems/postgres/server/facts.js';
+import { scalar } from '../../../adapters/systems/postgres/server/query.js';
+import { readUnloadedEdits } from '../../../adapters/systems/postgres/server/unloaded-edits.js';
+import { displayValue } from '../../../adapters/systems/postgres/server/setting-values.js';
+import { readFacts } from '../../../adapters/systems/postgres/server/facts.js';
 import { reloadObstacles } from '../../../core/safety/candidate.js';
 
 async function startServer() {

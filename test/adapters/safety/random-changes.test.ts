@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
-import { treatmentOf as etcdTreatment } from '../../../systems/etcd/reviewed-settings.js';
-import { treatmentOf as postgresTreatment } from '../../../systems/postgres/server/reviewed-settings.js';
-import { treatmentOf as valkeyTreatment } from '../../../systems/valkey/facts/reviewed-settings.js';
-import { treatmentOf as vaultTreatment } from '../../../systems/vault/reviewed-settings.js';
+import { treatmentOf as etcdTreatment } from '../../../adapters/systems/etcd/reviewed-settings.js';
+import { treatmentOf as postgresTreatment } from '../../../adapters/systems/postgres/server/reviewed-settings.js';
+import { treatmentOf as valkeyTreatment } from '../../../adapters/systems/valkey/facts/reviewed-settings.js';
+import { treatmentOf as vaultTreatment } from '../../../adapters/systems/vault/reviewed-settings.js';
 import { etcd } from '../../support/safety/etcd.js';
 import { inspectRules } from '../../support/safety/inspect.js';
 import { postgres } from '../../support/safety/postgres.js';

@@ -6,7 +6,7 @@ import { expect, it, vi } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { startTemporal } from '../../../lab/temporal.js';
-import { connectTemporal, registerSearchAttributes } from '../../../temporal/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../../adapters/temporal/connection.js';
 import { expectInitialData, withData } from '../../support/etcd/data.js';
 import { expectMembers, expectProof, startCounts } from '../../support/etcd/proof.js';
 import { formationIn } from '../../../core/index.js';

@@ -5,7 +5,7 @@ import { currentFailure, messageOf, outcomeOf, type NodeId, type RunState } from
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
-import { EtcdSettings } from '../../../systems/etcd/settings.js';
+import { EtcdSettings } from '../../../adapters/systems/etcd/settings.js';
 import { readServerLog } from '../../support/etcd/manual-operations.js';
 import { expectInitialData, withData } from '../../support/etcd/data.js';
 import { ended, startFormation, until } from '../../support/etcd/other-run.js';

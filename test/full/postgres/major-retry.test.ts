@@ -5,7 +5,7 @@ import { currentFailure, migrationIn, nodeSpec, outcomeOf, awaitedApproval } fro
 import { upgradeWorkDir } from '../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
 async function query(sample: SampleCluster, node: string, statement: string): Promise<unknown[]> {

@@ -13,9 +13,9 @@ import { judgedMigration, type MigrationEnd } from '../../../lab/scenario/crash/
 import { type MigrationSample, type MigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
 import { makeSmallDisk, type SmallDisk } from '../../../lab/small-disk.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createPostgresSystem } from '../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createPostgresSystem } from '../../../adapters/systems/postgres/system.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 const MiB = 1024 ** 2;
 

@@ -14,13 +14,13 @@ import {
 } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
-import { ensurePublications } from '../../../systems/postgres/major/stream/publication.js';
-import { createSessions } from '../../../systems/postgres/server/sessions.js';
-import { Summary } from '../../../report/summary-schema.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { ensurePublications } from '../../../adapters/systems/postgres/major/stream/publication.js';
+import { createSessions } from '../../../adapters/systems/postgres/server/sessions.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { sql } from '../../support/postgres/lag.js';
-import { createJournal } from '../../../systems/postgres/major/ddl/install.js';
-import { locatePrimary } from '../../../systems/postgres/server/primary.js';
+import { createJournal } from '../../../adapters/systems/postgres/major/ddl/install.js';
+import { locatePrimary } from '../../../adapters/systems/postgres/server/primary.js';
 
 /** Fencing takes longer than usual, because several migrations run concurrently on few cores. */
 const longPause = { maxWritePause: '10s' };

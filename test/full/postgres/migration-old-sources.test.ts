@@ -3,18 +3,18 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type Direction, nodeSpec } from '../../../core/index.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { writeOwned } from '../../../lab/postgres/first-node.js';
-import { resolveOwner } from '../../../hosts/local/run-as.js';
-import { readResidue } from '../../../systems/postgres/major/finalize.js';
-import { cutOver } from '../../../systems/postgres/major/cutover/cut-over.js';
-import { createMigration } from '../../../systems/postgres/major/migration.js';
-import { limitRetainedWal } from '../../../systems/postgres/major/stream/wal-retention.js';
+import { resolveOwner } from '../../../adapters/hosts/local/run-as.js';
+import { readResidue } from '../../../adapters/systems/postgres/major/finalize.js';
+import { cutOver } from '../../../adapters/systems/postgres/major/cutover/cut-over.js';
+import { createMigration } from '../../../adapters/systems/postgres/major/migration.js';
+import { limitRetainedWal } from '../../../adapters/systems/postgres/major/stream/wal-retention.js';
 import {
   createSubscription,
   subscriptionConninfo,
-} from '../../../systems/postgres/major/stream/subscription.js';
-import { locatePrimary } from '../../../systems/postgres/server/primary.js';
+} from '../../../adapters/systems/postgres/major/stream/subscription.js';
+import { locatePrimary } from '../../../adapters/systems/postgres/server/primary.js';
 import { crashAtStep } from '../../adapters/systems/postgres/major/cutover/crash-at-step.js';
 import {
   readLogins,

@@ -7,8 +7,12 @@ import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.
 import { judgedMigration, type MigrationEnd } from '../../../lab/scenario/crash/migration.js';
 import type { MigrationSample, MigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
-import { fence, type FenceOptions, type FenceStep } from '../../../systems/postgres/major/cutover/fence.js';
-import { createCut } from '../../../systems/postgres/major/validation/cut.js';
+import {
+  fence,
+  type FenceOptions,
+  type FenceStep,
+} from '../../../adapters/systems/postgres/major/cutover/fence.js';
+import { createCut } from '../../../adapters/systems/postgres/major/validation/cut.js';
 import {
   readLogins,
   createCutoverPair,

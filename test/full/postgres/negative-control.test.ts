@@ -9,11 +9,11 @@ import { nodeSpec, type EffectContext, type WriteLedger } from '../../../core/in
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createProbeRunner } from '../../../probe/runner.js';
-import { createSystems } from '../../../registry/systems.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createProbeRunner } from '../../../activities/probe/runner.js';
+import { createSystems } from '../../../adapters/registry/systems.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { sql, stall } from '../../support/postgres/lag.js';
 
 const ctx: EffectContext = {
@@ -38,7 +38,7 @@ async function unfencedRun(): Promise<WriteLedger> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-control-'));
   const sample = await createSampleCluster();
   const system = createSystems({ host: createHosts(), secrets: createSecretResolver() });
-  const entry = inCheckout('dist/probe/main.js');
+  const entry = inCheckout('dist/activities/probe/main.js');
   const probe = createProbeRunner({ system, directory, entry });
   try {
     await system('postgres').scratch.create(sample.cluster, ctx);

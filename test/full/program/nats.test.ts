@@ -3,7 +3,7 @@ import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { createNatsCluster, type NatsCluster } from '../../../lab/nats/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { testAdapter } from '../../../conformance/index.js';
+import { testAdapter } from '../../../worker/conformance/index.js';
 import { runLog } from '../../machines/upgrade.js';
 
 /** Creates six streams with one consumer each, which adds twelve Raft groups to the three nodes. */

@@ -6,11 +6,11 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
-import { invokeAdapter } from '../../../systems/program/adapter.js';
-import { testAdapter } from '../../../conformance/index.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { loadPlugins } from '../../../registry/plugins.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { invokeAdapter } from '../../../adapters/systems/program/adapter.js';
+import { testAdapter } from '../../../worker/conformance/index.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { loadPlugins } from '../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 
 const { signal } = new AbortController();

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
 import { storedProgress } from '../../../core/train/state.js';
-import { packTrain } from '../../../temporal/train-payload.js';
+import { packTrain } from '../../../adapters/temporal/train-payload.js';
 import { payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createFleetLab } from '../../support/train/workers.js';
 

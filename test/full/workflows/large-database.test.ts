@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { Client, ServiceError } from '@temporalio/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { awaitedApproval, currentFailure, listed, outcomeOf, type RunState } from '../../../core/index.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import { LargeDatabase } from '../../fakes/large-database.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createTemporalHarness, type TestRun } from '../../saga/workflows/harness.js';

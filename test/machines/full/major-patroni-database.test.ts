@@ -7,7 +7,7 @@ import { machineAddress } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { createPatroniPair } from '../../../lab/patroni/major-pair.js';
-import { inDatabase } from '../../../systems/postgres/server/sessions.js';
+import { inDatabase } from '../../../adapters/systems/postgres/server/sessions.js';
 import { approve, waitForApproval, waitForState, upgradeMajor } from '../major.js';
 import { runLog } from '../upgrade.js';
 

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import type { EffectContext, LaunchSpec } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { createMachineCluster, unit } from '../../../lab/machines/postgres-cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -6,7 +6,7 @@ import { createPatroniPair, type PatroniPair } from '../../../lab/patroni/major-
 import { pooler } from '../../../lab/patroni/routers.js';
 import { shop } from '../../../lab/postgres/shop.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { startLedger } from '../../support/postgres/restore-points.js';
 import { onHosts } from '../before-init.js';
 import { approve, migrationInput, waitForApproval, waitForState } from '../major.js';

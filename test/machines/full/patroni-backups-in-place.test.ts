@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ClusterSpec, outcomeOf } from '../../../core/index.js';
-import { discoverCluster } from '../../../discovery/index.js';
+import { discoverCluster } from '../../../adapters/discovery/index.js';
 import { machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
@@ -9,7 +9,7 @@ import { createInPlaceCluster, upgradeTo18 } from '../../../lab/patroni/in-place
 import { pooler } from '../../../lab/patroni/routers.js';
 import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { type RestorePoint, startLedger } from '../../support/postgres/restore-points.js';
 import { onHosts } from '../before-init.js';
 import { approve, waitForApproval, waitForState } from '../major.js';

@@ -6,8 +6,8 @@ import { grantAccessScript, onMachine } from '../../../lab/machines/machine.js';
 import { startClients } from '../../../lab/patroni/clients.js';
 import { callPatroniApi, createPatroniCluster } from '../../../lab/patroni/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { sudoers } from '../../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
+import { sudoers } from '../../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../../adapters/hosts/installed/settings.js';
 import { runLog } from '../upgrade.js';
 
 it("R-ROLL-1: upgrades Patroni's etcd without affecting PostgreSQL clients", async () => {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { settlePrimary } from '../../../activities/settle-primary.js';
+import { settlePrimary } from '../../../activities/switchover/settle-primary.js';
 import type { EffectContext, FencedSwitchover, NodeId, ReconcileResult } from '../../../core/index.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
@@ -15,10 +15,10 @@ import {
   untilPatroniHealthy,
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createRouters } from '../../../registry/routers.js';
-import { createSystems } from '../../../registry/systems.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createRouters } from '../../../adapters/registry/routers.js';
+import { createSystems } from '../../../adapters/registry/systems.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 interface Roles {
   readonly from: NodeId;

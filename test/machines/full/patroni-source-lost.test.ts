@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { combinedCluster } from '../../../activities/cutover-clients.js';
+import { combinedCluster } from '../../../activities/kinds/major-upgrade/cutover-clients.js';
 import { currentFailure, migrationIn, outcomeOf, type Pair, awaitedApproval } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
@@ -8,7 +8,7 @@ import { machineOf } from '../../../lab/machines/postgres-cluster.js';
 import { callPatroniApi, untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../../registry/routers.js';
+import { createRouters } from '../../../adapters/registry/routers.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
 import { expectNoClientErrors } from '../routers.js';
 import { runLog } from '../upgrade.js';

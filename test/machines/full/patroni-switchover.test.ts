@@ -20,9 +20,9 @@ import {
 } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createSystems } from '../../../registry/systems.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createSystems } from '../../../adapters/registry/systems.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 describe.each([true, false])('a failing switchover under Patroni (synchronous: %s)', (synchronous) => {
   let sample: PatroniCluster;

@@ -2,8 +2,8 @@ import { assert, expect, it } from 'vitest';
 import { createEtcdMachines } from '../../../lab/machines/etcd-cluster.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { launch } from '../../../systems/etcd/launch.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { launch } from '../../../adapters/systems/etcd/launch.js';
 
 it('R-HOST-3: a unit that restarts in a loop is started although it has reached its start limit', async () => {
   const { cluster } = await createEtcdMachines({ name: 'loop', directory: '', single: true });

@@ -3,8 +3,8 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { ClusterSpec, outcomeOf } from '../../../core/index.js';
 import { ClusterGrowthSpec } from '../../../core/spec.js';
-import { sudoers } from '../../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
+import { sudoers } from '../../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../../adapters/hosts/installed/settings.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import {
   grantAccessScript,

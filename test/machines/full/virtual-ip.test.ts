@@ -3,10 +3,10 @@ import { type ClusterSpec, nodeSpec, outcomeOf } from '../../../core/index.js';
 import { machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
 import { queryColumn, etc, machineOf, unit } from '../../../lab/machines/postgres-cluster.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';
-import { createInstalledHost } from '../../../hosts/installed/host.js';
-import { createPostgresSystem } from '../../../systems/postgres/system.js';
+import { createInstalledHost } from '../../../adapters/hosts/installed/host.js';
+import { createPostgresSystem } from '../../../adapters/systems/postgres/system.js';
 import { discoverCluster } from '../../../worker/index.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { runLog, upgradePostgres } from '../upgrade.js';
 
 const virtualIp = machineAddress(100);

@@ -1,4 +1,4 @@
-import type { TrainDeps } from '../../../activities/train.js';
+import type { TrainDeps } from '../../../activities/train/activities.js';
 import type { RunInput } from '../../../core/run/input.js';
 import type { Plan } from '../../../core/index.js';
 import { calendarOf } from '../../../core/schedule/calendar.js';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { act, observeTrain } from '../../../activities/train.js';
+import { act, observeTrain } from '../../../activities/train/activities.js';
 import type { ClusterSpec } from '../../../core/spec.js';
 import {
   whyTrainRejects,

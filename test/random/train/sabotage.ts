@@ -1,4 +1,4 @@
-import { act, type TrainDeps } from '../../../activities/train.js';
+import { act, type TrainDeps } from '../../../activities/train/activities.js';
 import type { RunInput } from '../../../core/run/input.js';
 import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { processToken } from '../../../embedded/lock.js';
-import type { Status } from '../../../embedded/protocol.js';
-import { cacheDirectory, type Environment } from '../../../embedded/state.js';
+import { processToken } from '../../../worker/embedded/lock.js';
+import type { Status } from '../../../worker/embedded/protocol.js';
+import { cacheDirectory, type Environment } from '../../../worker/embedded/state.js';
 import { inCheckout } from '../../../lab/checkout.js';
 
 export const main = inCheckout('dist/client/cli/main.js');

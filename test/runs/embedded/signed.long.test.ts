@@ -4,12 +4,12 @@ import { Client } from '@temporalio/client';
 import { expect, it, onTestFinished } from 'vitest';
 import { RollingUpgradeSpec, type RunState } from '../../../core/index.js';
 import { awaitedApproval, outcomeOf } from '../../../core/run/status.js';
-import { openRequestAuth } from '../../../embedded/auth/index.js';
+import { openRequestAuth } from '../../../worker/embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import { connectLoopback } from '../../../temporal/connection.js';
+import { connectLoopback } from '../../../adapters/temporal/connection.js';
 import { newUser } from './fixture.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 
 const slowPoll = { timeout: 600_000, interval: 2000 };
 

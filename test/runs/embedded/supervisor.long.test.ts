@@ -3,10 +3,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { readState, writeState } from '../../../embedded/state.js';
+import { readState, writeState } from '../../../worker/embedded/state.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import { connectLoopback } from '../../../temporal/connection.js';
+import { connectLoopback } from '../../../adapters/temporal/connection.js';
 import { expectGone, newUser, pidsOf } from './fixture.js';
 
 it('replaces crashed processes, leaves none behind, and avoids a port or PID that was reused', async () => {

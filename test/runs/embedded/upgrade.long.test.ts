@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
-import { probeLayout } from '../../../probe/files.js';
-import { latestSession } from '../../../probe/sessions.js';
-import type { Summary } from '../../../report/summary-schema.js';
-import { quoted } from '../../../shell/invocation.js';
+import { probeLayout } from '../../../activities/probe/files.js';
+import { latestSession } from '../../../activities/probe/sessions.js';
+import type { Summary } from '../../../activities/report/summary-schema.js';
+import { quoted } from '../../../adapters/shell/invocation.js';
 import { expectGone, main, newUser, pidsOf } from './fixture.js';
 
 /** Starts the service without the password, then starts an upgrade on a terminal that has the password. */

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { RollingUpgradeSpec, type ClusterSpec } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { freePort } from '../../../lab/free-port.js';
-import { runStartOf, startRun } from '../../../temporal/runs.js';
+import { runStartOf, startRun } from '../../../adapters/temporal/runs.js';
 import { execute } from '../../support/client/cli-process.js';
 import { findPrometheus, findPromtool } from '../../support/prometheus-binaries.js';
 import { serializeModel } from '../../support/train/models.js';

@@ -10,7 +10,7 @@ import { type Plan, type RunState } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import { inCheckout } from '../../../lab/checkout.js';
 
 /* Helpers that install the npm package into a temporary project and test it as a user would run it. */
@@ -145,7 +145,7 @@ export function testInstalledPackage(folder: string): void {
       return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
     });
     const packageUrl = pathToFileURL(installed).href;
-    for (const entry of ['client/cli/main.js', 'worker/index.js', 'probe/main.js']) {
+    for (const entry of ['client/cli/main.js', 'worker/index.js', 'activities/probe/main.js']) {
       expect(executed).toContain(`${packageUrl}/dist/${entry}`);
     }
     expect(executed.filter((url) => !url.startsWith(pathToFileURL(folder).href))).toEqual([]);

@@ -18,10 +18,10 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec, RollgateError, type Router } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import type { loadScript as LoadScript } from '../../../shell/load-script.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { loadPlugins } from '../../../registry/plugins.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import type { loadScript as LoadScript } from '../../../adapters/shell/load-script.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { loadPlugins } from '../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { routerContract } from '../../support/hosts/router-contract.js';
 import { installPackageFile, run as runIn, start, succeed, userEnv } from './installed.js';
 import { scriptDirectories } from '../../../lab/source-directories.js';
@@ -57,9 +57,9 @@ describe('the published package', () => {
       'CHANGELOG.md',
       'dist/client/cli/main.js',
       'dist/workflow-bundle.js',
-      'dist/probe/main.js',
+      'dist/activities/probe/main.js',
       'dist/workflow-bundle-encoded.cjs',
-      'dist/temporal/encoded-failures.cjs',
+      'dist/adapters/temporal/encoded-failures.cjs',
       ...['client', 'core', 'worker'].map((entry) => `dist/${entry}/index.d.ts`),
       ...['cluster', 'upgrade', 'destination', 'migration', 'pipeline'].map(
         (name) => `docs/examples/postgres/${name}.yaml`,
@@ -123,7 +123,7 @@ describe('the published package', () => {
       /sourceMappingURL=data:[^,]*;base64,(\S+)\s*$/.exec(textOf('dist/workflow-bundle.js'))?.[1] ?? '';
     const decoded = Buffer.from(map, 'base64').toString('utf8');
     expect((JSON.parse(decoded) as { sources: string[] }).sources).toContain(
-      'workflows/rolling-upgrade/rolling-upgrade.ts',
+      'workflows/kinds/rolling-upgrade/rolling-upgrade.ts',
     );
     expect(decoded).not.toMatch(here);
     expect(files().filter((path) => here.test(textOf(path)))).toEqual([]);
@@ -256,7 +256,9 @@ describe('the host scripts', () => {
     import(pathToFileURL(join(installed, 'dist', path)).href) as Promise<unknown>;
 
   it('are published unchanged next to their modules and have valid shell syntax', async () => {
-    const { loadScript } = (await module('shell/load-script.js')) as { loadScript: typeof LoadScript };
+    const { loadScript } = (await module('adapters/shell/load-script.js')) as {
+      loadScript: typeof LoadScript;
+    };
     const programs = files().filter((path) => path.endsWith('.sh') && path.startsWith('dist/'));
     const sources = scriptDirectories.flatMap((directory) =>
       readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' }).map(

@@ -3,7 +3,7 @@ import { outcomeOf } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { startInPlace } from '../../../lab/scenario/crash/postgres-in-place.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { approve, waitForApproval, waitForState } from '../../machines/major.js';
 import { createRepository, sqlOn, withBackup } from '../../support/postgres/pgbackrest.js';
 import { startLedger } from '../../support/postgres/restore-points.js';

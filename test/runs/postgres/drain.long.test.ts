@@ -5,7 +5,7 @@ import { sampleContext, sampleLaunch, type SampleCluster } from '../../../lab/po
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { queryEachNode, queryNode, temporarySettings } from '../../../lab/scenario/restart.js';
 import { runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { createLocalHost } from '../../../hosts/local/host.js';
+import { createLocalHost } from '../../../adapters/hosts/local/host.js';
 
 const node = 'pg-1';
 

@@ -1,7 +1,7 @@
 import { it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { approve, waitForApproval, waitForState } from '../../machines/major.js';
 import { createRepository, sqlOn, withBackup } from '../../support/postgres/pgbackrest.js';
 import { startLedger } from '../../support/postgres/restore-points.js';

@@ -6,7 +6,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { newDisk } from '../../../lab/postgres/storage.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 import { startPeriodicConsumer } from '../../support/postgres/periodic-consumer.js';
 import { startRecvlogical } from '../../support/postgres/recvlogical.js';
 import { type Address, sql } from '../../support/postgres/sql.js';

@@ -5,7 +5,7 @@ import { awaitedApproval, currentFailure, messageOf, migrationIn, outcomeOf } fr
 import type { PlannedFault } from '../../../lab/faults.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 import { startRecvlogical } from '../../support/postgres/recvlogical.js';
 
 const databases = ['postgres', 'wiki', 'billing'];

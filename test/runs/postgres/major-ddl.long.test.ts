@@ -2,8 +2,8 @@ import { Client, type ClientConfig } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { awaitedApproval, currentFailure, migrationIn, outcomeOf } from '../../../core/index.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { sqlState } from '../../../systems/postgres/server/query.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sqlState } from '../../../adapters/systems/postgres/server/query.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 
 async function sql(config: ClientConfig, text: string): Promise<unknown[]> {
   const client = new Client(config).on('error', () => undefined);

@@ -1,7 +1,7 @@
 import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildDowngrade } from '../../../client/downgrade.js';
+import { buildDowngrade } from '../../../client/kinds/rolling-upgrade/downgrade.js';
 import type { RunState } from '../../../core/index.js';
 import { Client as TemporalClient } from '@temporalio/client';
 import { Client } from 'pg';
@@ -9,7 +9,7 @@ import { describe, expect, it } from 'vitest';
 import { withBrokenTarget } from '../../../lab/postgres/binaries.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import { sql } from '../../support/postgres/lag.js';
 
 /** Returns the workflow history with its payloads decoded. */

@@ -11,8 +11,8 @@ import {
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { clusterDocument, runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { PipelineSummary } from '../../../report/pipeline-schema.js';
-import { checkPipeline, parseSpecs } from '../../../spec/index.js';
+import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
+import { checkPipeline, parseSpecs } from '../../../adapters/spec/index.js';
 import { runLog } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';
 

@@ -12,7 +12,7 @@ import {
 } from '../../../core/index.js';
 import { fromStandalone, runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import { runLog } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';
 

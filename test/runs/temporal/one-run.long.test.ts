@@ -3,9 +3,9 @@ import { Client } from '@temporalio/client';
 import { expect, it } from 'vitest';
 import { type RunState, awaitedApproval, workflowTypes } from '../../../core/index.js';
 import { runScenario, sampleUpgrade } from '../../../lab/scenario/run.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { connectTemporal } from '../../../temporal/connection.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 
 const upgrade = { approvals: { before: ['replace/pg-2', 'replace/pg-3'] } };
 const refusalsOf = (state: RunState) => [...new Set(state.plan?.refusals.map((r) => r.code))];

@@ -9,8 +9,8 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { faultFiles, firedFaults } from '../../../lab/faults.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { pythonWith } from '../../../lab/python.js';
-import { stateAtEnd } from '../../../temporal/executions.js';
-import { errorCode } from '../../../util/errors.js';
+import { stateAtEnd } from '../../../adapters/temporal/executions.js';
+import { errorCode } from '../../../adapters/util/errors.js';
 import { examplePath, setUpExamples } from '../../support/temporal-examples.js';
 
 async function startParent() {

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
-import { findTemporal } from '../../../embedded/temporal-binary.js';
+import { findTemporal } from '../../../worker/embedded/temporal-binary.js';
 import { examplePath, setUpExamples } from '../../support/temporal-examples.js';
 
 it('a Schedule upgrades a cluster, and its next action completes without changes', async () => {

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ClusterSpec, nodeSpec } from '../../../core/index.js';
-import { draftCluster, SetupHosts } from '../../../discovery/setup/index.js';
+import { draftCluster, SetupHosts } from '../../../adapters/discovery/setup/index.js';
 import { startSystem } from '../../support/valkey-system.js';
 
 it('init prompts for the passwords of the nodes and Sentinels, and drafts working settings', async () => {

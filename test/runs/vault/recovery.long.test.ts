@@ -7,7 +7,7 @@ import { newReachableDirectory } from '../../../lab/artifact-cache.js';
 import { sampleRestart } from '../../../lab/scenario/restart.js';
 import { runOn, sampleUpgrade, type ScenarioContext } from '../../../lab/scenario/run.js';
 import { createVaultCluster, type VaultCluster } from '../../../lab/vault/cluster.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 import { expectEnd, expectOneLeaderChange, vaultUpgrade, withSettings } from '../../support/vault.js';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
-import { connectTemporal, nativeConnectOptions } from '../../../temporal/connection.js';
+import { connectTemporal, nativeConnectOptions } from '../../../adapters/temporal/connection.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 
 let directory: string;

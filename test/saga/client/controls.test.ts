@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
 import type { ControlAction, RunState } from '../../../core/index.js';
-import { findTemporal } from '../../../embedded/temporal-binary.js';
+import { findTemporal } from '../../../worker/embedded/temporal-binary.js';
 import { execute, spawnCli } from '../../support/client/cli-process.js';
 import { createClientFixture, type ClientFixture, temporalAddress } from '../../support/client/temporal.js';
 

@@ -5,7 +5,7 @@ import { Client, type WorkflowHandle } from '@temporalio/client';
 import { bundleWorkflowCode } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 import { QuerySafeWorker } from '../../../worker/late-queries.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 import { connectWorker } from '../../support/temporal-worker.js';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@temporalio/client';
 import { expect, it, onTestFinished } from 'vitest';
 import { createRollgateClient } from '../../../client/index.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 import { createClientFixture } from '../../support/client/temporal.js';
 
 /** Starts a run, and stops the only worker while the run waits for an approval. */

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { errorCatalogue } from '../../../core/index.js';
-import { resolveRequest } from '../../../requests/resolve.js';
-import { causeChain } from '../../../temporal/errors.js';
+import { resolveRequest } from '../../../activities/launch/resolve.js';
+import { causeChain } from '../../../adapters/temporal/errors.js';
 import * as workflowTypes from '../../../workflows/index.js';
 import { publicWorkflows } from '../../../core/api/workflow-types.js';
 import { damage, exampleRequests } from '../../support/client/example-requests.js';

@@ -14,8 +14,8 @@ import { buildRunView } from '../../../core/run/view.js';
 import { createEventTracker } from '../../../client/cli/run-lines.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
-import { grpcCode } from '../../../temporal/errors.js';
-import * as executions from '../../../temporal/executions.js';
+import { grpcCode } from '../../../adapters/temporal/errors.js';
+import * as executions from '../../../adapters/temporal/executions.js';
 
 let stage: ClientFixture;
 let client: RollgateClient;

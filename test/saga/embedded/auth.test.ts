@@ -6,9 +6,9 @@ import proto, { type temporal } from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { openRequestAuth } from '../../../embedded/auth/index.js';
+import { openRequestAuth } from '../../../worker/embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { loadCodec } from '../../../registry/codec.js';
+import { loadCodec } from '../../../adapters/registry/codec.js';
 import { startAuthFixture } from '../../support/embedded/auth-fixture.js';
 
 type HistoryEvent = temporal.api.history.v1.IHistoryEvent;

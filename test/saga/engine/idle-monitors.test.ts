@@ -3,7 +3,7 @@ import { Context } from '@temporalio/activity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createTemporalHarness } from '../workflows/harness.js';
 import { failingOnce } from '../workflows/simulated-stalls.js';
-import { createTrainRuns } from '../../../trains/runs.js';
+import { createTrainRuns } from '../../../activities/train/runs.js';
 
 let harness: Awaited<ReturnType<typeof createTemporalHarness>>;
 beforeAll(async () => {

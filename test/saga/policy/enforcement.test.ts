@@ -13,16 +13,16 @@ import {
   RollingUpgradeSpec,
 } from '../../../core/index.js';
 import type { PlanTokens } from '../../../core/policy/state.js';
-import { createCallerLookup } from '../../../inventory/caller.js';
-import { guardActivities } from '../../../inventory/guard.js';
-import { createPolicyActivities } from '../../../inventory/policy/activities.js';
-import { createSealer } from '../../../inventory/sealer.js';
+import { createCallerLookup } from '../../../activities/inventory/caller.js';
+import { guardActivities } from '../../../activities/inventory/guard.js';
+import { createPolicyActivities } from '../../../activities/inventory/policy/activities.js';
+import { createSealer } from '../../../activities/inventory/sealer.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { noPlugins } from '../../../registry/plugins.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
-import { createLaunchActivities } from '../../../requests/activities.js';
-import { requestIdsOf } from '../../../temporal/runs.js';
+import { noPlugins } from '../../../adapters/registry/plugins.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
+import { createLaunchActivities } from '../../../activities/launch/activities.js';
+import { requestIdsOf } from '../../../adapters/temporal/runs.js';
 import { modelDependencies } from '../../fakes/model.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { createClientFixture, temporalAddress } from '../../support/client/temporal.js';

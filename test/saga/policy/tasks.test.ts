@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { MaintenanceSpec } from '../../../core/spec.js';
-import { asJson } from '../../../inventory/definitions.js';
-import { guardPolicy } from '../../../inventory/policy/guard.js';
+import { asJson } from '../../../activities/inventory/definitions.js';
+import { guardPolicy } from '../../../activities/inventory/policy/guard.js';
 import { ModelTasks } from '../../fakes/model-tasks.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { parseTask } from '../../support/hosts/tasks.js';

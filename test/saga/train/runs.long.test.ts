@@ -4,7 +4,7 @@ import { phaseOf, type RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
 import { storedProgress, type Train } from '../../../core/train/state.js';
 import { buildRunSpec } from '../../../core/train/upgrade.js';
-import { stateAtEnd } from '../../../temporal/executions.js';
+import { stateAtEnd } from '../../../adapters/temporal/executions.js';
 import {
   barrier,
   createTrainFixture,

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, it } from 'vitest';
 import { searchAttributes } from '../../../core/index.js';
 import { trainControls } from '../../../core/train/controls.js';
 import { storedProgress, type Train, type TrainDecision } from '../../../core/train/state.js';
-import { packTrain } from '../../../temporal/train-payload.js';
+import { packTrain } from '../../../adapters/temporal/train-payload.js';
 import { recordHistory } from '../../support/recorded-history.js';
 import { workerOptions } from '../../support/temporal-worker.js';
 import { createTrainFixture, type TrainFixture } from '../../support/train/fixture.js';

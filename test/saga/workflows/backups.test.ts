@@ -11,9 +11,9 @@ import {
 import { inPlaceUpgrade } from '../../../core/kinds/in-place-upgrade/kind.js';
 import type { InPlaceRunState } from '../../../core/run/state.js';
 import type { BackupToolFacet, StoredBackup } from '../../../core/ports/backup-tool.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { InPlaceModel } from '../../fakes/model-in-place.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';

@@ -9,8 +9,8 @@ import {
 import { describePlan } from '../../../core/plan/describe.js';
 import { buildRunView } from '../../../core/run/view.js';
 import { hostCommandFailure, notTried } from '../../../core/view.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { Model } from '../../fakes/model.js';
 import { createShortHistoryHarness, createHarness, type Harness } from './harness.js';

@@ -7,7 +7,7 @@ import {
   type WorkflowHandleWithFirstExecutionRunId,
 } from '@temporalio/client';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { sendUpdate, stateAtEnd } from '../../../temporal/executions.js';
+import { sendUpdate, stateAtEnd } from '../../../adapters/temporal/executions.js';
 import type {
   Activities,
   ClusterSpec,
@@ -33,7 +33,7 @@ import {
   VersionSwitchSpec,
 } from '../../../core/spec.js';
 import { startTemporal } from '../../../lab/temporal.js';
-import { registerSearchAttributes } from '../../../temporal/connection.js';
+import { registerSearchAttributes } from '../../../adapters/temporal/connection.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import type { Handle, LocalHandle } from '../../fakes/temporal/client.js';
@@ -44,9 +44,9 @@ import {
   waitUntilIdle,
   workerOptions,
 } from '../../support/temporal-worker.js';
-import { createHookActivities } from '../../../hooks/activities.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { createHookActivities } from '../../../activities/hooks/activities.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /*

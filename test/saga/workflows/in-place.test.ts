@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { buildDowngrade } from '../../../client/downgrade.js';
+import { buildDowngrade } from '../../../client/kinds/rolling-upgrade/downgrade.js';
 import {
   awaitedApproval,
   currentFailure,
@@ -10,9 +10,9 @@ import {
   type RunState,
 } from '../../../core/index.js';
 import { buildRunView } from '../../../core/run/view.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { InPlaceModel } from '../../fakes/model-in-place.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, createShortHistoryHarness, type Harness, type TestRun } from './harness.js';

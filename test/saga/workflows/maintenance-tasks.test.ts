@@ -3,7 +3,7 @@ import { currentFailure, outcomeOf } from '../../../core/index.js';
 import { ModelTasks } from '../../fakes/model-tasks.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 
 let harness: Harness;
 beforeAll(async () => {

@@ -8,7 +8,7 @@ import {
   type RunState,
   unknown,
 } from '../../../core/index.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
 

@@ -6,8 +6,8 @@ import {
   RollgateError,
   type RunState,
 } from '../../../core/index.js';
-import { PipelineSummary } from '../../../report/pipeline-schema.js';
-import { type StageState, summarizePipeline } from '../../../report/summarize-pipeline.js';
+import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
+import { type StageState, summarizePipeline } from '../../../activities/report/summarize-pipeline.js';
 import { storageAt, withoutData } from '../../fakes/model-disks.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, createShortHistoryHarness, type Harness } from './harness.js';

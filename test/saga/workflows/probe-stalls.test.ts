@@ -7,7 +7,7 @@ import {
   awaitedApproval,
 } from '../../../core/index.js';
 import { buildRunView } from '../../../core/run/view.js';
-import { summarize } from '../../../report/summarize.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';

@@ -8,8 +8,8 @@ import {
 } from '../../../core/index.js';
 import { storageChange } from '../../../core/kinds/storage-change/kind.js';
 import type { StorageRunState } from '../../../core/run/state.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { storageAt } from '../../fakes/model-disks.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { buildDowngrade } from '../../../client/downgrade.js';
+import { buildDowngrade } from '../../../client/kinds/rolling-upgrade/downgrade.js';
 import { outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
+import { renderText } from '../../../activities/report/text.js';
 import { renderRunMarkdown as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
 import { createShortHistoryHarness, createHarness, type Harness, type TestRun } from './harness.js';

@@ -5,9 +5,9 @@ import type { Workflows } from '../../../client/workflow.js';
 import { publicWorkflows } from '../../../core/api/workflow-types.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { random } from '../../../lab/random.js';
-import { noPlugins } from '../../../registry/plugins.js';
-import { toSource } from '../../../requests/read-request.js';
-import { parseSpecs } from '../../../spec/index.js';
+import { noPlugins } from '../../../adapters/registry/plugins.js';
+import { toSource } from '../../../activities/launch/read-request.js';
+import { parseSpecs } from '../../../adapters/spec/index.js';
 
 interface Document {
   readonly apiVersion?: string;

@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { Client, Connection } from '@temporalio/client';
 import { createActivities } from '../../../activities/index.js';
-import { createTrainActivities } from '../../../activities/train.js';
+import { createTrainActivities } from '../../../activities/train/activities.js';
 import { type ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
 import { trainAttribute } from '../../../core/train/state.js';
-import { registerSearchAttributes } from '../../../temporal/connection.js';
-import { createTrainPorts } from '../../../trains/ports.js';
+import { registerSearchAttributes } from '../../../adapters/temporal/connection.js';
+import { createTrainPorts } from '../../../activities/train/ports.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
-import { createLaunchActivities } from '../../../requests/activities.js';
-import { noPlugins } from '../../../registry/plugins.js';
+import { createLaunchActivities } from '../../../activities/launch/activities.js';
+import { noPlugins } from '../../../adapters/registry/plugins.js';
 import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /** Returns the address of the shared Temporal server. */

@@ -17,7 +17,7 @@ import {
   type Train,
   type TrainAction,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../temporal/train-payload.js';
+import { packTrain } from '../../../adapters/temporal/train-payload.js';
 
 /** Untrusted text from a user or server, which HTML, Markdown and terminal output must escape. */
 const hostile = '<script>alert(1)</script> [a](http://b.example) *c* `d` | _e_ \u001b[2J';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { workflowSchema } from '../../../spec/index.js';
+import { workflowSchema } from '../../../adapters/spec/index.js';
 
 /** The round trip through JSON yields the schema as `rollgate schema workflows` prints it. */
 const schema = z.fromJSONSchema(JSON.parse(JSON.stringify(workflowSchema())) as Record<string, unknown>);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Context } from '@temporalio/activity';
 import { Client, Connection } from '@temporalio/client';
 import { bundleWorkflowCode, DefaultLogger } from '@temporalio/worker';
-import { openRequestAuth } from '../../../embedded/auth/index.js';
+import { openRequestAuth } from '../../../worker/embedded/auth/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { temporalAddress } from '../client/temporal.js';
 import { connectWorker } from '../temporal-worker.js';
@@ -17,7 +17,7 @@ export async function startAuthFixture() {
   const auth = await openRequestAuth(directory);
   const { code } = await bundleWorkflowCode({
     workflowsPath: inCheckout('test/support/embedded/auth-workflows.ts'),
-    workflowInterceptorModules: [inCheckout('dist/embedded/auth/workflow-interceptors.js')],
+    workflowInterceptorModules: [inCheckout('dist/worker/embedded/auth/workflow-interceptors.js')],
     logger: new DefaultLogger('ERROR'),
   });
   await writeFile(join(directory, 'bundle.js'), code);

@@ -4,10 +4,10 @@ import { type ClusterSpec, type NodeId, nodeSpec } from '../../../core/index.js'
 import { post } from '../../../lab/etcd/inspect.js';
 import { etcdSampleContext as ctx, type EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../hosts/local/host.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { launch, launchAmong } from '../../../systems/etcd/launch.js';
-import { EtcdSettings } from '../../../systems/etcd/settings.js';
+import { createLocalHost } from '../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { launch, launchAmong } from '../../../adapters/systems/etcd/launch.js';
+import { EtcdSettings } from '../../../adapters/systems/etcd/settings.js';
 
 /*
  * Manual operations on the members of a sample cluster, as an administrator performs them outside a run.

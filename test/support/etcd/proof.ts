@@ -4,8 +4,8 @@ import { valueOf, type NodeId, type Outcome, type RunState } from '../../../core
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
-import { readJournal } from '../../../hosts/local/journal.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { readJournal } from '../../../adapters/hosts/local/journal.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 
 /* Assertions and approval helpers for runs on a sample etcd cluster. */
 

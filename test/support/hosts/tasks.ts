@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
 import type { EffectContext } from '../../../core/index.js';
-import { taskFields, type TaskSpec } from '../../../core/kinds/maintenance/spec.js';
+import { taskFields, type TaskSpec } from '../../../core/spec-tasks.js';
 import type { JobState, NodeTasks } from '../../../core/ports/node/tasks.js';
-import { poll } from '../../../util/poll.js';
+import { poll } from '../../../adapters/util/poll.js';
 
 export const parseTask = (task: object): TaskSpec =>
   taskFields.tasks.parse({ task })?.['task'] ?? expect.unreachable();

@@ -8,7 +8,7 @@ import { deleteStatefulSet } from '../../../lab/kubernetes/statefulset.js';
 import { discover, installWorkers } from '../../../lab/kubernetes/worker.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { statusOrNothing } from '../../../lab/worker-process.js';
-import { poll } from '../../../util/poll.js';
+import { poll } from '../../../adapters/util/poll.js';
 
 type WorkerOptions = Parameters<typeof installWorkers>[1];
 

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import type { HostConnection } from '../../../shell/settings.js';
+import type { HostConnection } from '../../../adapters/shell/settings.js';
 
 /**
  * A simulated host for testing rollgate's shell scripts without root or a database server. Stub executables

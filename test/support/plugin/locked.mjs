@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { onMachine } from '../../../dist/lab/machines/machine.js';
 import { routerMachine } from '../../../dist/lab/patroni/routers.js';
-import { createRouters } from '../../../dist/registry/routers.js';
+import { createRouters } from '../../../dist/adapters/registry/routers.js';
 
 const settings = z.object({ kind: z.literal('locked'), as: z.record(z.string(), z.unknown()) });
 

@@ -12,13 +12,13 @@ import {
   type RunState,
 } from '../../../core/index.js';
 import { waitingPhases } from '../../../core/run/status.js';
-import { currentExecution } from '../../../inventory/caller.js';
-import type { GuardedCall } from '../../../inventory/guarded-call.js';
-import { createPolicyActivities } from '../../../inventory/policy/activities.js';
-import { guardPolicy } from '../../../inventory/policy/guard.js';
-import { createSealer } from '../../../inventory/sealer.js';
+import { currentExecution } from '../../../activities/inventory/caller.js';
+import type { GuardedCall } from '../../../activities/inventory/guarded-call.js';
+import { createPolicyActivities } from '../../../activities/inventory/policy/activities.js';
+import { guardPolicy } from '../../../activities/inventory/policy/guard.js';
+import { createSealer } from '../../../activities/inventory/sealer.js';
 import { createClient } from '../../fakes/temporal/client.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 
 type Activity = (input: GuardedCall['input']) => Promise<unknown>;
 export type WorkflowType = Parameters<ReturnType<typeof createClient>>[0];

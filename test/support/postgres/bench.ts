@@ -6,13 +6,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
 import type { NodeId, RunState } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
-import type { JournalLine } from '../../../hosts/records/journal.js';
+import type { JournalLine } from '../../../adapters/hosts/records/journal.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { statusOrNothing, superviseWorker } from '../../../lab/worker-process.js';
-import { readJournal } from '../../../hosts/local/journal.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { readJournal } from '../../../adapters/hosts/local/journal.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 
 /** A run in progress. */
 export interface ActiveRun {

@@ -4,7 +4,7 @@ import { expect, onTestFailed, onTestFinished } from 'vitest';
 import { newReachableDirectory } from '../../../lab/artifact-cache.js';
 import { javaCommand } from '../../../lab/clients/java.js';
 import { type ClientProcess, startProcess } from '../../../lab/clients/process.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 import { type Address, sql } from './sql.js';
 
 interface ChangeEvent {

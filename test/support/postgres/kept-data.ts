@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import pg from 'pg';
 import type { FollowUp } from '../../../core/ports/consumers.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
-import { settingsOf } from '../../../systems/postgres/server/sessions.js';
+import { settingsOf } from '../../../adapters/systems/postgres/server/sessions.js';
 
 /* Helpers for testing which data a run keeps. */
 

@@ -1,6 +1,6 @@
 import { Client, type Connection } from 'pg';
 import { messageOf } from '../../../core/index.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 import { type ConsumerOptions, tokensIn } from './recvlogical.js';
 
 /**

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname, join } from 'node:path';
 import { samplePgDump } from '../../../lab/postgres/binaries.js';
-import { sleepUnlessAborted } from '../../../util/poll.js';
+import { sleepUnlessAborted } from '../../../adapters/util/poll.js';
 
 export interface ConsumerOptions {
   /** The candidate servers. The consumer connects to the one that accepts writes. */

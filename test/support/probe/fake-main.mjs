@@ -11,8 +11,8 @@ import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const dist = process.env.ROLLGATE_DIST ?? new URL('../../../dist', import.meta.url).pathname;
-const { runProbe } = await import(join(dist, 'probe/process.js'));
-const { stopSignal } = await import(join(dist, 'probe/process.js'));
+const { runProbe } = await import(join(dist, 'activities/probe/process.js'));
+const { stopSignal } = await import(join(dist, 'activities/probe/process.js'));
 
 const directory = process.env.FAKE_STORE;
 const exists = (name) => existsSync(join(directory, name));

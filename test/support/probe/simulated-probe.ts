@@ -1,8 +1,8 @@
 import type { ClusterSpec, ProbeFacet, WriteLedger } from '../../../core/index.js';
 import { ClusterSpec as ClusterSchema } from '../../../core/spec.js';
-import type { Step } from '../../../probe/journal.js';
-import type { StepBatches } from '../../../probe/keys.js';
-import { computeLedger, type ProbeRecord } from '../../../probe/ledger.js';
+import type { Step } from '../../../activities/probe/journal.js';
+import type { StepBatches } from '../../../activities/probe/keys.js';
+import { computeLedger, type ProbeRecord } from '../../../activities/probe/ledger.js';
 
 /* Generates the journals of the probe, rollgate's test client, in simulated time for write ledger tests. */
 

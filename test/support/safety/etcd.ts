@@ -15,7 +15,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import type { Application, CreateSubject, Subject } from './subject.js';
 import { z } from 'zod';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
-import { settingsOf } from '../../../systems/etcd/client.js';
+import { settingsOf } from '../../../adapters/systems/etcd/client.js';
 
 const run = promisify(execFile);
 const serviceScript = `#!/bin/sh

@@ -1,8 +1,8 @@
 import { inspectSafety } from '../../../activities/safety/inspect.js';
 import type { ClusterSpec } from '../../../core/index.js';
 import { sampleContext as ctx } from '../../../lab/postgres/sample-cluster.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 const secrets = createSecretResolver();
 const adapters = createAdapters({ secrets });

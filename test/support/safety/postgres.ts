@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { expect } from 'vitest';
 import { nodeSpec } from '../../../core/index.js';
-import { layoutOf } from '../../../hosts/local/layout.js';
+import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { type CreateSubject, idsOf, type Subject } from './subject.js';
 import { newDisk } from '../../../lab/postgres/storage.js';

@@ -1,8 +1,12 @@
 import { expect } from 'vitest';
 import { nodeSpec } from '../../../core/index.js';
 import { createDeployment } from '../../../lab/valkey/deployment.js';
-import { parsePairs, withConnection } from '../../../systems/valkey/connection.js';
-import { canonicalName, isImmutable, treatmentOf } from '../../../systems/valkey/facts/reviewed-settings.js';
+import { parsePairs, withConnection } from '../../../adapters/systems/valkey/connection.js';
+import {
+  canonicalName,
+  isImmutable,
+  treatmentOf,
+} from '../../../adapters/systems/valkey/facts/reviewed-settings.js';
 import { configFileOf } from '../valkey-config.js';
 import { type Change, type CreateSubject, idsOf } from './subject.js';
 

@@ -7,16 +7,16 @@ import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { google } from '@temporalio/proto';
 import { type ActivityInterceptorsFactory } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { createTrainActivities } from '../../../activities/train.js';
+import { createTrainActivities } from '../../../activities/train/activities.js';
 import { type ClusterSpec, RollingUpgradeSpec, searchAttributes } from '../../../core/index.js';
 import { withoutSearchAttributes, workflowIdOf } from '../../../core/index.js';
 import type { TrainRuns } from '../../../core/ports/train.js';
 import { type TrainAction, trainAttribute, trainIdOf, type TrainMessage } from '../../../core/train/state.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { loadCodec } from '../../../registry/codec.js';
-import { missingSearchAttributes, registerSearchAttributes } from '../../../temporal/connection.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import { createTrainPorts } from '../../../trains/ports.js';
+import { loadCodec } from '../../../adapters/registry/codec.js';
+import { missingSearchAttributes, registerSearchAttributes } from '../../../adapters/temporal/connection.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import { createTrainPorts } from '../../../activities/train/ports.js';
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import { temporalAddress } from '../client/temporal.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
@@ -105,7 +105,7 @@ export async function createTrainFixture({
   const dataConverter = encoded
     ? {
         payloadCodecs: await loadCodec(inCheckout('test/support/codec.mjs')),
-        failureConverterPath: inCheckout('dist/temporal/encoded-failures.cjs'),
+        failureConverterPath: inCheckout('dist/adapters/temporal/encoded-failures.cjs'),
       }
     : undefined;
   const client = new Client({ connection, namespace, dataConverter });

@@ -17,8 +17,8 @@ import {
   trainIdOf,
   trainWorkflowType,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../temporal/train-payload.js';
-import { queryStatus } from '../../../temporal/executions.js';
+import { packTrain } from '../../../adapters/temporal/train-payload.js';
+import { queryStatus } from '../../../adapters/temporal/executions.js';
 
 /* Helpers for starting release train workflows and inspecting their runs and histories. */
 

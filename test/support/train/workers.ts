@@ -8,7 +8,7 @@ import ts from 'typescript';
 import type { ClusterSpec } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { superviseWorker, type WorkerProcess } from '../../../lab/worker-process.js';
-import { connectTemporal } from '../../../temporal/connection.js';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
 import type { Model } from '../../fakes/model.js';
 import { documentOf, parseModel, smallModel, serializeModel } from './models.js';
 import { eventually, startTrain, type TestTrain } from './trains.js';

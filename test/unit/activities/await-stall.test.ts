@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { awaitStall } from '../../../activities/await-stall.js';
+import { awaitStall } from '../../../activities/kinds/major-upgrade/await-stall.js';
 import { known, type StreamView, unknown } from '../../../core/index.js';
 
 const forMs = 40;

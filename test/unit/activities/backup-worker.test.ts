@@ -11,7 +11,7 @@ import type {
   Router,
   ReconcileInput,
 } from '../../../core/index.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 

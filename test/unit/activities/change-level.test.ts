@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changeLevel } from '../../../activities/change-level.js';
+import { changeLevel } from '../../../activities/kinds/version-switch/change-level.js';
 import {
   type ClusterView,
   type DataSystem,

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createClientControl } from '../../../activities/clients.js';
-import { settlePrimary } from '../../../activities/settle-primary.js';
+import { settlePrimary } from '../../../activities/switchover/settle-primary.js';
 import {
   type DataSystem,
   type EffectContext,
@@ -11,7 +11,7 @@ import {
   type Router,
   type ReconcileResult,
 } from '../../../core/index.js';
-import { chainRouters } from '../../../routers/chain.js';
+import { chainRouters } from '../../../adapters/routers/chain.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { standByCutover } from '../../../activities/cutover-backup.js';
-import { fenceAndOpen } from '../../../activities/cutover.js';
+import { standByCutover } from '../../../activities/kinds/major-upgrade/cutover-backup.js';
+import { fenceAndOpen } from '../../../activities/kinds/major-upgrade/cutover.js';
 import { effectInProgress } from '../../../activities/effect.js';
 import type { AttemptStatus } from '../../../activities/switchover/backup-worker.js';
 import type { EffectContext, PassedValidation } from '../../../core/index.js';

@@ -1,5 +1,9 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { combinedCluster, fenceSide, redirectClients } from '../../../activities/cutover-clients.js';
+import {
+  combinedCluster,
+  fenceSide,
+  redirectClients,
+} from '../../../activities/kinds/major-upgrade/cutover-clients.js';
 import {
   type EffectContext,
   known,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { stopLeader } from '../../../activities/election.js';
+import { stopLeader } from '../../../activities/switchover/election.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import type { ActivityDependencies } from '../../../activities/index.js';
-import { makeGrowthPlan } from '../../../activities/growth-plan.js';
-import { makePlan } from '../../../activities/make-plan.js';
+import { makeGrowthPlan } from '../../../activities/kinds/cluster-growth/plan.js';
+import { makePlan } from '../../../activities/kinds/rolling-upgrade/plan.js';
 import { ClusterGrowthSpec, ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { loadPlugins, noPlugins } from '../../../registry/plugins.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { loadPlugins, noPlugins } from '../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { testAdapter } from '../../../conformance/index.js';
+import { testAdapter } from '../../../worker/conformance/index.js';
 
 const plugins = await loadPlugins([inCheckout('docs/examples/minimal-host.mjs')]);
 const { host, system } = createAdapters({ secrets: createSecretResolver(), plugins });

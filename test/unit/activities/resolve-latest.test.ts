@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
-import { resolveLatest } from '../../../activities/resolve-latest.js';
+import { resolveLatest } from '../../../activities/kinds/rolling-upgrade/resolve-latest.js';
 import { type NodeHost, type NodeSpec, RollgateError } from '../../../core/index.js';
 import { upgradeCandidates } from '../../../core/plan/latest-release.js';
-import { versionRules as etcd } from '../../../systems/etcd/version-rules.js';
-import { versionRules as postgres } from '../../../systems/postgres/system.js';
+import { versionRules as etcd } from '../../../adapters/systems/etcd/version-rules.js';
+import { versionRules as postgres } from '../../../adapters/systems/postgres/system.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 
 test.each([

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { watchReplication } from '../../../activities/watch-replication.js';
+import { watchReplication } from '../../../activities/kinds/major-upgrade/watch-replication.js';
 import type { WalSample } from '../../../core/kinds/major-upgrade/forecast.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 const clock = { ms: 0 };
 afterEach(() => void vi.restoreAllMocks());

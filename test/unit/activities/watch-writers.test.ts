@@ -3,9 +3,9 @@ import { createClientControl } from '../../../activities/clients.js';
 import { watchWriters } from '../../../activities/watch-writers.js';
 import type { EffectContext, Router } from '../../../core/index.js';
 import { notTried } from '../../../core/view.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import type { Sessions } from '../../../systems/postgres/server/sessions.js';
-import { findBlockedWriters } from '../../../systems/postgres/upgrade/blocked-writers.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import type { Sessions } from '../../../adapters/systems/postgres/server/sessions.js';
+import { findBlockedWriters } from '../../../adapters/systems/postgres/upgrade/blocked-writers.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { drainNode, rejoinNode } from '../../../client/drain.js';
+import { drainNode, rejoinNode } from '../../../client/kinds/node-drain/drain.js';
 import type { StartDrainInput } from '../../../client/index.js';
-import { drainRun } from '../../../temporal/runs.js';
+import { drainRun } from '../../../adapters/temporal/runs.js';
 import {
   type DrainInput,
   type DrainRunState,

@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { clusterFile } from '../../../client/cli/actions/discover.js';
 import type { StartInput } from '../../../client/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { parseSpecs } from '../../../spec/index.js';
+import { parseSpecs } from '../../../adapters/spec/index.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended, plan, rolling } from '../../support/client/run-states.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { parseSpecs } from '../../../spec/index.js';
+import { parseSpecs } from '../../../adapters/spec/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';

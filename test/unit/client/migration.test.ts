@@ -8,7 +8,7 @@ import {
   type Validation,
 } from '../../../core/index.js';
 import type { StartMigrationInput } from '../../../client/index.js';
-import { requireNoRun, validationInput } from '../../../client/validation.js';
+import { requireNoRun, validationInput } from '../../../client/kinds/major-upgrade/validation.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';

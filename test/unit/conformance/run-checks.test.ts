@@ -7,7 +7,7 @@ import {
   type NodeView,
   RollgateError,
 } from '../../../core/index.js';
-import { runChecks, type CheckResult } from '../../../conformance/run-checks.js';
+import { runChecks, type CheckResult } from '../../../worker/conformance/run-checks.js';
 import { type Flaws, SmallService } from '../../fakes/small-service.js';
 import type { NodeFacts } from '../../../core/ports/safety.js';
 

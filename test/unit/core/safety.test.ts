@@ -9,7 +9,7 @@ import {
   userEditObstacles,
 } from '../../../core/safety/restart.js';
 import type { Reported } from '../../../core/safety/facts.js';
-import { ruleParts } from '../../../systems/valkey/facts/acl-rules.js';
+import { ruleParts } from '../../../adapters/systems/valkey/facts/acl-rules.js';
 import { checkReload } from '../../../activities/safety/nodes.js';
 
 const advice = { howToChange: {} };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isInterrupted, nextSwitchoverStep, type NodeState } from '../../../compat/core.js';
+import { isInterrupted, nextSwitchoverStep, type NodeState } from '../../../client/former-core-names.js';
 
 const at = (offset: number) => ({ offset, text: String(offset) });
 const primary = (node: string, rest: object = {}): NodeState => ({

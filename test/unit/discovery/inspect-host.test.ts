@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { inspectHost } from '../../../discovery/inspect-host.js';
+import { inspectHost } from '../../../adapters/discovery/inspect-host.js';
 import { createStubHost } from '../../support/machines/stub-host.js';
 
 test.runIf(process.platform === 'linux')(

@@ -2,12 +2,12 @@ import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { saveClusterFile } from '../../../client/cli/init/files.js';
 import { createQuestions } from '../../../client/cli/init/questions.js';
-import type { SetupContext, SetupOptions } from '../../../discovery/setup/index.js';
-import { completeHost } from '../../../discovery/setup/node-questions.js';
-import { chooseRelease } from '../../../discovery/setup/release.js';
-import { installCommand } from '../../../hosts/installed/access.js';
-import { anyReleaseRules, supportsRegExpRules } from '../../../hosts/installed/any-release-rules.js';
-import { ruleFor } from '../../../hosts/installed/sudo-rules.js';
+import type { SetupContext, SetupOptions } from '../../../adapters/discovery/setup/index.js';
+import { completeHost } from '../../../adapters/discovery/setup/node-questions.js';
+import { chooseRelease } from '../../../adapters/discovery/setup/release.js';
+import { installCommand } from '../../../adapters/hosts/installed/access.js';
+import { anyReleaseRules, supportsRegExpRules } from '../../../adapters/hosts/installed/any-release-rules.js';
+import { ruleFor } from '../../../adapters/hosts/installed/sudo-rules.js';
 import { createStubHost } from '../../support/machines/stub-host.js';
 
 /** Without `typed`, there is no terminal. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { jsonSchema } from '../../../spec/index.js';
+import { jsonSchema } from '../../../adapters/spec/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 
 interface Schema {

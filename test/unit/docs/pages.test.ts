@@ -24,9 +24,9 @@ const texts = [
   'CONTRIBUTING.md',
   'CHANGELOG.md',
   'test/RULES.md',
-  'systems/README.md',
-  'hosts/README.md',
-  'routers/README.md',
+  'adapters/systems/README.md',
+  'adapters/hosts/README.md',
+  'adapters/routers/README.md',
   ...below('docs', /\.md$/),
 ];
 const sources = sourceDirectories

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { publicWorkflows } from '../../../core/api/workflow-types.js';
 import { controlActions } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { runControl, runSummary } from '../../../spec/workflow-messages.js';
+import { runControl, runSummary } from '../../../adapters/spec/workflow-messages.js';
 
 const read = (path: string): string => readFileSync(inCheckout('docs', path), 'utf8');
 

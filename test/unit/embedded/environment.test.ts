@@ -6,9 +6,9 @@ import {
   mergeEnvironment,
   whyWaiting,
   withoutChecksums,
-} from '../../../embedded/environment.js';
-import { needsOf } from '../../../embedded/needs.js';
-import type { Claim, Environment } from '../../../embedded/state.js';
+} from '../../../worker/embedded/environment.js';
+import { needsOf } from '../../../worker/embedded/needs.js';
+import type { Claim, Environment } from '../../../worker/embedded/state.js';
 import { brotliCompressSync } from 'node:zlib';
 
 const claimsOf = (env: Environment): Claim[] => [

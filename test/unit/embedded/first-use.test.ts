@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { shouldUseEmbedded, type Terminal } from '../../../embedded/choose.js';
-import { type Environment, writeState } from '../../../embedded/state.js';
-import { findTemporal } from '../../../embedded/temporal-binary.js';
+import { shouldUseEmbedded, type Terminal } from '../../../worker/embedded/choose.js';
+import { type Environment, writeState } from '../../../worker/embedded/state.js';
+import { findTemporal } from '../../../worker/embedded/temporal-binary.js';
 import { freePort } from '../../../lab/free-port.js';
 
 let directory: string;

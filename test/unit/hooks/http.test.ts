@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { sendRequest } from '../../../hooks/http.js';
-import { createMetric } from '../../../hooks/prometheus.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { sendRequest } from '../../../activities/hooks/http.js';
+import { createMetric } from '../../../activities/hooks/prometheus.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { serveHttp } from '../../support/hooks/http-server.js';
 
 const { signal } = new AbortController();

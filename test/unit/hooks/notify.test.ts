@@ -3,8 +3,8 @@ import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { TrainMessage } from '../../../core/train/state.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
-import { createNotify } from '../../../hooks/notify.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
+import { createNotify } from '../../../activities/hooks/notify.js';
 
 const message: TrainMessage = {
   id: 'a/halted/1',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type CheckSpec, hookFields } from '../../../core/hooks/spec.js';
-import { runCheck } from '../../../hooks/run-check.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { runCheck } from '../../../activities/hooks/run-check.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { serveHttp } from '../../support/hooks/http-server.js';
 import { serveTcp } from '../../support/tcp-server.js';
 

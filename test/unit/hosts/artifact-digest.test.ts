@@ -3,8 +3,8 @@ import { chmod, cp, mkdir, mkdtemp, rename, rm, stat, symlink, utimes, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { digestDirectory } from '../../../hosts/artifact-digest.js';
-import { createCachedDigest } from '../../../hosts/local/artifact.js';
+import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
+import { createCachedDigest } from '../../../adapters/hosts/local/artifact.js';
 
 let directory: string;
 let artifact: string;

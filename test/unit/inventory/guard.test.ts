@@ -3,9 +3,9 @@ import type { TrainPorts } from '../../../core/ports/train.js';
 import { ClusterSpec, RollingUpgradeSpec } from '../../../core/spec.js';
 import { ReleaseTrainSpec } from '../../../core/train/spec.js';
 import { withOnly } from '../../../core/with-only.js';
-import { type Definitions, directoryEntry } from '../../../inventory/definitions.js';
-import { withTrustedMetrics } from '../../../inventory/rules/trains.js';
-import { packTrain, trainStartOf } from '../../../temporal/train-payload.js';
+import { type Definitions, directoryEntry } from '../../../activities/inventory/definitions.js';
+import { withTrustedMetrics } from '../../../activities/inventory/rules/trains.js';
+import { packTrain, trainStartOf } from '../../../adapters/temporal/train-payload.js';
 import { guardOver } from './guarded.js';
 
 const node = (id: string, address = `${id}.invalid:5432`) => ({

@@ -1,10 +1,10 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { expect } from 'vitest';
-import type { Definitions } from '../../../inventory/definitions.js';
-import { guardActivities } from '../../../inventory/guard.js';
-import { createSealer } from '../../../inventory/sealer.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import type { Definitions } from '../../../activities/inventory/definitions.js';
+import { guardActivities } from '../../../activities/inventory/guard.js';
+import { createSealer } from '../../../activities/inventory/sealer.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 export interface CallOptions {
   readonly result?: object;

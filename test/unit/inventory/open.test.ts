@@ -11,9 +11,9 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { checkInventory } from '../../../client/diagnose-inventory.js';
-import { openInventory } from '../../../inventory/open.js';
-import { noPlugins } from '../../../registry/plugins.js';
-import { workerIdentity } from '../../../temporal/worker-identity.js';
+import { openInventory } from '../../../activities/inventory/open.js';
+import { noPlugins } from '../../../adapters/registry/plugins.js';
+import { workerIdentity } from '../../../adapters/temporal/worker-identity.js';
 import { specFile } from '../../support/client/spec-file.js';
 
 function setUp() {

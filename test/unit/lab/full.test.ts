@@ -14,9 +14,13 @@ describe('--changed', () => {
   const affected = (path: string) => affectedFiles(inCheckout(), all, [path]);
 
   it.each([
-    ['systems/valkey/system.ts', 'machines/redis.long', 'full/etcd/kills'],
-    ['systems/postgres/in-place/scripts/work.sh', 'full/postgres/in-place-kills', 'full/postgres/kills'],
-    ['systems/postgres/system.ts', 'runs/embedded/upgrade.long', 'adapters/lab/go-module.long'],
+    ['adapters/systems/valkey/system.ts', 'machines/redis.long', 'full/etcd/kills'],
+    [
+      'adapters/systems/postgres/in-place/scripts/work.sh',
+      'full/postgres/in-place-kills',
+      'full/postgres/kills',
+    ],
+    ['adapters/systems/postgres/system.ts', 'runs/embedded/upgrade.long', 'adapters/lab/go-module.long'],
     ['lab/scenario/crash/scenario.ts', 'full/etcd/kills', 'machines/init.long'],
     ['test/full/etcd/kills.test.ts', 'full/etcd/kills', 'full/etcd/tls'],
   ])('%s selects %s, but not %s', (path, ...names) => {

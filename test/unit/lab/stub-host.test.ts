@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { createScripts } from '../../../shell/scripts.js';
+import { createScripts } from '../../../adapters/shell/scripts.js';
 import { createStubHost } from '../../support/machines/stub-host.js';
 
 test('removes a stub host while a detached process is creating files in it', async () => {

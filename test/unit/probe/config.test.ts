@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ClusterSpec } from '../../../core/index.js';
-import { ProbeConfig } from '../../../probe/files.js';
+import { ProbeConfig } from '../../../activities/probe/files.js';
 import { Model } from '../../fakes/model.js';
 
 it('the probe reads a cluster whose durations are already parsed', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { Step } from '../../../probe/journal.js';
-import { createBuckets, createLongest } from '../../../probe/pauses.js';
+import type { Step } from '../../../activities/probe/journal.js';
+import { createBuckets, createLongest } from '../../../activities/probe/pauses.js';
 import { ledgerOf, seeded, start } from '../../support/probe/simulated-probe.js';
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Step } from '../../../probe/journal.js';
+import type { Step } from '../../../activities/probe/journal.js';
 import { ledgerOf, seeded, start } from '../../support/probe/simulated-probe.js';
 
 const every = 10;

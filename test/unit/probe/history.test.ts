@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { createSessionClock, buildProbeHistory, type Operation } from '../../../probe/history.js';
-import type { Step } from '../../../probe/journal.js';
+import { createSessionClock, buildProbeHistory, type Operation } from '../../../activities/probe/history.js';
+import type { Step } from '../../../activities/probe/journal.js';
 import { batchesOf } from '../../support/probe/simulated-probe.js';
 
 const step = (kind: Step['kind'], seq: number, at: number, rest: Partial<Step> = {}): Step => ({

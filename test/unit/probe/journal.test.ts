@@ -9,7 +9,7 @@ import {
   parseLine,
   readJournal,
   type Step,
-} from '../../../probe/journal.js';
+} from '../../../activities/probe/journal.js';
 
 let directory: string;
 let path: string;

@@ -12,11 +12,11 @@ import {
   RollgateError,
   type WriteLedger,
 } from '../../../core/index.js';
-import { inspectProcess } from '../../../hosts/local/process-facts.js';
-import { probeLayout, type ProbeLayout, writeLease } from '../../../probe/files.js';
-import type { Operation } from '../../../probe/history.js';
-import { createProbeRunner, type ProbeRunnerDependencies } from '../../../probe/runner.js';
-import { latestSession } from '../../../probe/sessions.js';
+import { inspectProcess } from '../../../adapters/hosts/local/process-facts.js';
+import { probeLayout, type ProbeLayout, writeLease } from '../../../activities/probe/files.js';
+import type { Operation } from '../../../activities/probe/history.js';
+import { createProbeRunner, type ProbeRunnerDependencies } from '../../../activities/probe/runner.js';
+import { latestSession } from '../../../activities/probe/sessions.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
 
 const options = { writers: 3, interval: 5, timeout: 500 };

@@ -3,11 +3,11 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { openHeartbeat } from '../../../probe/client.js';
-import { probeLayout, writeConfig } from '../../../probe/files.js';
-import { buildProbeHistory } from '../../../probe/history.js';
-import { type Journal, openJournal } from '../../../probe/journal.js';
-import { readRecord } from '../../../probe/record.js';
+import { openHeartbeat } from '../../../activities/probe/client.js';
+import { probeLayout, writeConfig } from '../../../activities/probe/files.js';
+import { buildProbeHistory } from '../../../activities/probe/history.js';
+import { type Journal, openJournal } from '../../../activities/probe/journal.js';
+import { readRecord } from '../../../activities/probe/record.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
 
 /** Called with the file name after each `stat` of a journal. */

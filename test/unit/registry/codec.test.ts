@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { loadCodec } from '../../../registry/codec.js';
+import { loadCodec } from '../../../adapters/registry/codec.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-codec-'));
 afterAll(() => rmSync(directory, { recursive: true }));

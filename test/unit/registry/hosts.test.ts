@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec, NodeSpec } from '../../../core/index.js';
-import { createHosts } from '../../../registry/hosts.js';
-import { createRouters } from '../../../registry/routers.js';
+import { createHosts } from '../../../adapters/registry/hosts.js';
+import { createRouters } from '../../../adapters/registry/routers.js';
 
 const node = (host: Record<string, unknown>) =>
   NodeSpec.parse({ id: 'n-1', address: 'localhost:1', host: { kind: 'local', ...host } });

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { jsonSchema, parseSpecs, SpecError } from '../../../spec/index.js';
+import { jsonSchema, parseSpecs, SpecError } from '../../../adapters/spec/index.js';
 import { NodeSpec, RollgateError } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { loadPlugins } from '../../../registry/plugins.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { loadPlugins } from '../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { rollgate } from '../../support/client/rollgate.js';
 
 let directory = '';

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import type { Host, PluginSystemDependencies } from '../../../client/core.js';
-import { fromReleasedHost, toReleasedHost } from '../../../compat/host.js';
+import { fromReleasedHost, toReleasedHost } from '../../../adapters/registry/released-host.js';
 import { NodeSpec } from '../../../core/index.js';
-import { createAdapters } from '../../../registry/adapters.js';
-import { noPlugins } from '../../../registry/plugins.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createAdapters } from '../../../adapters/registry/adapters.js';
+import { noPlugins } from '../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 const requiredMethods =
   'status claim holder hold release verifyArtifact stop install start installed readFile readHead writeFile removeFile readMode writeMode scratchNode programsFor dataFacts copyData makeDataDirectory moveDataAside adoptData removeScratch runTool'.split(

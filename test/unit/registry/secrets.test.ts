@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RollgateError } from '../../../core/index.js';
-import { createSecretResolver } from '../../../registry/secrets.js';
+import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 
 let directory: string;
 beforeEach(async () => {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { endedAtOf, type RunState } from '../../../core/index.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { placeMilestones } from '../../../report/html/timeline/milestones.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { placeMilestones } from '../../../activities/report/html/timeline/milestones.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { formedRun, seededRun } from './etcd-fixture.js';
 import { at, finishedRun } from './fixture.js';
 import { withOutcome, running } from '../../support/status.js';

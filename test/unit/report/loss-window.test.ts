@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { MigrationRunState, WriteLedger } from '../../../core/index.js';
 import { acceptedLoss } from '../../../core/kinds/major-upgrade/loss.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
+import { renderText } from '../../../activities/report/text.js';
 import { at } from './fixture.js';
 import { migratedRun, spec } from './migration-fixture.js';
 

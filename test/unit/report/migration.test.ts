@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { MigrationState, MigrationRunState, RunState, SideSwitch } from '../../../core/index.js';
 import { migrationDetails } from '../../../core/kinds/major-upgrade/view.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { activeClusterSpans } from '../../../report/html/timeline/writes.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { activeClusterSpans } from '../../../activities/report/html/timeline/writes.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
+import { renderText } from '../../../activities/report/text.js';
 import { at, finishedRun } from './fixture.js';
 import { copyingRun, differingRun, migratedRun, mismatches, waitingRun } from './migration-fixture.js';
 

@@ -1,9 +1,9 @@
 import type { RunState } from '../../../core/index.js';
-import { renderPipelineHtml } from '../../../report/html/pipeline.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { renderTrainHtml } from '../../../report/html/train/page.js';
-import { summarizePipeline } from '../../../report/summarize-pipeline.js';
-import { summarize } from '../../../report/summarize.js';
+import { renderPipelineHtml } from '../../../activities/report/html/pipeline.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { renderTrainHtml } from '../../../activities/report/html/train/page.js';
+import { summarizePipeline } from '../../../activities/report/summarize-pipeline.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { trains } from '../../support/client/train-states.js';
 import { formedRun, switchedRun } from './etcd-fixture.js';
 import { failedRun, finishedRun, runInProgress } from './fixture.js';

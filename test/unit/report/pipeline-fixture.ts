@@ -5,7 +5,7 @@ import {
   type PipelineState,
   type RunState,
 } from '../../../core/index.js';
-import type { StageState } from '../../../report/summarize-pipeline.js';
+import type { StageState } from '../../../activities/report/summarize-pipeline.js';
 import { withOutcome, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 import { differingRun, migratedRun, waitingRun } from './migration-fixture.js';

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { endedAtOf, type RunState } from '../../../core/index.js';
-import { renderPipelineHtml } from '../../../report/html/pipeline.js';
-import { PipelineSummary } from '../../../report/pipeline-schema.js';
-import { renderPipelineText } from '../../../report/pipeline-text.js';
-import { type StageState, summarizePipeline } from '../../../report/summarize-pipeline.js';
-import { summarize } from '../../../report/summarize.js';
+import { renderPipelineHtml } from '../../../activities/report/html/pipeline.js';
+import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
+import { renderPipelineText } from '../../../activities/report/pipeline-text.js';
+import { type StageState, summarizePipeline } from '../../../activities/report/summarize-pipeline.js';
+import { summarize } from '../../../activities/report/summarize.js';
 import { at, failedRun } from './fixture.js';
 import {
   betweenStages,

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { Linearizability, RunState } from '../../../core/index.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { nodeSpans } from '../../../report/html/timeline/nodes.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { nodeSpans } from '../../../activities/report/html/timeline/nodes.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { at, failedRun, finishedRun, runInProgress } from './fixture.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));

@@ -5,7 +5,7 @@ import { nodeStatuses } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { pages } from './pages.js';
 
-const report = inCheckout('report');
+const report = inCheckout('activities/report');
 const sheets = join(report, 'html', 'styles');
 const styles = /<style>([^]*)<\/style>/.exec(pages['a run'])?.[1] ?? '';
 

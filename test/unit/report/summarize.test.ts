@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RunState } from '../../../core/index.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
 import { formedRun, seededRun, switchedRun } from './etcd-fixture.js';
 import { at, failedRun, finishedRun, runInProgress } from './fixture.js';
 import { running } from '../../support/status.js';

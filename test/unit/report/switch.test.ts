@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { RunState } from '../../../core/index.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { summarize } from '../../../report/summarize.js';
-import { renderText } from '../../../report/text.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { renderText } from '../../../activities/report/text.js';
 import { raised, switchedRun } from './etcd-fixture.js';
 import { at, finishedRun } from './fixture.js';
 import { running } from '../../support/status.js';

@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import type { RunState, TimelineEvent } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { renderHtml } from '../../../report/html/run.js';
-import { failuresOf } from '../../../report/html/timeline/axis.js';
-import { nodeSpans } from '../../../report/html/timeline/nodes.js';
-import { summarize } from '../../../report/summarize.js';
-import { Summary } from '../../../report/summary-schema.js';
+import { renderHtml } from '../../../activities/report/html/run.js';
+import { failuresOf } from '../../../activities/report/html/timeline/axis.js';
+import { nodeSpans } from '../../../activities/report/html/timeline/nodes.js';
+import { summarize } from '../../../activities/report/summarize.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
 import { at, failedRun, finishedRun } from './fixture.js';
 import { pages } from './pages.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Train } from '../../../core/train/state.js';
 import { summarizeTrain, viewOfTrain } from '../../../core/train/view.js';
-import { renderTrainHtml } from '../../../report/html/train/page.js';
+import { renderTrainHtml } from '../../../activities/report/html/train/page.js';
 import { toMarkdown } from '../../../workflows/engine/publish.js';
 import { trains, trainStates } from '../../support/client/train-states.js';
 

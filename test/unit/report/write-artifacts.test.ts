@@ -2,9 +2,9 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { PipelineSummary } from '../../../report/pipeline-schema.js';
-import { Summary } from '../../../report/summary-schema.js';
-import { writeArtifacts } from '../../../report/write-artifacts.js';
+import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
+import { Summary } from '../../../activities/report/summary-schema.js';
+import { writeArtifacts } from '../../../activities/report/write-artifacts.js';
 import { finishedRun, runInProgress } from './fixture.js';
 import { betweenStages, rolledBackPipeline, pipelineId, pipelineBeforeRollback } from './pipeline-fixture.js';
 

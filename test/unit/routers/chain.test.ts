@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { EffectContext, Router, RoutingState } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
-import { chainRouters } from '../../../routers/chain.js';
+import { chainRouters } from '../../../adapters/routers/chain.js';
 
 const cluster = ClusterSpec.parse({
   name: 'c',

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ClusterSpec, type EffectContext, nodeSpec } from '../../../core/index.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createScripts, type RunScript } from '../../../shell/scripts.js';
-import { createCommandRouter } from '../../../routers/command/router.js';
-import { CommandRoutingSettings } from '../../../routers/command/settings.js';
+import { createScripts, type RunScript } from '../../../adapters/shell/scripts.js';
+import { createCommandRouter } from '../../../adapters/routers/command/router.js';
+import { CommandRoutingSettings } from '../../../adapters/routers/command/settings.js';
 import { createStubHost } from '../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {

@@ -4,8 +4,8 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
-import { detectRouters } from '../../../routers/discover.js';
-import { createRouters } from '../../../registry/routers.js';
+import { detectRouters } from '../../../adapters/routers/discover.js';
+import { createRouters } from '../../../adapters/registry/routers.js';
 import { installedNode } from '../../support/machines/installed-node.js';
 import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ClusterSpec, type EffectContext, nodeSpec } from '../../../core/index.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createScripts } from '../../../shell/scripts.js';
-import { createHaproxy } from '../../../routers/haproxy/router.js';
-import { HaproxySettings } from '../../../routers/haproxy/settings.js';
+import { createScripts } from '../../../adapters/shell/scripts.js';
+import { createHaproxy } from '../../../adapters/routers/haproxy/router.js';
+import { HaproxySettings } from '../../../adapters/routers/haproxy/settings.js';
 import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
-import { haproxyObstacles, checkProcessSockets } from '../../../routers/haproxy/obstacles.js';
-import { type NodeServer, matchServers } from '../../../routers/haproxy/match-servers.js';
-import { createHaproxy } from '../../../routers/haproxy/router.js';
-import { parseServers } from '../../../routers/haproxy/servers.js';
-import { HaproxySettings } from '../../../routers/haproxy/settings.js';
+import { haproxyObstacles, checkProcessSockets } from '../../../adapters/routers/haproxy/obstacles.js';
+import { type NodeServer, matchServers } from '../../../adapters/routers/haproxy/match-servers.js';
+import { createHaproxy } from '../../../adapters/routers/haproxy/router.js';
+import { parseServers } from '../../../adapters/routers/haproxy/servers.js';
+import { HaproxySettings } from '../../../adapters/routers/haproxy/settings.js';
 
 /**
  * Output of HAProxy 2.6: n1 is ready, n2 is drained, n3 is in maintenance, and `plain` has no health check.

@@ -1,5 +1,5 @@
 import { ClusterSpec } from '../../../core/index.js';
-import { createRouters } from '../../../registry/routers.js';
+import { createRouters } from '../../../adapters/registry/routers.js';
 import { routerContract } from '../../support/hosts/router-contract.js';
 
 routerContract('none', () => {

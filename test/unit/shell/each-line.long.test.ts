@@ -41,13 +41,11 @@ test('the unit tests execute every line of the host scripts', async () => {
     }
     symlinkSync(inCheckout('node_modules'), join(copy, 'node_modules'));
     // The scripts in discovery change accounts and sudo rules, so only the machine tests run them.
-    const programs = scriptDirectories
-      .filter((name) => name !== 'discovery')
-      .flatMap((directory) =>
-        readdirSync(join(copy, directory), { recursive: true, encoding: 'utf8' })
-          .filter((path) => path.endsWith('.sh'))
-          .map((path) => `${directory}/${path}`),
-      );
+    const programs = scriptDirectories.flatMap((directory) =>
+      readdirSync(join(copy, directory), { recursive: true, encoding: 'utf8' })
+        .filter((path) => path.endsWith('.sh') && !path.startsWith('discovery/'))
+        .map((path) => `${directory}/${path}`),
+    );
     const lines = programs.flatMap((name) => {
       const program = instrumentScript(readFileSync(join(copy, name), 'utf8'), name, log);
       writeFileSync(join(copy, name), program.text);

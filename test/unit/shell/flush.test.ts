@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
-import { loadScript } from '../../../shell/load-script.js';
-import { createScripts } from '../../../shell/scripts.js';
+import { loadScript } from '../../../adapters/shell/load-script.js';
+import { createScripts } from '../../../adapters/shell/scripts.js';
 import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
-const functions = loadScript(import.meta.url, '../../../shell/flush.sh');
+const functions = loadScript(import.meta.url, '../../../adapters/shell/flush.sh');
 let stub: StubHost;
 beforeEach(() => {
   stub = createStubHost();
@@ -41,11 +41,11 @@ test.each(['flush absent data', 'flush_listed find absent data', 'flush_listed p
 );
 
 test('no script calls `sync PATH` directly', () => {
-  const offenders = ['hosts', 'routers', 'systems']
+  const offenders = ['adapters/hosts', 'adapters/routers', 'adapters/systems']
     .flatMap((top) =>
       readdirSync(inCheckout(top), { recursive: true, encoding: 'utf8' }).map((path) => `${top}/${path}`),
     )
     .filter((path) => /\.(?:sh|ts)$/.test(path))
     .filter((path) => /(?<![\w-])sync (?:"\$|\{\})/.test(readFileSync(inCheckout(path), 'utf8')));
-  expect(offenders, 'use `flush` of shell/flush.sh').toEqual([]);
+  expect(offenders, 'use `flush` of adapters/shell/flush.sh').toEqual([]);
 });

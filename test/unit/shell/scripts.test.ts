@@ -1,10 +1,10 @@
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { armWatchdog } from '../../../shell/watchdog.js';
-import { createScripts } from '../../../shell/scripts.js';
+import { armWatchdog } from '../../../adapters/shell/watchdog.js';
+import { createScripts } from '../../../adapters/shell/scripts.js';
 import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
-import { adminScripts } from '../../../shell/admin-scripts.js';
+import { adminScripts } from '../../../adapters/shell/admin-scripts.js';
 
 const ctx = { signal: new AbortController().signal };
 let stub: StubHost;

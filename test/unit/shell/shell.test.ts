@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { quoted, buildInvocation } from '../../../shell/invocation.js';
-import { openShell } from '../../../shell/shell.js';
+import { quoted, buildInvocation } from '../../../adapters/shell/invocation.js';
+import { openShell } from '../../../adapters/shell/shell.js';
 
 const odd = ['', ' ', "it's", '"', '$HOME', '`id`', '\\', 'a\nb', '*', '; exit 3', '-n', 'ü€😀', "'\\''"];
 const options = { timeoutMs: 10_000, signal: new AbortController().signal };

@@ -3,8 +3,8 @@ import { homedir, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { cancelWatchdog, armWatchdog } from '../../../shell/watchdog.js';
-import { createScripts } from '../../../shell/scripts.js';
+import { cancelWatchdog, armWatchdog } from '../../../adapters/shell/watchdog.js';
+import { createScripts } from '../../../adapters/shell/scripts.js';
 
 const ctx = { signal: new AbortController().signal };
 const run = createScripts()({ kind: 'local' }).asLogin();

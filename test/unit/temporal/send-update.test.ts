@@ -1,7 +1,7 @@
 import type { Client } from '@temporalio/client';
 import { expect, it, vi } from 'vitest';
-import { grpcCode } from '../../../temporal/errors.js';
-import { sendUpdate } from '../../../temporal/executions.js';
+import { grpcCode } from '../../../adapters/temporal/errors.js';
+import { sendUpdate } from '../../../adapters/temporal/executions.js';
 
 function sendAfterFailure(code: number) {
   const error = new Error('update failed', { cause: Object.assign(new Error('gRPC error'), { code }) });

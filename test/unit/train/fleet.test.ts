@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
 import { fleetProblems } from '../../../core/train/fleet.js';
-import { unpack } from '../../../temporal/train-payload.js';
+import { unpack } from '../../../adapters/temporal/train-payload.js';
 import {
   cluster,
   type TrainSimulator,

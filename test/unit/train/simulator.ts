@@ -22,7 +22,7 @@ import {
   type TrainAction,
   type TrainMessage,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../temporal/train-payload.js';
+import { packTrain } from '../../../adapters/temporal/train-payload.js';
 
 /*
  * Simulates a release train (a fleet upgrade in waves) without Temporal. The real decision logic runs against

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createTrainActivities } from '../../../activities/train.js';
+import { createTrainActivities } from '../../../activities/train/activities.js';
 import type { TrainPorts } from '../../../core/ports/train.js';
 import type { TrainDecision } from '../../../core/train/state.js';
 import { Model, modelDependencies } from '../../fakes/model.js';

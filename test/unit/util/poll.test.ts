@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { poll, sleepUnlessAborted, waitUntil } from '../../../util/poll.js';
+import { poll, sleepUnlessAborted, waitUntil } from '../../../adapters/util/poll.js';
 
 function counter() {
   let count = 0;

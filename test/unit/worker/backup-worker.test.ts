@@ -1,7 +1,7 @@
 import proto from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, it } from 'vitest';
-import { attemptStatusOf, attemptStatusReader } from '../../../temporal/backup-workers.js';
+import { attemptStatusOf, attemptStatusReader } from '../../../worker/backup-workers.js';
 
 type Pending = Parameters<typeof attemptStatusOf>[1][number];
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { usualEtcdVersions, prepareEtcd, prepareGoTool } from '../../../../lab/etcd/binaries.js';
-import { digestDirectory } from '../../../../hosts/artifact-digest.js';
+import { digestDirectory } from '../../../../adapters/hosts/artifact-digest.js';
 
 const run = promisify(execFile);
 const buildMs = 900_000;

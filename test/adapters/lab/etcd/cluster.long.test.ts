@@ -1,9 +1,9 @@
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, test } from 'vitest';
-import { loadSpecs } from '../../../../spec/index.js';
+import { loadSpecs } from '../../../../adapters/spec/index.js';
 import { type NodeId, NodeSpec } from '../../../../core/index.js';
-import { inspectProcess } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../adapters/hosts/local/process-facts.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../../../../lab/etcd/cluster.js';
 import { inspectMembers } from '../../../../lab/etcd/inspect.js';
@@ -13,7 +13,7 @@ import {
   openEtcdSampleCluster,
 } from '../../../../lab/etcd/sample-cluster.js';
 import { freePort } from '../../../../lab/free-port.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
 
 const made: EtcdSampleCluster[] = [];
 beforeAll(async () => {

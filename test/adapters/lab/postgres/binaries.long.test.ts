@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { preparePostgres, sampleVersions } from '../../../../lab/postgres/binaries.js';
-import { digestDirectory } from '../../../../hosts/artifact-digest.js';
+import { digestDirectory } from '../../../../adapters/hosts/artifact-digest.js';
 
 let directory: string;
 beforeEach(async () => {

@@ -10,7 +10,7 @@ import {
   sampleLaunch,
   until,
 } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
 
 const made: SampleCluster[] = [];
 afterEach(async () => {

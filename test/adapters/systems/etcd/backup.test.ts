@@ -5,11 +5,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterSpec, EffectContext } from '../../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createBackup } from '../../../../systems/etcd/backup/backup.js';
-import { createEtcdClient, type EtcdClient } from '../../../../systems/etcd/client.js';
-import { EtcdError, grpcCode } from '../../../../systems/etcd/errors.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createBackup } from '../../../../adapters/systems/etcd/backup/backup.js';
+import { createEtcdClient, type EtcdClient } from '../../../../adapters/systems/etcd/client.js';
+import { EtcdError, grpcCode } from '../../../../adapters/systems/etcd/errors.js';
 
 const secrets = {
   resolve: () => Promise.reject(new Error('no secrets here')),

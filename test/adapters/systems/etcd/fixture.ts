@@ -8,8 +8,8 @@ import {
   type SecretResolver,
 } from '../../../../core/index.js';
 import { type EtcdSampleCluster, etcdSampleContext } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createEtcdSystem } from '../../../../systems/etcd/system.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { createEtcdSystem } from '../../../../adapters/systems/etcd/system.js';
 
 /* Shared helpers for the tests that run the etcd adapter against a real sample cluster. */
 

@@ -1,5 +1,5 @@
 import { RollgateError } from '../../../../core/index.js';
-import type { EtcdClient } from '../../../../systems/etcd/client.js';
+import type { EtcdClient } from '../../../../adapters/systems/etcd/client.js';
 
 /**
  * Wraps a client so that the first `times` requests matching `paths` fail with a connection error. If

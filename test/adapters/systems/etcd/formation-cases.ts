@@ -7,12 +7,12 @@ import { type ClusterSpec, type EffectContext, type PortName, nodeSpec } from '.
 import type { EtcdVersion } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createEtcdClient } from '../../../../systems/etcd/client.js';
-import { createFormation } from '../../../../systems/etcd/formation/formation.js';
-import { launch } from '../../../../systems/etcd/launch.js';
-import { createMembership } from '../../../../systems/etcd/membership/membership.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createEtcdClient } from '../../../../adapters/systems/etcd/client.js';
+import { createFormation } from '../../../../adapters/systems/etcd/formation/formation.js';
+import { launch } from '../../../../adapters/systems/etcd/launch.js';
+import { createMembership } from '../../../../adapters/systems/etcd/membership/membership.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const secrets = {

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createEtcdClient, toBase64 } from '../../../../systems/etcd/client.js';
-import { createEtcdSystem } from '../../../../systems/etcd/system.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { createEtcdClient, toBase64 } from '../../../../adapters/systems/etcd/client.js';
+import { createEtcdSystem } from '../../../../adapters/systems/etcd/system.js';
 import { ctx } from './fixture.js';
 
 const password = 'canary-of-a-password';

@@ -8,8 +8,8 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { newReachableDirectory } from '../../../../lab/artifact-cache.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { discoverHost } from '../../../../hosts/installed/discover.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { discoverHost } from '../../../../adapters/hosts/installed/discover.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { ctx } from './fixture.js';
 
 const host = createInstalledHost();

@@ -5,12 +5,12 @@ import { type EffectContext, type HostLookup, nodeSpec } from '../../../../core/
 import type { EtcdVersion } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createEtcdClient, type EtcdClient } from '../../../../systems/etcd/client.js';
-import { createFormation } from '../../../../systems/etcd/formation/formation.js';
-import { launch } from '../../../../systems/etcd/launch.js';
-import { createMembership } from '../../../../systems/etcd/membership/membership.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createEtcdClient, type EtcdClient } from '../../../../adapters/systems/etcd/client.js';
+import { createFormation } from '../../../../adapters/systems/etcd/formation/formation.js';
+import { launch } from '../../../../adapters/systems/etcd/launch.js';
+import { createMembership } from '../../../../adapters/systems/etcd/membership/membership.js';
 import { noSecrets } from './fixture.js';
 import { flapping } from './flapping.js';
 

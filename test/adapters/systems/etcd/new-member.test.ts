@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ActivityDependencies } from '../../../../activities/effect.js';
-import { makePlan } from '../../../../activities/make-plan.js';
+import { makePlan } from '../../../../activities/kinds/rolling-upgrade/plan.js';
 import { RollingUpgradeSpec } from '../../../../core/spec.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createEtcdSystem } from '../../../../systems/etcd/system.js';
-import { createAdapters } from '../../../../registry/adapters.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { createEtcdSystem } from '../../../../adapters/systems/etcd/system.js';
+import { createAdapters } from '../../../../adapters/registry/adapters.js';
 import { ctx, noSecrets as secrets } from './fixture.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 

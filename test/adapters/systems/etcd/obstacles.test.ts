@@ -5,11 +5,11 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { toBase64 } from '../../../../systems/etcd/client.js';
-import { launch } from '../../../../systems/etcd/launch.js';
-import { createEtcdSystem } from '../../../../systems/etcd/system.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { toBase64 } from '../../../../adapters/systems/etcd/client.js';
+import { launch } from '../../../../adapters/systems/etcd/launch.js';
+import { createEtcdSystem } from '../../../../adapters/systems/etcd/system.js';
 import { ctx, etcdSystem, nodeIn } from './fixture.js';
 
 const system = etcdSystem();

@@ -4,9 +4,9 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { toBase64 } from '../../../../systems/etcd/client.js';
-import { createEtcdSystem } from '../../../../systems/etcd/system.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { toBase64 } from '../../../../adapters/systems/etcd/client.js';
+import { createEtcdSystem } from '../../../../adapters/systems/etcd/system.js';
 import { startOn } from '../../../support/etcd/manual-operations.js';
 import { ctx, etcdSystem } from './fixture.js';
 

@@ -4,8 +4,8 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { launch } from '../../../../systems/etcd/launch.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { launch } from '../../../../adapters/systems/etcd/launch.js';
 import { codeOf, ctx, etcdSystem, groupIn, nodeIn } from './fixture.js';
 import { requireSwitchover, requireVersionSwitch } from '../../../../activities/effect.js';
 

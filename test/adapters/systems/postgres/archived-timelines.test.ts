@@ -2,7 +2,7 @@ import { copyFile, chmod, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { dataOf } from '../../../../lab/postgres/storage.js';
-import { omitNodes } from '../../../../systems/postgres/clone/members.js';
+import { omitNodes } from '../../../../adapters/systems/postgres/clone/members.js';
 import { realCluster } from './fixture.js';
 
 it('R-PLAN-2: the history file of a promoted copy in the WAL archive blocks until it is removed', async () => {

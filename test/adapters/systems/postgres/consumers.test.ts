@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createConsumers } from '../../../../systems/postgres/upgrade/promotion/consumers.js';
-import { backlogObstacles } from '../../../../systems/postgres/upgrade/promotion/unarchived.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { createConsumers } from '../../../../adapters/systems/postgres/upgrade/promotion/consumers.js';
+import { backlogObstacles } from '../../../../adapters/systems/postgres/upgrade/promotion/unarchived.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
 
 let real: RealCluster;

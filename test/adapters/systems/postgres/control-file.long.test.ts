@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { parseLsn } from '../../../../systems/postgres/server/primary.js';
+import { parseLsn } from '../../../../adapters/systems/postgres/server/primary.js';
 import {
   type ControlFile,
   parseControlFile,
-} from '../../../../systems/postgres/upgrade/switchover/control-file.js';
+} from '../../../../adapters/systems/postgres/upgrade/switchover/control-file.js';
 import { crc32c } from '../../../support/postgres/crc32c.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 import { fillTo, insertPosition, pageSize, segmentSize } from './wal-position.js';

@@ -1,16 +1,16 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import { checkMigration, parseSpecs } from '../../../../spec/index.js';
+import { checkMigration, parseSpecs } from '../../../../adapters/spec/index.js';
 import type { Side } from '../../../../core/index.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { sampleContext } from '../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../lab/postgres/sample-pair.js';
-import { discoverMajor } from '../../../../systems/postgres/discover-major.js';
-import { discoverPostgres } from '../../../../systems/postgres/discover.js';
-import { createInspect } from '../../../../systems/postgres/major/inspect.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { discoverMajor } from '../../../../adapters/systems/postgres/discover-major.js';
+import { discoverPostgres } from '../../../../adapters/systems/postgres/discover.js';
+import { createInspect } from '../../../../adapters/systems/postgres/major/inspect.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { rollgate } from '../../../support/client/rollgate.js';
 
 let sample: SamplePair;

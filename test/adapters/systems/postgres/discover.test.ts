@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { discoverPostgres } from '../../../../systems/postgres/discover.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { discoverPostgres } from '../../../../adapters/systems/postgres/discover.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
-import { SetupHosts } from '../../../../discovery/setup/hosts.js';
-import { completeNodes } from '../../../../discovery/setup/node-questions.js';
+import { SetupHosts } from '../../../../adapters/discovery/setup/hosts.js';
+import { completeNodes } from '../../../../adapters/discovery/setup/node-questions.js';
 
 let real: RealCluster;
 beforeAll(async () => {

@@ -16,10 +16,10 @@ import {
 import { createSampleCluster, type SampleClusterOptions } from '../../../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../../../lab/postgres/sample-cluster.js';
 import { withSpareNodes } from '../../../../lab/postgres/spare-nodes.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createPostgresSystem } from '../../../../adapters/systems/postgres/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 
 /** A running PostgreSQL sample cluster, the adapter under test, and helpers to query and disrupt nodes. */
 export interface RealCluster {

@@ -17,8 +17,8 @@ import { afterEach, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import type { GrowthFacet, GrowthRequest } from '../../../../core/ports/growth.js';
 import { invalidateSlot } from '../../../../lab/postgres/invalidate-slot.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { omitNodes } from '../../../../systems/postgres/clone/members.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { omitNodes } from '../../../../adapters/systems/postgres/clone/members.js';
 import { codesOf, type RealCluster, realCluster, until } from './fixture.js';
 
 let real: RealCluster;

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { identityKey } from '../../../../core/identity.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
 
 let real: RealCluster;

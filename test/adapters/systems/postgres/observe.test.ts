@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterView, findNode, nodesOf, type NodeView, valueOf } from '../../../../core/index.js';
-import { parseLsn } from '../../../../systems/postgres/server/primary.js';
+import { parseLsn } from '../../../../adapters/systems/postgres/server/primary.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 
 let real: RealCluster;

@@ -3,12 +3,15 @@ import { join } from 'node:path';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createIcuUse, collationObstacles } from '../../../../systems/postgres/upgrade/collations.js';
-import { type NodeReport, readFacts } from '../../../../systems/postgres/upgrade/facts.js';
-import { clusterObstacles } from '../../../../systems/postgres/upgrade/obstacles.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import {
+  createIcuUse,
+  collationObstacles,
+} from '../../../../adapters/systems/postgres/upgrade/collations.js';
+import { type NodeReport, readFacts } from '../../../../adapters/systems/postgres/upgrade/facts.js';
+import { clusterObstacles } from '../../../../adapters/systems/postgres/upgrade/obstacles.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { codesOf, type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
 let real: RealCluster;
@@ -382,7 +385,7 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
     const source = (
       await Promise.all(
         ['obstacles', 'collations'].map((name) =>
-          readFile(at(`../../../../systems/postgres/upgrade/${name}.ts`), 'utf8'),
+          readFile(at(`../../../../adapters/systems/postgres/upgrade/${name}.ts`), 'utf8'),
         ),
       )
     ).join('');

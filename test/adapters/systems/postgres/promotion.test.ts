@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { inDatabase } from '../../../../systems/postgres/server/sessions.js';
-import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotion/unlogged.js';
-import { pendingRestarts } from '../../../../systems/postgres/upgrade/preflight/pending-restart.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { inDatabase } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { unloggedObstacles } from '../../../../adapters/systems/postgres/upgrade/promotion/unlogged.js';
+import { pendingRestarts } from '../../../../adapters/systems/postgres/upgrade/preflight/pending-restart.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
 import { inspectRules } from '../../../support/safety/inspect.js';
 

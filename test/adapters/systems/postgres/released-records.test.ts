@@ -5,15 +5,15 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { nodeSpec } from '../../../../core/index.js';
 import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createHostContext } from '../../../../systems/postgres/clone/host-context.js';
-import { type BoundNode, readRecord } from '../../../../systems/postgres/in-place/host/locate.js';
-import { readState } from '../../../../systems/postgres/in-place/state.js';
-import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { readHostState } from '../../../../systems/postgres/standby/work.js';
-import { readDisks, storageServerFor } from '../../../../systems/postgres/storage/disks.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { createHostContext } from '../../../../adapters/systems/postgres/clone/host-context.js';
+import { type BoundNode, readRecord } from '../../../../adapters/systems/postgres/in-place/host/locate.js';
+import { readState } from '../../../../adapters/systems/postgres/in-place/state.js';
+import { readSideState } from '../../../../adapters/systems/postgres/major/cutover/side-state.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { readHostState } from '../../../../adapters/systems/postgres/standby/work.js';
+import { readDisks, storageServerFor } from '../../../../adapters/systems/postgres/storage/disks.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { extract, ofRelease } from '../../../releases/release.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'reader' };

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, assert, beforeAll, expect, it } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
 import { type RealCluster, realCluster } from './fixture.js';
 
 let real: RealCluster;

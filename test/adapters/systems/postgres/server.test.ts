@@ -1,11 +1,11 @@
 import { Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { inspectPrimary } from '../../../../systems/postgres/major/obstacles/check.js';
-import { streamSettingsCheck } from '../../../../systems/postgres/major/obstacles/server.js';
-import { createProbe } from '../../../../systems/postgres/server/probe.js';
-import { createSessions, type Sessions } from '../../../../systems/postgres/server/sessions.js';
-import { writeSettings } from '../../../../systems/postgres/server/system-setting.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { inspectPrimary } from '../../../../adapters/systems/postgres/major/obstacles/check.js';
+import { streamSettingsCheck } from '../../../../adapters/systems/postgres/major/obstacles/server.js';
+import { createProbe } from '../../../../adapters/systems/postgres/server/probe.js';
+import { createSessions, type Sessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { writeSettings } from '../../../../adapters/systems/postgres/server/system-setting.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
 
 const sessions = createSessions(createSecretResolver());

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { requireFacet } from '../../../../activities/effect.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { encodeBaseline } from '../../../../systems/postgres/growth/baseline.js';
-import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { encodeBaseline } from '../../../../adapters/systems/postgres/growth/baseline.js';
+import { createPostgresSystem } from '../../../../adapters/systems/postgres/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
 import { storageSteps, startTwoNodes } from './storage/storage-fixture.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';

@@ -4,10 +4,10 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { settlePrimary } from '../../../../activities/settle-primary.js';
+import { settlePrimary } from '../../../../activities/switchover/settle-primary.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createNoRouter } from '../../../../routers/none.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createNoRouter } from '../../../../adapters/routers/none.js';
 import { codesOf, type RealCluster, realCluster, until } from './fixture.js';
 
 let real: RealCluster;

@@ -1,7 +1,10 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findNode, type StopSafety } from '../../../../core/index.js';
-import { matchingStandbys, parseStandbyNames } from '../../../../systems/postgres/server/standby-names.js';
+import {
+  matchingStandbys,
+  parseStandbyNames,
+} from '../../../../adapters/systems/postgres/server/standby-names.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 
 const replicas = ['pg-2', 'pg-3'];

@@ -2,7 +2,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
 import { realCluster } from './fixture.js';
 
 test('restarts a replica with primary_conninfo in postgresql.conf, although its primary has none', async () => {

@@ -2,9 +2,9 @@ import { appendFile, chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeSpec, type Obstacle } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
-import { createPostgresSystem } from '../../../../systems/postgres/system.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
+import { createPostgresSystem } from '../../../../adapters/systems/postgres/system.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 import { type RealCluster, realCluster } from './fixture.js';
 

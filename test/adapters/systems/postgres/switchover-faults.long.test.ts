@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { afterEach, describe, expect, it } from 'vitest';
-import { settlePrimary } from '../../../../activities/settle-primary.js';
+import { settlePrimary } from '../../../../activities/switchover/settle-primary.js';
 import { nodeSpec, type NodeSpec, type NodeState, type ReconcileResult } from '../../../../core/index.js';
 import { loseNode } from '../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { createNoRouter } from '../../../../routers/none.js';
-import { type Conninfo, parseConninfo } from '../../../../systems/postgres/server/conninfo.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createNoRouter } from '../../../../adapters/routers/none.js';
+import { type Conninfo, parseConninfo } from '../../../../adapters/systems/postgres/server/conninfo.js';
 import { type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
 /*

@@ -12,13 +12,13 @@ import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/inde
 import { prepareGoTool } from '../../../../lab/etcd/binaries.js';
 import { sampleUser } from '../../../../lab/artifact-cache.js';
 import { writeOwned } from '../../../../lab/postgres/first-node.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { resolveOwner } from '../../../../hosts/local/run-as.js';
-import { createNoRouter } from '../../../../routers/none.js';
-import { findPassword } from '../../../../systems/postgres/patroni/preflight.js';
-import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { resolveOwner } from '../../../../adapters/hosts/local/run-as.js';
+import { createNoRouter } from '../../../../adapters/routers/none.js';
+import { findPassword } from '../../../../adapters/systems/postgres/patroni/preflight.js';
+import { createPostgresSystem } from '../../../../adapters/systems/postgres/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster, startExternally } from './fixture.js';
 
 let real: RealCluster;

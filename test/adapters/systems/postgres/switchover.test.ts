@@ -2,8 +2,8 @@ import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Fence, fenceFrom, nodeSpec, type NodeState, type Promotion } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { parseLsn } from '../../../../systems/postgres/server/primary.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { parseLsn } from '../../../../adapters/systems/postgres/server/primary.js';
 import { type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
 let real: RealCluster;

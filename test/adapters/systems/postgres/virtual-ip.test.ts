@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { writeSettings } from '../../../../systems/postgres/server/system-setting.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { writeSettings } from '../../../../adapters/systems/postgres/server/system-setting.js';
 import {
   bypassVirtualIp,
   restoreVirtualIp,
   whyVirtualIpIsUnused,
-} from '../../../../systems/postgres/upgrade/virtual-ip.js';
+} from '../../../../adapters/systems/postgres/upgrade/virtual-ip.js';
 import { realCluster } from './fixture.js';
 import { createServer, connect, type AddressInfo } from 'node:net';
 import { once } from 'node:events';

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../../../core/index.js';
-import { createHosts } from '../../../../registry/hosts.js';
-import { invokeAdapter } from '../../../../systems/program/adapter.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createHosts } from '../../../../adapters/registry/hosts.js';
+import { invokeAdapter } from '../../../../adapters/systems/program/adapter.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-adapter-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createHosts } from '../../../../registry/hosts.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createHosts } from '../../../../adapters/registry/hosts.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { adapterWith } from '../../../support/adapter-with.js';
 
 const { backup } = createProgramSystem({ host: createHosts(), secrets: createSecretResolver() });

@@ -6,9 +6,9 @@ import type { GrowthFacet } from '../../../../core/ports/growth.js';
 import { withOnly } from '../../../../core/with-only.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createHosts } from '../../../../registry/hosts.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createHosts } from '../../../../adapters/registry/hosts.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { adapterWith } from '../../../support/adapter-with.js';
 
 const host = createHosts();

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ActivityDependencies } from '../../../../activities/effect.js';
-import { makePlan } from '../../../../activities/make-plan.js';
+import { makePlan } from '../../../../activities/kinds/rolling-upgrade/plan.js';
 import type { ClusterSpec, EffectContext } from '../../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../../core/spec.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createAdapters } from '../../../../registry/adapters.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createAdapters } from '../../../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 
 const secrets = createSecretResolver();
 const adapters = createAdapters({ secrets });

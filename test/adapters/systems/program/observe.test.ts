@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type EffectContext, RollgateError } from '../../../../core/index.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createHosts } from '../../../../registry/hosts.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createHosts } from '../../../../adapters/registry/hosts.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 
 const system = createProgramSystem({ host: createHosts(), secrets: createSecretResolver() });
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };

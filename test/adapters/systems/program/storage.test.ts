@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, type EffectContext, nodeSpec } from '../../../../core/index.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createHosts } from '../../../../registry/hosts.js';
-import { createDescriptions } from '../../../../systems/program/describe.js';
-import { createStorage } from '../../../../systems/program/storage/facet.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createHosts } from '../../../../adapters/registry/hosts.js';
+import { createDescriptions } from '../../../../adapters/systems/program/describe.js';
+import { createStorage } from '../../../../adapters/systems/program/storage/facet.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { adapterWith } from '../../../support/adapter-with.js';
 import { alterJournal } from '../../../support/shelf-journal.js';
 

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { findNode, nodeSpec } from '../../../../core/index.js';
-import { discoverCluster } from '../../../../discovery/index.js';
+import { discoverCluster } from '../../../../adapters/discovery/index.js';
 import { freePort } from '../../../../lab/free-port.js';
 import type { Deployment } from '../../../../lab/valkey/deployment.js';
 import { editConfigFiles } from '../../../support/valkey-config.js';

@@ -5,9 +5,9 @@ import { type ClusterSpec, findNode, type NodeHost, nodeSpec } from '../../../..
 import { withOnly } from '../../../../core/with-only.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createVaultCluster, type VaultCluster } from '../../../../lab/vault/cluster.js';
-import { createAdapters } from '../../../../registry/adapters.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
-import { createVaultSystem } from '../../../../systems/vault/system.js';
+import { createAdapters } from '../../../../adapters/registry/adapters.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
+import { createVaultSystem } from '../../../../adapters/systems/vault/system.js';
 import { withSettings } from '../../../support/vault.js';
 
 /* The tests share one cluster and run in order. */

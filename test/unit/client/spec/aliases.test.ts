@@ -10,7 +10,7 @@ import {
   parseSpecs,
   SpecError,
   type SpecProblem,
-} from '../../../../spec/index.js';
+} from '../../../../adapters/spec/index.js';
 import { clusterText } from '../../../support/client/train-files.js';
 
 const document = (kind: string, spec: string, name = 'x'): string =>

@@ -5,7 +5,7 @@ import {
   parseSpecs,
   SpecError,
   type SpecProblem,
-} from '../../../../spec/index.js';
+} from '../../../../adapters/spec/index.js';
 
 const cluster = `apiVersion: rollgate/v1
 kind: Cluster

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
 import { kinds, type Kind } from '../../../../core/index.js';
-import { jsonSchema, type JsonSchema } from '../../../../spec/json-schema.js';
+import { jsonSchema, type JsonSchema } from '../../../../adapters/spec/json-schema.js';
 
 const example = (name: string, of = 'postgres'): unknown =>
   parse(readFileSync(new URL(`../../../../docs/examples/${of}/${name}`, import.meta.url), 'utf8'));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseSpecs, SpecError, type SpecProblem } from '../../../../spec/index.js';
+import { parseSpecs, SpecError, type SpecProblem } from '../../../../adapters/spec/index.js';
 
 const cluster = `apiVersion: rollgate/v1
 kind: Cluster

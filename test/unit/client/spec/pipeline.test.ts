@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { checkPipeline, parseSpecs, SpecError, type SpecProblem } from '../../../../spec/index.js';
+import { checkPipeline, parseSpecs, SpecError, type SpecProblem } from '../../../../adapters/spec/index.js';
 import { documentOf } from '../../../../core/run/documents.js';
 
 const example = (name: string, of: 'postgres' | 'etcd'): string =>

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { parseSpecs, SpecError } from '../../../../spec/index.js';
-import { showValue } from '../../../../spec/show-value.js';
+import { parseSpecs, SpecError } from '../../../../adapters/spec/index.js';
+import { showValue } from '../../../../adapters/spec/show-value.js';
 
 /** A secret that must never appear in a message, regardless of its location in the file. */
 const canary = 'hunter2Canary';

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../spec/index.js';
+import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../adapters/spec/index.js';
 import { validateAndPack } from '../../../../client/train/start.js';
-import { trainStartOf } from '../../../../temporal/train-payload.js';
+import { trainStartOf } from '../../../../adapters/temporal/train-payload.js';
 import { clusterText, fiveClusters, trainExample } from '../../../support/client/train-files.js';
 
 const five = fiveClusters.map((name) => clusterText(name));

@@ -5,10 +5,10 @@ import { durationOption } from '../../../../client/cli/options.js';
 import { validateAndPack } from '../../../../client/train/start.js';
 import { parseLocalTime } from '../../../../core/schedule/openings.js';
 import { areValidCalendars } from '../../../../core/schedule/validate-calendars.js';
-import { noPlugins } from '../../../../registry/plugins.js';
-import { resolveRequest } from '../../../../requests/resolve.js';
-import { checkTarget, checkTrain, jsonSchema, parseSpecs } from '../../../../spec/index.js';
-import { inputSchema } from '../../../../spec/json-schema.js';
+import { noPlugins } from '../../../../adapters/registry/plugins.js';
+import { resolveRequest } from '../../../../activities/launch/resolve.js';
+import { checkTarget, checkTrain, jsonSchema, parseSpecs } from '../../../../adapters/spec/index.js';
+import { inputSchema } from '../../../../adapters/spec/json-schema.js';
 import { createRandom, type Random } from '../../core/random.js';
 
 const document = (kind: string, ...spec: string[]): string =>

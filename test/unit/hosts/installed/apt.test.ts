@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
-import { installRepack, repackCommands } from '../../../../hosts/installed/access.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { installRepack, repackCommands } from '../../../../adapters/hosts/installed/access.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';

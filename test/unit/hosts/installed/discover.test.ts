@@ -5,8 +5,8 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
-import { discoverHost } from '../../../../hosts/installed/discover.js';
-import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
+import { discoverHost } from '../../../../adapters/hosts/installed/discover.js';
+import { InstalledHostSettings } from '../../../../adapters/hosts/installed/settings.js';
 import { createRandom } from '../../core/random.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 

@@ -13,8 +13,8 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type EffectContext, type LaunchSpec, type NodeSpec, RollgateError } from '../../../../core/index.js';
-import { digestDirectory } from '../../../../hosts/artifact-digest.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { digestDirectory } from '../../../../adapters/hosts/artifact-digest.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { expectAtomicTakeover } from '../../../support/hosts/lock-contract.js';
 
 const ctx = (token?: number): EffectContext => ({

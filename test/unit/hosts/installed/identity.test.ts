@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { identityKey } from '../../../../core/identity.js';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
-import { floatingObstacles } from '../../../../hosts/installed/floating.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createNodeBinder } from '../../../../hosts/installed/node.js';
-import { pacemakerObstacles } from '../../../../hosts/installed/pacemaker.js';
+import { floatingObstacles } from '../../../../adapters/hosts/installed/floating.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
+import { createNodeBinder } from '../../../../adapters/hosts/installed/node.js';
+import { pacemakerObstacles } from '../../../../adapters/hosts/installed/pacemaker.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

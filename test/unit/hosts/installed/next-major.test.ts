@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hostForMajor } from '../../../../hosts/installed/next-major.js';
+import { hostForMajor } from '../../../../adapters/hosts/installed/next-major.js';
 
 const host = (destination: string, kind: 'apt' | 'dnf', [unit = '', name = '', dataDir = '']: string[]) =>
   ({

@@ -2,9 +2,9 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { routeRule, sudoers } from '../../../../hosts/installed/access.js';
-import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
+import { routeRule, sudoers } from '../../../../adapters/hosts/installed/access.js';
+import { InstalledHostSettings } from '../../../../adapters/hosts/installed/settings.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { SetReference, StatefulSet } from '../../../../hosts/kubernetes/objects.js';
-import { setObstacles } from '../../../../hosts/kubernetes/set-checks.js';
+import type { SetReference, StatefulSet } from '../../../../adapters/hosts/kubernetes/objects.js';
+import { setObstacles } from '../../../../adapters/hosts/kubernetes/set-checks.js';
 
 /** Each mount is `KIND NAME PATH [ro]`. */
 function codesOf(mounts: string, fields?: object): string[] {

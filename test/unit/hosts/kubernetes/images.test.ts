@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { imageOfVersion, versionOfImage } from '../../../../hosts/kubernetes/images.js';
+import { imageOfVersion, versionOfImage } from '../../../../adapters/hosts/kubernetes/images.js';
 
 test('the version is read and replaced in any combination of repository, tag and digest', () => {
   for (const repository of ['etcd', 'example.com:5000/v2/etcd-3'])

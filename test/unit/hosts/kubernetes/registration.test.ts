@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { inCheckout } from '../../../../lab/checkout.js';
-import { createAdapters } from '../../../../registry/adapters.js';
-import { loadPlugins } from '../../../../registry/plugins.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
-import { parseSpecs } from '../../../../spec/index.js';
+import { createAdapters } from '../../../../adapters/registry/adapters.js';
+import { loadPlugins } from '../../../../adapters/registry/plugins.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
+import { parseSpecs } from '../../../../adapters/spec/index.js';
 
 test('the worker loads the Kubernetes client only when it is used', () => {
   // node-fetch is a CommonJS dependency of only that client, so the module cache reveals it.

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { open, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EffectContext } from '../../../../core/index.js';
-import { layoutOf } from '../../../../hosts/local/layout.js';
-import { runWithToken, spawnShell } from '../../../../hosts/local/token-shell.js';
-import { loadScript } from '../../../../shell/load-script.js';
+import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { runWithToken, spawnShell } from '../../../../adapters/hosts/local/token-shell.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 import { pathWithout } from '../../../support/machines/stub-host.js';
 import { serverFixture, type ServerFixture } from './server-fixture.js';
 
@@ -117,7 +117,7 @@ test.each([
   ['if-unchanged.sh', ['/nonexistent', '']],
 ])('R-SAFE-4: %s holds the lock until its command exits', async (name, args) => {
   const layout = layoutOf(f.node);
-  const script = loadScript(import.meta.url, `../../../../hosts/local/${name}`);
+  const script = loadScript(import.meta.url, `../../../../adapters/hosts/local/${name}`);
   const argv = [...args, 'flock', '--nonblock', '--conflict-exit-code', '9', layout.token, 'true'];
   for (const run of [runWithToken.bind(undefined, layout), spawnShell]) {
     const file = await open(layout.token, 'w+');

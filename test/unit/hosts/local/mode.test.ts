@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ModeRecord } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
 import { serverFixture, type ServerFixture } from './server-fixture.js';
 
 let f: ServerFixture;

@@ -1,8 +1,8 @@
 import { chmod, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { digestDirectory } from '../../../../hosts/artifact-digest.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { digestDirectory } from '../../../../adapters/hosts/artifact-digest.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import { createStubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { type ServerFixture, serverFixture } from './server-fixture.js';

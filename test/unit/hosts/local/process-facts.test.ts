@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { inspectProcess, inspectProcessWithPs } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess, inspectProcessWithPs } from '../../../../adapters/hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 
 test.each([

@@ -2,9 +2,9 @@ import { spawn } from 'node:child_process';
 import { appendFile, cp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { inspectProcess } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../adapters/hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
 
 let f: ServerFixture;

@@ -40,7 +40,7 @@ test('reports an unknown user and starts nothing', async () => {
  * Simulates an unprivileged worker. The script runs in a child process because a test cannot change its user.
  */
 const script = `
-import { createLocalHost } from './hosts/local/host.js';
+import { createLocalHost } from './adapters/hosts/local/host.js';
 const { directory, artifact, me } = JSON.parse(process.argv[2]);
 const ctx = { signal: new AbortController().signal, heartbeat() {}, runId: 'r' };
 const launch = { executable: 'bin/server', args: ['serve'], env: {}, stopSignal: 'SIGTERM', pidFile: 'server.pid' };
@@ -84,7 +84,7 @@ test('an unprivileged worker can run a node only as its own user', async () => {
 
 /** Copies the compiled host code to `place`, where any user can read it, and returns the script's path. */
 async function built(place: string): Promise<string> {
-  for (const folder of ['core', 'util', 'shell', 'hosts']) {
+  for (const folder of ['core', 'adapters']) {
     await cp(inCheckout('dist', folder), join(place, folder), { recursive: true });
   }
   await cp(inCheckout('node_modules', 'zod'), join(place, 'node_modules', 'zod'), { recursive: true });

@@ -4,7 +4,7 @@ import { mkdir, readdir, rename, stat, symlink, writeFile } from 'node:fs/promis
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NodeSpec } from '../../../../core/index.js';
-import { LocalHostSettings } from '../../../../hosts/local/settings.js';
+import { LocalHostSettings } from '../../../../adapters/hosts/local/settings.js';
 import { nobody, runAs, serverFixture, type ServerFixture } from './server-fixture.js';
 
 let f: ServerFixture;

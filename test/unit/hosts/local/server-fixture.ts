@@ -8,9 +8,9 @@ import {
   type EffectContext,
   type LaunchSpec,
 } from '../../../../core/index.js';
-import { digestDirectory } from '../../../../hosts/artifact-digest.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import type { JournalLine } from '../../../../hosts/records/journal.js';
+import { digestDirectory } from '../../../../adapters/hosts/artifact-digest.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import type { JournalLine } from '../../../../adapters/hosts/records/journal.js';
 
 /* A fixture for local host tests: one node in a temporary directory, with a shell script as its server. */
 

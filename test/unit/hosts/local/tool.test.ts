@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { inspectProcess } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../adapters/hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
 

@@ -29,7 +29,7 @@ function asPgbouncerReads(files: Files, ...question: readonly string[]): string 
     ...('named.ini' in files ? [`named\t/\t${directory}/named.ini`] : []),
   ];
   const args = question.map((word) => word.replaceAll('HERE', directory));
-  const script = `set -fu; . ${inCheckout('routers/pgbouncer/entries.sh')}; parse_config "$@"`;
+  const script = `set -fu; . ${inCheckout('adapters/routers/pgbouncer/entries.sh')}; parse_config "$@"`;
   const said = execFileSync('/bin/sh', ['-c', script, 'sh', roots.join('\n'), ...args], { encoding: 'utf8' });
   return said.replaceAll(directory, 'HERE');
 }
@@ -222,7 +222,7 @@ test.each(['', '\n', '\r\n', '\n\n\n'])('R-ROUTE-2: an edit keeps the file endin
   writeFileSync(file, text('a'));
   const script = '. ./entries.sh; . ./edit-config.sh; edit_config "$1" app db-2:1';
   execFileSync('/bin/sh', ['-uc', script, 'sh', `named\t/\t${file}`], {
-    cwd: inCheckout('routers/pgbouncer'),
+    cwd: inCheckout('adapters/routers/pgbouncer'),
   });
   expect(readFileSync(file, 'utf8')).toBe(text('db-2'));
 });

@@ -23,7 +23,7 @@ test.each([
   try {
     writeFileSync(file, lines(1));
     // `ulimit -f`, in 512-byte blocks, simulates a full disk.
-    const script = `trap '' XFSZ; ulimit -f ${room}; cd ${inCheckout('routers/pgbouncer')}; . ./edit-config.sh; overwrite_file "$1" "$2" && echo done || echo refused`;
+    const script = `trap '' XFSZ; ulimit -f ${room}; cd ${inCheckout('adapters/routers/pgbouncer')}; . ./edit-config.sh; overwrite_file "$1" "$2" && echo done || echo refused`;
     const args = ['-c', script, 'sh', file, text];
     const said = execFileSync('/bin/sh', args, { encoding: 'utf8', stdio: 'pipe' });
     expect([said, readFileSync(file, 'utf8')]).toEqual([there === text ? 'done\n' : 'refused\n', there]);

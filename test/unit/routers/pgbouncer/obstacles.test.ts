@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { pgbouncerObstacles } from '../../../../routers/pgbouncer/obstacles.js';
-import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
+import { pgbouncerObstacles } from '../../../../adapters/routers/pgbouncer/obstacles.js';
+import { PgbouncerSettings } from '../../../../adapters/routers/pgbouncer/settings.js';
 
 const settings = PgbouncerSettings.parse({
   kind: 'pgbouncer',

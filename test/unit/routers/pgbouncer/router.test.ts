@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ClusterSpec, type EffectContext, nodeSpec } from '../../../../core/index.js';
 import { inCheckout } from '../../../../lab/checkout.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createScripts } from '../../../../shell/scripts.js';
-import { createPgbouncer } from '../../../../routers/pgbouncer/router.js';
-import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
+import { createScripts } from '../../../../adapters/shell/scripts.js';
+import { createPgbouncer } from '../../../../adapters/routers/pgbouncer/router.js';
+import { PgbouncerSettings } from '../../../../adapters/routers/pgbouncer/settings.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {

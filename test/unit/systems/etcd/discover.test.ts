@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { discoverEtcd } from '../../../../systems/etcd/discover.js';
+import { discoverEtcd } from '../../../../adapters/systems/etcd/discover.js';
 
 const secrets = { resolve: () => Promise.reject(new Error('no login')), redact: (text: string) => text };
 const servers: Server[] = [];

@@ -4,9 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../../lab/checkout.js';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
-const script = loadScript(`file://${inCheckout('systems/etcd/next-version/x')}`, './from-package.sh');
+const script = loadScript(
+  `file://${inCheckout('adapters/systems/etcd/next-version/x')}`,
+  './from-package.sh',
+);
 let directory: string;
 
 /** Installs fakes of the Debian package tools, for which a package's contents are a directory. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { gatewayFault } from '../../../../systems/etcd/gateway.js';
-import { parseEtcdError } from '../../../../systems/etcd/errors.js';
+import { gatewayFault } from '../../../../adapters/systems/etcd/gateway.js';
+import { parseEtcdError } from '../../../../adapters/systems/etcd/errors.js';
 
 it('reports a client certificate that the gateway rejects, with a remedy', () => {
   // The response of etcd 3.5 and 3.6: https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/index.js';
-import { launch, launchAmong } from '../../../../systems/etcd/launch.js';
-import { systemSettings } from '../../../../registry/settings.js';
+import { launch, launchAmong } from '../../../../adapters/systems/etcd/launch.js';
+import { systemSettings } from '../../../../adapters/registry/settings.js';
 
 const cluster = (settings: object): ClusterSpec =>
   ClusterSpec.parse({

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeMessage, encodeMessage } from '../../../../systems/etcd/protobuf.js';
+import { decodeMessage, encodeMessage } from '../../../../adapters/systems/etcd/protobuf.js';
 
 const bytes = (hex: string) => Buffer.from(hex.replaceAll(' ', ''), 'hex');
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { createEtcdClient } from '../../../../systems/etcd/client.js';
-import { readLeaderView } from '../../../../systems/etcd/membership/change.js';
-import { createSecretResolver } from '../../../../registry/secrets.js';
+import { createEtcdClient } from '../../../../adapters/systems/etcd/client.js';
+import { readLeaderView } from '../../../../adapters/systems/etcd/membership/change.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { serveTcp } from '../../../support/tcp-server.js';
 
 test('the error for a member that does not answer in time names the timeout and its setting', async () => {

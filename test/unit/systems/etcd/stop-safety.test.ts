@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { known, unknown } from '../../../../core/index.js';
-import { type MemberReport, lagOf } from '../../../../systems/etcd/member-reports.js';
-import type { ListedMember } from '../../../../systems/etcd/member-list.js';
-import { stopSafety } from '../../../../systems/etcd/observe.js';
-import type { MemberStatus } from '../../../../systems/etcd/status.js';
-import { nodeLevel } from '../../../../systems/etcd/feature-level.js';
+import { type MemberReport, lagOf } from '../../../../adapters/systems/etcd/member-reports.js';
+import type { ListedMember } from '../../../../adapters/systems/etcd/member-list.js';
+import { stopSafety } from '../../../../adapters/systems/etcd/observe.js';
+import type { MemberStatus } from '../../../../adapters/systems/etcd/status.js';
+import { nodeLevel } from '../../../../adapters/systems/etcd/feature-level.js';
 
 const status = (id: string, change: Partial<MemberStatus> = {}): MemberStatus => ({
   memberId: id,

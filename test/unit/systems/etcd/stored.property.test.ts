@@ -2,7 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { databasePath, readStoredState } from '../../../../systems/etcd/formation/stored-membership.js';
+import {
+  databasePath,
+  readStoredState,
+} from '../../../../adapters/systems/etcd/formation/stored-membership.js';
 import { createRandom } from '../../core/random.js';
 
 const seed = Number(process.env['ROLLGATE_SEED'] ?? 7);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { knownBad, versionPath } from '../../../../core/plan/version-path.js';
-import { versionRules } from '../../../../systems/etcd/version-rules.js';
+import { versionRules } from '../../../../adapters/systems/etcd/version-rules.js';
 
 const path = (from: string, to: string, allowDowngrade = false) =>
   versionPath(from, to, versionRules, { allowDowngrade });

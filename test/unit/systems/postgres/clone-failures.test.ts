@@ -1,7 +1,7 @@
 import { afterAll, expect, it, vi } from 'vitest';
 import { RollgateError } from '../../../../core/index.js';
-import { loginObstacles } from '../../../../systems/postgres/clone/login.js';
-import { createFollow } from '../../../../systems/postgres/standby/follow.js';
+import { loginObstacles } from '../../../../adapters/systems/postgres/clone/login.js';
+import { createFollow } from '../../../../adapters/systems/postgres/standby/follow.js';
 
 // Test files share a process, so no other file may load these modules before or after the mocks.
 vi.hoisted(() => vi.resetModules());
@@ -14,29 +14,29 @@ const { slots, primary, hostCtx } = vi.hoisted(() => ({
 }));
 const fail = (code: RollgateError['code']) => Promise.reject(new RollgateError(code, code, ''));
 
-vi.mock('../../../../systems/postgres/clone/members.js', () => ({ queryPrimary: () => primary }));
-vi.mock('../../../../systems/postgres/server/conninfo.js', async (original) => ({
+vi.mock('../../../../adapters/systems/postgres/clone/members.js', () => ({ queryPrimary: () => primary }));
+vi.mock('../../../../adapters/systems/postgres/server/conninfo.js', async (original) => ({
   ...(await original<object>()),
   endpointOf: () => ({ host: 'a-1', port: 5432 }),
 }));
-vi.mock('../../../../systems/postgres/server/primary.js', () => ({
+vi.mock('../../../../adapters/systems/postgres/server/primary.js', () => ({
   primaryOrError: () => new RollgateError('NO_PRIMARY', '', ''),
 }));
-vi.mock('../../../../systems/postgres/standby/target-node.js', () => ({
+vi.mock('../../../../adapters/systems/postgres/standby/target-node.js', () => ({
   hostContextsFor: () => [hostCtx],
   requireTargetNode: () => ({ hostCtx, login: { conninfo: new Map(), env: {} } }),
 }));
-vi.mock('../../../../systems/postgres/standby/slots.js', () => ({
+vi.mock('../../../../adapters/systems/postgres/standby/slots.js', () => ({
   slotFor: () => 'standby',
   reserveStandbySlot: () => slots.add('standby'),
   dropSlots: (_deps: unknown, _source: unknown, names: string[]) => names.map((name) => slots.delete(name)),
 }));
-vi.mock('../../../../systems/postgres/standby/work.js', () => ({
+vi.mock('../../../../adapters/systems/postgres/standby/work.js', () => ({
   reserveHost: () => undefined,
   readHostState: () => ({ hostCtx, dataOrigin: 'none' }),
   runStandbyJob: () => fail('MIGRATION_RESTART'),
 }));
-vi.mock('../../../../systems/postgres/standby/wipe.js', () => ({
+vi.mock('../../../../adapters/systems/postgres/standby/wipe.js', () => ({
   wipe: (_deps: unknown, _pair: unknown, hosts: unknown[]) => hosts.length > 0 && fail('HOST_UNKNOWN'),
 }));
 

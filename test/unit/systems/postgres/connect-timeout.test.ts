@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { connect } from '../../../../systems/postgres/server/sessions.js';
+import { connect } from '../../../../adapters/systems/postgres/server/sessions.js';
 
 /** A server that only completes the startup handshake. Its thread keeps running while the test is blocked. */
 const greeter = `

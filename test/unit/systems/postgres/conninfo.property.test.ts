@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { formatConninfo, parseConninfo } from '../../../../systems/postgres/server/conninfo.js';
+import { formatConninfo, parseConninfo } from '../../../../adapters/systems/postgres/server/conninfo.js';
 import { createRandom } from '../../core/random.js';
 
 it('parses and round-trips random libpq connection strings', () => {

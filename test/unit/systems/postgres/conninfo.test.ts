@@ -6,12 +6,12 @@ import {
   parseConninfo,
   redirect,
   targetsOf,
-} from '../../../../systems/postgres/server/conninfo.js';
+} from '../../../../adapters/systems/postgres/server/conninfo.js';
 import {
   readSetting,
   withOriginalBytes,
   writeSetting,
-} from '../../../../systems/postgres/upgrade/auto-conf.js';
+} from '../../../../adapters/systems/postgres/upgrade/auto-conf.js';
 
 const node = (id: string, address: string): NodeSpec =>
   NodeSpec.parse({ id, address, host: { kind: 'local' } });

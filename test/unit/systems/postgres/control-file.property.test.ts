@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { formatLsn } from '../../../../systems/postgres/server/primary.js';
-import { parseControlFile } from '../../../../systems/postgres/upgrade/switchover/control-file.js';
+import { formatLsn } from '../../../../adapters/systems/postgres/server/primary.js';
+import { parseControlFile } from '../../../../adapters/systems/postgres/upgrade/switchover/control-file.js';
 import { crc32c } from '../../../support/postgres/crc32c.js';
 import { createRandom } from '../../core/random.js';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { negotiateTls } from '../../../../systems/postgres/discover.js';
-import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { negotiateTls } from '../../../../adapters/systems/postgres/discover.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
 import { serveTcp } from '../../../support/tcp-server.js';
 
 /** https://www.postgresql.org/docs/current/protocol-message-formats.html */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../../core/index.js';
-import { discoverFromSeed } from '../../../../systems/postgres/discover.js';
-import type { Sessions } from '../../../../systems/postgres/server/sessions.js';
+import { discoverFromSeed } from '../../../../adapters/systems/postgres/discover.js';
+import type { Sessions } from '../../../../adapters/systems/postgres/server/sessions.js';
 
 test.each([
   ['2001:db8::1', '[2001:db8::1]:5433'],

@@ -4,9 +4,12 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
-const script = loadScript(import.meta.url, '../../../../systems/postgres/upgrade/preflight/fetch-history.sh');
+const script = loadScript(
+  import.meta.url,
+  '../../../../adapters/systems/postgres/upgrade/preflight/fetch-history.sh',
+);
 const value = `it's "quoted" $HOME`;
 
 it.each([

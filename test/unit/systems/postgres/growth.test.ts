@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, rmSync }
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
 import {
   predictConfiguration,
   readOfflineSettings,
   externalConfigFile,
-} from '../../../../systems/postgres/growth/configuration.js';
+} from '../../../../adapters/systems/postgres/growth/configuration.js';
 import {
   discardCopy,
   killBaseBackups,
@@ -19,10 +19,13 @@ import {
   stageBaseBackup,
   installBaseBackup,
   moveDirectoriesAside,
-} from '../../../../systems/postgres/growth/directory.js';
-import { type HostContext, createHostContext } from '../../../../systems/postgres/clone/host-context.js';
-import type { Member } from '../../../../systems/postgres/clone/members.js';
-import { cloneDirectoryObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
+} from '../../../../adapters/systems/postgres/growth/directory.js';
+import {
+  type HostContext,
+  createHostContext,
+} from '../../../../adapters/systems/postgres/clone/host-context.js';
+import type { Member } from '../../../../adapters/systems/postgres/clone/members.js';
+import { cloneDirectoryObstacles } from '../../../../adapters/systems/postgres/clone/prerequisites.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { scriptNamed } from '../../../../systems/postgres/in-place/state.js';
+import { scriptNamed } from '../../../../adapters/systems/postgres/in-place/state.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 
 type Role = 'primary' | 'replica';

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
-import type { Disk } from '../../../../systems/postgres/in-place/checks/disks.js';
-import { type LayoutNode, selectLayout } from '../../../../systems/postgres/in-place/checks/layout.js';
-import { recommendMethod } from '../../../../systems/postgres/scratch/recommendation.js';
+import type { Disk } from '../../../../adapters/systems/postgres/in-place/checks/disks.js';
+import {
+  type LayoutNode,
+  selectLayout,
+} from '../../../../adapters/systems/postgres/in-place/checks/layout.js';
+import { recommendMethod } from '../../../../adapters/systems/postgres/scratch/recommendation.js';
 
 const disk = (changes: Partial<Disk> = {}): Disk => ({
   path: '/data',

@@ -2,10 +2,10 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createLocalHost } from '../../../../hosts/local/host.js';
-import { inspectProcess } from '../../../../hosts/local/process-facts.js';
-import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
+import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
+import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
+import { inspectProcess } from '../../../../adapters/hosts/local/process-facts.js';
+import { endJob, type Job, runJob } from '../../../../adapters/systems/postgres/server/job.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 

@@ -1,13 +1,17 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
-import { createScripts } from '../../../../shell/scripts.js';
-import { dedicatedHost } from '../../../../systems/postgres/backup/backup-host.js';
-import { parseArchiveCommand } from '../../../../systems/postgres/backup/pgbackrest/archive-command.js';
-import { movePaths, readConfig, writeConfig } from '../../../../systems/postgres/backup/pgbackrest/config.js';
-import { locateStanza } from '../../../../systems/postgres/backup/pgbackrest/stanza.js';
-import { withTargetSection } from '../../../../systems/postgres/backup/pgbackrest/target-section.js';
-import { targetArchiving } from '../../../../systems/postgres/backup/target.js';
+import { createScripts } from '../../../../adapters/shell/scripts.js';
+import { dedicatedHost } from '../../../../adapters/systems/postgres/backup/backup-host.js';
+import { parseArchiveCommand } from '../../../../adapters/systems/postgres/backup/pgbackrest/archive-command.js';
+import {
+  movePaths,
+  readConfig,
+  writeConfig,
+} from '../../../../adapters/systems/postgres/backup/pgbackrest/config.js';
+import { locateStanza } from '../../../../adapters/systems/postgres/backup/pgbackrest/stanza.js';
+import { withTargetSection } from '../../../../adapters/systems/postgres/backup/pgbackrest/target-section.js';
+import { targetArchiving } from '../../../../adapters/systems/postgres/backup/target.js';
 import type { ClusterSpec } from '../../../../core/index.js';
 
 it.each([

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { findRespondingNodes } from '../../../../systems/postgres/server/primary.js';
+import { findRespondingNodes } from '../../../../adapters/systems/postgres/server/primary.js';
 
 test('R-MIG-2: a server that rejects TLS counts as reachable, but a closed port does not', async () => {
   const refusing = createServer((socket) => socket.once('data', () => socket.end('N')));

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { versionPath } from '../../../../core/plan/version-path.js';
-import { changesBetween } from '../../../../systems/postgres/compatibility/detect.js';
-import { installationObstacles } from '../../../../systems/postgres/compatibility/installations.js';
-import { unreviewedNotes } from '../../../../systems/postgres/compatibility/releases.js';
-import { versionRules } from '../../../../systems/postgres/system.js';
+import { changesBetween } from '../../../../adapters/systems/postgres/compatibility/detect.js';
+import { installationObstacles } from '../../../../adapters/systems/postgres/compatibility/installations.js';
+import { unreviewedNotes } from '../../../../adapters/systems/postgres/compatibility/releases.js';
+import { versionRules } from '../../../../adapters/systems/postgres/system.js';
 
 it.each([
   ['17.10', '18.1', 'ltree-indexes', false],

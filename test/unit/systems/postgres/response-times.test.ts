@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { ClusterSpec } from '../../../../core/spec.js';
-import { queryInTime } from '../../../../systems/postgres/server/response-times.js';
+import { queryInTime } from '../../../../adapters/systems/postgres/server/response-times.js';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

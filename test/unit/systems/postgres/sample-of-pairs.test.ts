@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { samplePairs } from '../../../../systems/postgres/upgrade/preflight/sample.js';
+import { samplePairs } from '../../../../adapters/systems/postgres/upgrade/preflight/sample.js';
 import { createRandom } from '../../core/random.js';
 
 const pairsOf = (ids: readonly string[]) =>

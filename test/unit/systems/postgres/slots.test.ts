@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { NodeSpec } from '../../../../core/spec.js';
-import type { NodeReport, NodeFacts } from '../../../../systems/postgres/upgrade/facts.js';
-import { slotObstacles } from '../../../../systems/postgres/upgrade/slots.js';
+import type { NodeReport, NodeFacts } from '../../../../adapters/systems/postgres/upgrade/facts.js';
+import { slotObstacles } from '../../../../adapters/systems/postgres/upgrade/slots.js';
 
 type Slot = NodeFacts['logicalSlots'][number];
 const cdc: Slot = { name: 'cdc', failover: false, synced: false, whole: true, active: false };

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { formatHbaRules } from '../../../../systems/postgres/growth/host-rules.js';
-import { offlineHbaObstacles } from '../../../../systems/postgres/standby/client-checks.js';
+import { formatHbaRules } from '../../../../adapters/systems/postgres/growth/host-rules.js';
+import { offlineHbaObstacles } from '../../../../adapters/systems/postgres/standby/client-checks.js';
 
 const ofSource =
   'local all postgres peer\nhostssl shop app 10.0.0.0/24 md5\nhostssl all dba 10.0.0.0/8 md5\n';

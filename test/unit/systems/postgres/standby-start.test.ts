@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { readKeptFiles } from '../../../support/kept-files.js';
 
@@ -30,7 +30,7 @@ function run(
   args: readonly string[] = [],
   more: Readonly<Record<string, string>> = {},
 ): string {
-  const script = loadScript(import.meta.url, `../../../../systems/postgres/standby/${name}.sh`);
+  const script = loadScript(import.meta.url, `../../../../adapters/systems/postgres/standby/${name}.sh`);
   const env = { ...given, ...more, desk: stub.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], {
     env,

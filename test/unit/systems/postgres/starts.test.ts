@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ToolRun } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
-import type { ReplicaDependencies } from '../../../../systems/postgres/upgrade/replica.js';
-import { checkRestarts } from '../../../../systems/postgres/upgrade/preflight/starts.js';
+import type { ReplicaDependencies } from '../../../../adapters/systems/postgres/upgrade/replica.js';
+import { checkRestarts } from '../../../../adapters/systems/postgres/upgrade/preflight/starts.js';
 import { fakeHost } from '../../../support/hosts/overrides.js';
 
 let directory: string;

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { readKeptFiles } from '../../../support/kept-files.js';
 
@@ -20,7 +20,7 @@ const at = (path: string): string => join(stub.directory, path);
 
 /** Runs a storage script. Returns its stdout, or `failed: ` and its stderr. */
 function run(name: string, ...args: string[]): string {
-  const script = loadScript(import.meta.url, `../../../../systems/postgres/storage/${name}.sh`);
+  const script = loadScript(import.meta.url, `../../../../adapters/systems/postgres/storage/${name}.sh`);
   const env = { desk: stub.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
   const options = { env, encoding: 'utf8', input: 'a\t2\t7\nb\t3\t8\n' } as const;
   const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], options);

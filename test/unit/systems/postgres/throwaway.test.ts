@@ -2,12 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 
 let stub: StubHost;
 const at = (path: string): string => join(stub.directory, path);
-const load = (name: string): string => loadScript(import.meta.url, `../../../../systems/postgres/${name}.sh`);
+const load = (name: string): string =>
+  loadScript(import.meta.url, `../../../../adapters/systems/postgres/${name}.sh`);
 const workDirs = (): string[] => readdirSync(stub.directory).filter((name) => name.includes('throwaway'));
 
 /** The worker always sets these variables, but the stubs ignore their values. */

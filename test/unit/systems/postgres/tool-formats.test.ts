@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 import { createStubHost } from '../../../support/machines/stub-host.js';
 
-const script = loadScript(import.meta.url, '../../../../systems/postgres/clone/tool-formats.sh');
+const script = loadScript(import.meta.url, '../../../../adapters/systems/postgres/clone/tool-formats.sh');
 const files = {
   control: `Database system identifier: 7
 Database cluster state: in archive recovery

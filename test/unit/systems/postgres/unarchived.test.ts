@@ -3,13 +3,16 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
 it('unarchived segments are saved up to a limit, and removed only after they were archived', () => {
   const data = mkdtempSync(join(tmpdir(), 'rollgate-unarchived-'));
   onTestFinished(() => rmSync(data, { recursive: true }));
   const run = (name: string, args: string[], command = '') => {
-    const script = loadScript(import.meta.url, `../../../../systems/postgres/upgrade/promotion/${name}.sh`);
+    const script = loadScript(
+      import.meta.url,
+      `../../../../adapters/systems/postgres/upgrade/promotion/${name}.sh`,
+    );
     return spawnSync('sh', ['-c', script, 'sh', data, ...args], { env: { ...process.env, ARCHIVE: command } })
       .status;
   };

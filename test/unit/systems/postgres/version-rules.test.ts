@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { knownBad, versionPath } from '../../../../core/plan/version-path.js';
-import { versionRules } from '../../../../systems/postgres/system.js';
+import { versionRules } from '../../../../adapters/systems/postgres/system.js';
 
 const path = (from: string, to: string) => versionPath(from, to, versionRules, { allowDowngrade: false });
 

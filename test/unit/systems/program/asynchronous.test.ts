@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { evaluateGates } from '../../../../core/gates/evaluate.js';
 import { type EffectContext, type Gate, known, nodesOf } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
 import { fakeHost } from '../../../support/hosts/overrides.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
 import { fakeHost } from '../../../support/hosts/overrides.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };

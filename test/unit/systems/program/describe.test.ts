@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { createDescriptions } from '../../../../systems/program/describe.js';
+import { createDescriptions } from '../../../../adapters/systems/program/describe.js';
 
 const described = JSON.stringify({
   protocol: 1,

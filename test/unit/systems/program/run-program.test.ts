@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { runProgram } from '../../../../systems/program/run-program.js';
+import { runProgram } from '../../../../adapters/systems/program/run-program.js';
 
 let directory: string;
 beforeAll(async () => {

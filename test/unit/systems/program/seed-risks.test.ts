@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { ClusterSpec, ToolRun } from '../../../../core/index.js';
-import type { AdapterDependencies } from '../../../../systems/program/adapter.js';
-import { createSeeding } from '../../../../systems/program/seed/facet.js';
+import type { AdapterDependencies } from '../../../../adapters/systems/program/adapter.js';
+import { createSeeding } from '../../../../adapters/systems/program/seed/facet.js';
 
 it.each([
   ['convert', 'standalone'],

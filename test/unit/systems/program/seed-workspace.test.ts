@@ -12,9 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
-const script = loadScript(import.meta.url, '../../../../systems/program/seed/workspace.sh');
+const script = loadScript(import.meta.url, '../../../../adapters/systems/program/seed/workspace.sh');
 
 /** Creates a data directory with the files `a` and `.b`, and a copy in which `a` was converted to `new`. */
 function converted({ isMountPoint = false } = {}) {

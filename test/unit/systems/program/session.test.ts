@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ProbeClient } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { createProgramSystem } from '../../../../systems/program/system.js';
+import { createProgramSystem } from '../../../../adapters/systems/program/system.js';
 
 const clients: ProbeClient[] = [];
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));

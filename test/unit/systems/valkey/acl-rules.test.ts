@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { canonicalRules } from '../../../../systems/valkey/facts/acl-rules.js';
+import { canonicalRules } from '../../../../adapters/systems/valkey/facts/acl-rules.js';
 
 it.each([
   [

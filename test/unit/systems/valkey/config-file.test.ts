@@ -3,9 +3,9 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
-const script = loadScript(import.meta.url, '../../../../systems/valkey/config-file.sh');
+const script = loadScript(import.meta.url, '../../../../adapters/systems/valkey/config-file.sh');
 const original = 'databases 32\nreplicaof a 1\n';
 const rewritten = 'databases 16\ndir "/data"\n';
 

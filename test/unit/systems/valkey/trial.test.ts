@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
 
-const script = loadScript(import.meta.url, '../../../../systems/valkey/facts/trial.sh');
+const script = loadScript(import.meta.url, '../../../../adapters/systems/valkey/facts/trial.sh');
 
 function createTrial(behavior: string) {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-trial-'));

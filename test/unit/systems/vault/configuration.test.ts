@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadScript } from '../../../../shell/load-script.js';
-import { parseHcl } from '../../../../systems/vault/hcl.js';
+import { loadScript } from '../../../../adapters/shell/load-script.js';
+import { parseHcl } from '../../../../adapters/systems/vault/hcl.js';
 
 const flatten = (text: string): string[] =>
   parseHcl(text).map(({ path, value, isRepeated }) => `${path.join('.')}=${value}${isRepeated ? '!' : ''}`);
@@ -27,7 +27,7 @@ it('finds an attribute that is repeated within one block, and rejects an open bl
 });
 
 it('inspects configuration files, plugins and log paths', () => {
-  const script = loadScript(import.meta.url, '../../../../systems/vault/host-files.sh');
+  const script = loadScript(import.meta.url, '../../../../adapters/systems/vault/host-files.sh');
   const directory = mkdtempSync(join(tmpdir(), 'rollgate vault-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const at = (name: string): string => join(directory, name);

@@ -1,10 +1,10 @@
 import { appendFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { releaseChanges } from '../../../../../systems/postgres/compatibility/changes.js';
-import { checkChanges } from '../../../../../systems/postgres/compatibility/detect.js';
-import { serverOf } from '../../../../../systems/postgres/server/primary.js';
-import { createSessions, inDatabase } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { releaseChanges } from '../../../../../adapters/systems/postgres/compatibility/changes.js';
+import { checkChanges } from '../../../../../adapters/systems/postgres/compatibility/detect.js';
+import { serverOf } from '../../../../../adapters/systems/postgres/server/primary.js';
+import { createSessions, inDatabase } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster } from '../fixture.js';
 
 const mentions = (text: string, type = 'int') =>

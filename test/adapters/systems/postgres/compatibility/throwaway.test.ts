@@ -1,15 +1,15 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { nodeSpec } from '../../../../../core/index.js';
 import { preparePostgres } from '../../../../../lab/postgres/binaries.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createHostContext } from '../../../../../systems/postgres/clone/host-context.js';
-import { queryPrimary } from '../../../../../systems/postgres/clone/members.js';
-import type { Method } from '../../../../../systems/postgres/compatibility/changes.js';
-import { checkCompatibility } from '../../../../../systems/postgres/compatibility/check.js';
-import { inspectPrimary, runChecks } from '../../../../../systems/postgres/major/obstacles/check.js';
-import { codeChecks } from '../../../../../systems/postgres/major/obstacles/code.js';
-import { measureSchemas } from '../../../../../systems/postgres/scratch/schema-size.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { createHostContext } from '../../../../../adapters/systems/postgres/clone/host-context.js';
+import { queryPrimary } from '../../../../../adapters/systems/postgres/clone/members.js';
+import type { Method } from '../../../../../adapters/systems/postgres/compatibility/changes.js';
+import { checkCompatibility } from '../../../../../adapters/systems/postgres/compatibility/check.js';
+import { inspectPrimary, runChecks } from '../../../../../adapters/systems/postgres/major/obstacles/check.js';
+import { codeChecks } from '../../../../../adapters/systems/postgres/major/obstacles/code.js';
+import { measureSchemas } from '../../../../../adapters/systems/postgres/scratch/schema-size.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { type RealCluster, realCluster } from '../fixture.js';
 
 let real: RealCluster;

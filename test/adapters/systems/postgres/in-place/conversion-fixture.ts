@@ -4,10 +4,10 @@ import { expect, onTestFinished } from 'vitest';
 import { requireFacet } from '../../../../../activities/effect.js';
 import { type HostLookup, nodeSpec, RollgateError } from '../../../../../core/index.js';
 import type { InPlaceFacet, InPlaceJob, InPlaceLayout } from '../../../../../core/ports/in-place.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
 import type { SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createPostgresSystem } from '../../../../../systems/postgres/system.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { createPostgresSystem } from '../../../../../adapters/systems/postgres/system.js';
 import { overrideHost } from '../../../../support/hosts/overrides.js';
 import { realCluster, until } from '../fixture.js';
 

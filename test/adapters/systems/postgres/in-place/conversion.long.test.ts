@@ -2,7 +2,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { errorCode } from '../../../../../util/errors.js';
+import { errorCode } from '../../../../../adapters/util/errors.js';
 import { until } from '../fixture.js';
 import { conversionFixture } from './conversion-fixture.js';
 

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { loseNode, sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair } from '../../../../../lab/postgres/sample-pair.js';
-import { createAccept } from '../../../../../systems/postgres/major/finalize.js';
-import { openSurvivor } from '../../../../../systems/postgres/major/cutover/open-survivor.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createAccept } from '../../../../../adapters/systems/postgres/major/finalize.js';
+import { openSurvivor } from '../../../../../adapters/systems/postgres/major/cutover/open-survivor.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 it('R-MIG-2: does not abandon a cluster without a primary while one of its replicas responds', async () => {
   const sessions = createSessions(createSecretResolver());

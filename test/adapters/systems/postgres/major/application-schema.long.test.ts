@@ -9,12 +9,12 @@ import {
   senderOf,
   type Side,
 } from '../../../../../core/index.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { createScratch } from '../../../../../systems/postgres/server/scratch.js';
-import { createSessions, inDatabase } from '../../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { createScratch } from '../../../../../adapters/systems/postgres/server/scratch.js';
+import { createSessions, inDatabase } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf } from './copying-pair.js';
 import { validated } from './cutover/cutover-pair.js';

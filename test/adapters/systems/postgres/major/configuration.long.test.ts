@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
 import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
 /* The tests share one pair of clusters and run in order. */

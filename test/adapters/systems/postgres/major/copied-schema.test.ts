@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
+import { createCompareDefinitions } from '../../../../../adapters/systems/postgres/major/definitions/definitions.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
 import { makeTablespace, respelledSchema, richSchema } from './rich-schema.js';
 

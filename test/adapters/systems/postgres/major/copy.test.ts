@@ -5,12 +5,12 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ExportCut, Pair } from '../../../../../core/index.js';
 import { sampleContext, sampleLaunch, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../hosts/local/host.js';
-import { dropBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
-import { findHeldSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
-import { serverOf } from '../../../../../systems/postgres/server/primary.js';
+import { createLocalHost } from '../../../../../adapters/hosts/local/host.js';
+import { dropBookkeeping } from '../../../../../adapters/systems/postgres/major/bookkeeping.js';
+import { findHeldSnapshot } from '../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { copyRoles } from '../../../../../adapters/systems/postgres/major/roles.js';
+import { serverOf } from '../../../../../adapters/systems/postgres/server/primary.js';
 import {
   type CopyingPair,
   createCopyingPair,

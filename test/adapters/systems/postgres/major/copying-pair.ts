@@ -13,13 +13,13 @@ import {
   type SamplePair,
   type SamplePairOptions,
 } from '../../../../../lab/postgres/sample-pair.js';
-import { createCopyRange } from '../../../../../systems/postgres/major/copy.js';
-import { createExport } from '../../../../../systems/postgres/major/export.js';
-import { prepareClusters } from '../../../../../systems/postgres/major/migration.js';
-import { createSchema, finishSchema } from '../../../../../systems/postgres/major/schema.js';
-import { createListTables } from '../../../../../systems/postgres/major/tables.js';
-import { createSessions, type Sessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createCopyRange } from '../../../../../adapters/systems/postgres/major/copy.js';
+import { createExport } from '../../../../../adapters/systems/postgres/major/export.js';
+import { prepareClusters } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { createSchema, finishSchema } from '../../../../../adapters/systems/postgres/major/schema.js';
+import { createListTables } from '../../../../../adapters/systems/postgres/major/tables.js';
+import { createSessions, type Sessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 export const nodeOf: Readonly<Record<Side, string>> = { source: 'pg-1', destination: 'new-1' };
 

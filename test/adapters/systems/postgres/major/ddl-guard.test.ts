@@ -2,10 +2,10 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
-import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
-import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { removeDdlGuard, setDdlGuard } from '../../../../../adapters/systems/postgres/major/ddl-guard.js';
+import { bypassDdlGuard } from '../../../../../adapters/systems/postgres/server/objects.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 const ctx = { ...sampleContext, runId: "run-7'of-shop" };
 

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { watchReplication } from '../../../../../activities/watch-replication.js';
+import { watchReplication } from '../../../../../activities/kinds/major-upgrade/watch-replication.js';
 import { StorageMigrationSpec } from '../../../../../core/spec.js';
 import { loseNode } from '../../../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createSampleWal } from '../../../../../systems/postgres/major/stream/wal-sample.js';
-import { limitRetainedWal } from '../../../../../systems/postgres/major/stream/wal-retention.js';
-import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { createSampleWal } from '../../../../../adapters/systems/postgres/major/stream/wal-sample.js';
+import { limitRetainedWal } from '../../../../../adapters/systems/postgres/major/stream/wal-retention.js';
+import { locatePrimary } from '../../../../../adapters/systems/postgres/server/primary.js';
 import { ctx } from '../standby/standby-fixture.js';
 import { createDatabasesFixture, oddName } from './databases/fixture.js';
 

@@ -10,13 +10,13 @@ import {
   senderOf,
   type Side,
 } from '../../../../../core/index.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { writeFact } from '../../../../../systems/postgres/major/bookkeeping.js';
-import { journalFact, journalTable } from '../../../../../systems/postgres/major/ddl/routines.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { writeFact } from '../../../../../adapters/systems/postgres/major/bookkeeping.js';
+import { journalFact, journalTable } from '../../../../../adapters/systems/postgres/major/ddl/routines.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf } from './copying-pair.js';
 import { validated } from './cutover/cutover-pair.js';

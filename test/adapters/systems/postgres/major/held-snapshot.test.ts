@@ -11,10 +11,10 @@ import {
   findHeldSnapshot,
   holdSnapshot,
   releaseSnapshot,
-} from '../../../../../systems/postgres/major/held-snapshot.js';
-import { serverOf } from '../../../../../systems/postgres/server/primary.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+} from '../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { serverOf } from '../../../../../adapters/systems/postgres/server/primary.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 const program = fileURLToPath(new URL('hold-and-wait.mjs', import.meta.url));
 const node = 'pg-1';

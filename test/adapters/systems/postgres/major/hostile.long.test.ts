@@ -3,12 +3,15 @@ import { Client, type ClientConfig } from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Side } from '../../../../../core/index.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { dropCopyRoles, createCopyRole } from '../../../../../systems/postgres/major/copy-role.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { requireTrustedCode } from '../../../../../systems/postgres/major/obstacles/code.js';
-import { restoreForcedRls, suspendForcedRls } from '../../../../../systems/postgres/major/row-security.js';
-import { transaction } from '../../../../../systems/postgres/server/query.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
+import { dropCopyRoles, createCopyRole } from '../../../../../adapters/systems/postgres/major/copy-role.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { requireTrustedCode } from '../../../../../adapters/systems/postgres/major/obstacles/code.js';
+import {
+  restoreForcedRls,
+  suspendForcedRls,
+} from '../../../../../adapters/systems/postgres/major/row-security.js';
+import { transaction } from '../../../../../adapters/systems/postgres/server/query.js';
 import { type CopyingPair, createCopyingPair, nodeOf, rangesOf } from './copying-pair.js';
 import { validated } from './cutover/cutover-pair.js';
 

@@ -3,8 +3,8 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Direction, Obstacle, Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
+import { createCompareDefinitions } from '../../../../../adapters/systems/postgres/major/definitions/definitions.js';
+import { createRecheck } from '../../../../../adapters/systems/postgres/major/obstacles/recheck.js';
 import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
 let two: CutoverPair;

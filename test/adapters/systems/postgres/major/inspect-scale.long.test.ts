@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createInspect, sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
-import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/check.js';
+import { createInspect, sourceChecks } from '../../../../../adapters/systems/postgres/major/inspect.js';
+import {
+  type Inspected,
+  inspectPrimary,
+} from '../../../../../adapters/systems/postgres/major/obstacles/check.js';
 import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
 const tables = 3000;

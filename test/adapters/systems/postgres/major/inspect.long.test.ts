@@ -11,17 +11,17 @@ import {
 } from '../../../../../core/index.js';
 import { sampleContext, startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
-import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
-import { requireNoOrphans } from '../../../../../systems/postgres/major/obstacles/foreign-keys.js';
-import { runChecks, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/check.js';
-import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
+import { createInspect } from '../../../../../adapters/systems/postgres/major/inspect.js';
+import { requireNoOrphans } from '../../../../../adapters/systems/postgres/major/obstacles/foreign-keys.js';
+import { runChecks, inspectPrimary } from '../../../../../adapters/systems/postgres/major/obstacles/check.js';
+import { oldSourceChecks } from '../../../../../adapters/systems/postgres/major/obstacles/old-source.js';
 import {
   checkVersions,
   checkSourceWalSpace,
-} from '../../../../../systems/postgres/major/obstacles/server.js';
-import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+} from '../../../../../adapters/systems/postgres/major/obstacles/server.js';
+import { locatePrimary } from '../../../../../adapters/systems/postgres/server/primary.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 let sample: SamplePair;
 const sessions = createSessions(createSecretResolver());
@@ -914,7 +914,7 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
 
   it('every blocker code appears in a test', async () => {
     const at = (path: string): URL => new URL(path, import.meta.url);
-    const folder = at('../../../../../systems/postgres/major/obstacles/');
+    const folder = at('../../../../../adapters/systems/postgres/major/obstacles/');
     const sources = await Promise.all(
       (await readdir(folder)).map((name) => readFile(new URL(name, folder), 'utf8')),
     );

@@ -4,15 +4,15 @@ import { majorOfSample } from '../../../../../lab/postgres/binaries.js';
 import {
   createCompareDefinitions,
   findNonUtf8Objects,
-} from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { holdSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
-import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
-import { rangeScanSql } from '../../../../../systems/postgres/major/pages.js';
-import { createLocate } from '../../../../../systems/postgres/major/validation/locate.js';
-import { createHashRange } from '../../../../../systems/postgres/major/validation/row-hash.js';
-import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
-import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
+} from '../../../../../adapters/systems/postgres/major/definitions/definitions.js';
+import { holdSnapshot } from '../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { createInspect } from '../../../../../adapters/systems/postgres/major/inspect.js';
+import { createRecheck } from '../../../../../adapters/systems/postgres/major/obstacles/recheck.js';
+import { rangeScanSql } from '../../../../../adapters/systems/postgres/major/pages.js';
+import { createLocate } from '../../../../../adapters/systems/postgres/major/validation/locate.js';
+import { createHashRange } from '../../../../../adapters/systems/postgres/major/validation/row-hash.js';
+import { bypassDdlGuard } from '../../../../../adapters/systems/postgres/server/objects.js';
+import { locatePrimary } from '../../../../../adapters/systems/postgres/server/primary.js';
 import { type CopyingPair, createCopyingPair, rangesOf } from './copying-pair.js';
 import { makeTablespace, respelledSchema, richSchemaOf } from './rich-schema.js';
 

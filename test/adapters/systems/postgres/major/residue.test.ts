@@ -2,13 +2,16 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { readResidue } from '../../../../../systems/postgres/major/finalize.js';
-import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
-import { holdSnapshot, releaseSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
-import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
-import { serverOf } from '../../../../../systems/postgres/server/primary.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { readResidue } from '../../../../../adapters/systems/postgres/major/finalize.js';
+import { removeDdlGuard, setDdlGuard } from '../../../../../adapters/systems/postgres/major/ddl-guard.js';
+import {
+  holdSnapshot,
+  releaseSnapshot,
+} from '../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { bypassDdlGuard } from '../../../../../adapters/systems/postgres/server/objects.js';
+import { serverOf } from '../../../../../adapters/systems/postgres/server/primary.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 
 let sample: SampleCluster;
 let client: Client;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Direction, receiverOf, senderOf } from '../../../../../core/index.js';
-import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
+import { createCompareDefinitions } from '../../../../../adapters/systems/postgres/major/definitions/definitions.js';
+import { createRecheck } from '../../../../../adapters/systems/postgres/major/obstacles/recheck.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
 import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 

@@ -2,13 +2,13 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
-import { createBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
+import { createBookkeeping } from '../../../../../adapters/systems/postgres/major/bookkeeping.js';
 import {
   createCompareDefinitions,
   diffDefinitions,
-} from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+} from '../../../../../adapters/systems/postgres/major/definitions/definitions.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { makeTablespace, richSchema } from './rich-schema.js';
 
 let sample: SamplePair;

@@ -1,8 +1,11 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Direction, opposite, type Side } from '../../../../../core/index.js';
-import { createMigration, prepareClusters } from '../../../../../systems/postgres/major/migration.js';
-import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
+import {
+  createMigration,
+  prepareClusters,
+} from '../../../../../adapters/systems/postgres/major/migration.js';
+import { copyRoles } from '../../../../../adapters/systems/postgres/major/roles.js';
 import { createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 
 /* The tests share one pair of clusters and run in order. */

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
 import { createCopyingPair, differences } from './copying-pair.js';
 
 const quoted = (table: string): string => `"public"."${table}"`;

@@ -8,15 +8,15 @@ import {
   type Side,
 } from '../../../../../core/index.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { pairPrimaries } from '../../../../../systems/postgres/major/servers.js';
-import { synchronize } from '../../../../../systems/postgres/major/unreplicated/synchronize.js';
-import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
+import { createMigration } from '../../../../../adapters/systems/postgres/major/migration.js';
+import { pairPrimaries } from '../../../../../adapters/systems/postgres/major/servers.js';
+import { synchronize } from '../../../../../adapters/systems/postgres/major/unreplicated/synchronize.js';
+import { createSessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf } from './copying-pair.js';
 import { validated } from './cutover/cutover-pair.js';
-import { requireNoFencedWrites } from '../../../../../systems/postgres/major/cutover/fence-audit.js';
+import { requireNoFencedWrites } from '../../../../../adapters/systems/postgres/major/cutover/fence-audit.js';
 
 /** `checked` fails if it has or can regain the privileges of a superuser, or can bypass the DDL guard. */
 const schema = String.raw`

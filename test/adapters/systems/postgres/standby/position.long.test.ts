@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
 import { createStandbyFixture, ctx, type StandbyFixture } from './standby-fixture.js';
 
 let stage: StandbyFixture;

@@ -6,10 +6,10 @@ import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
 import { createEmptyDestination, upgradeWorkDir } from '../../../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { createPostgresSystem } from '../../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createLocalHost } from '../../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
+import { createPostgresSystem } from '../../../../../adapters/systems/postgres/system.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { overrideHost } from '../../../../support/hosts/overrides.js';
 
 export const ctx: EffectContext = {

@@ -11,7 +11,7 @@ import {
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../hosts/local/layout.js';
+import { layoutOf } from '../../../../../adapters/hosts/local/layout.js';
 import { query } from '../../../../random/client.js';
 import { createStandbyFixture, ctx, type StandbyFixture } from './standby-fixture.js';
 import { readKeptFiles } from '../../../../support/kept-files.js';

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { bindHost, ClusterSpec, type EffectContext } from '../../../../../core/index.js';
-import { createInstalledHost } from '../../../../../hosts/installed/host.js';
+import { createInstalledHost } from '../../../../../adapters/hosts/installed/host.js';
 import {
   checkConfiguration,
   checkHosts,
@@ -21,11 +21,11 @@ import {
   startAtBoot,
   switchToNew,
   switchToOld,
-} from '../../../../../systems/postgres/in-place/host/index.js';
-import { checkPgBackRest } from '../../../../../systems/postgres/backup/pgbackrest/version.js';
+} from '../../../../../adapters/systems/postgres/in-place/host/index.js';
+import { checkPgBackRest } from '../../../../../adapters/systems/postgres/backup/pgbackrest/version.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 import { createStubHost, type StubHost } from '../../../../support/machines/stub-host.js';
-import type { HostDeps } from '../../../../../systems/postgres/in-place/host/definition.js';
+import type { HostDeps } from '../../../../../adapters/systems/postgres/in-place/host/definition.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

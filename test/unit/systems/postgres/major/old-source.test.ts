@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import type { Inspected } from '../../../../../systems/postgres/major/obstacles/check.js';
-import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
+import type { Inspected } from '../../../../../adapters/systems/postgres/major/obstacles/check.js';
+import { oldSourceChecks } from '../../../../../adapters/systems/postgres/major/obstacles/old-source.js';
 
 /** Creates a fake server that returns no rows for any query. */
 const server = (versionNumber: number, tls?: object): Inspected => ({

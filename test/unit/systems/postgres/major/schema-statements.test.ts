@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { schemaStatements, withoutColumnVersion } from '../../../../../systems/postgres/major/schema.js';
+import {
+  schemaStatements,
+  withoutColumnVersion,
+} from '../../../../../adapters/systems/postgres/major/schema.js';
 
 const sqlOf = (dump: string): string[] => schemaStatements(dump).map((s) => s.sql);
 

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { checkAccess } from '../../../../../systems/postgres/patroni/access.js';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { DynamicConfig } from '../../../../../systems/postgres/patroni/status.js';
+import { checkAccess } from '../../../../../adapters/systems/postgres/patroni/access.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { DynamicConfig } from '../../../../../adapters/systems/postgres/patroni/status.js';
 import { sampleFacts } from './sample-facts.js';
 import { type RestApi, restApi } from './rest-api.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';

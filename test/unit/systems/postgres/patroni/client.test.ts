@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { ClusterStatus } from '../../../../../systems/postgres/patroni/status.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { ClusterStatus } from '../../../../../adapters/systems/postgres/patroni/status.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { restApi } from './rest-api.js';
 
 test('R-ROLL-7: a Patroni that always needs longer than the shortest timeout gets more time', async () => {

@@ -2,11 +2,14 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { spawnSync } from 'node:child_process';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { loadScript } from '../../../../../shell/load-script.js';
+import { loadScript } from '../../../../../adapters/shell/load-script.js';
 import { createStubHost, type StubHost } from '../../../../support/machines/stub-host.js';
 
 const onLinux = test.runIf(process.platform === 'linux');
-const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/in-place/config-file.sh');
+const script = loadScript(
+  import.meta.url,
+  '../../../../../adapters/systems/postgres/patroni/in-place/config-file.sh',
+);
 let stub: StubHost;
 let file: string;
 const run = (action: string, input = '', length = input.length) =>

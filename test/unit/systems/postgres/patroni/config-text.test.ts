@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { isCollection, parse, parseDocument } from 'yaml';
-import { newCommands } from '../../../../../systems/postgres/patroni/in-place/config-file.js';
-import { applyOverrides } from '../../../../../systems/postgres/patroni/in-place/config-text.js';
+import { newCommands } from '../../../../../adapters/systems/postgres/patroni/in-place/config-file.js';
+import { applyOverrides } from '../../../../../adapters/systems/postgres/patroni/in-place/config-text.js';
 
 const original = `bootstrap:
   dcs:

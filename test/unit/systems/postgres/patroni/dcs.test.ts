@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import { createInstalledHost } from '../../../../../hosts/installed/host.js';
-import { createPatroniDcs } from '../../../../../systems/postgres/patroni/dcs.js';
+import { createInstalledHost } from '../../../../../adapters/hosts/installed/host.js';
+import { createPatroniDcs } from '../../../../../adapters/systems/postgres/patroni/dcs.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 import { createStubHost } from '../../../../support/machines/stub-host.js';
 

@@ -3,7 +3,7 @@ import { ClusterSpec, type EffectContext } from '../../../../../core/index.js';
 import {
   canPromoteDirectly,
   promoteDirectly,
-} from '../../../../../systems/postgres/patroni/direct-promotion.js';
+} from '../../../../../adapters/systems/postgres/patroni/direct-promotion.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',

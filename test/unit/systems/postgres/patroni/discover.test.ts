@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { discoverPatroni } from '../../../../../systems/postgres/patroni/discover.js';
+import { discoverPatroni } from '../../../../../adapters/systems/postgres/patroni/discover.js';
 import { restApi } from './rest-api.js';
 
 it.each([

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../core/index.js';
-import { handOver } from '../../../../../systems/postgres/patroni/handover.js';
+import { handOver } from '../../../../../adapters/systems/postgres/patroni/handover.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',

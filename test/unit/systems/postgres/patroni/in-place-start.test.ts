@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Dependencies } from '../../../../../systems/postgres/patroni/in-place/member.js';
-import { startMembers } from '../../../../../systems/postgres/patroni/in-place/start.js';
+import type { Dependencies } from '../../../../../adapters/systems/postgres/patroni/in-place/member.js';
+import { startMembers } from '../../../../../adapters/systems/postgres/patroni/in-place/start.js';
 import { Model } from '../../../../fakes/model.js';
 
 test('removes the standby override of an earlier attempt, and keeps lines that are not UTF-8', async () => {

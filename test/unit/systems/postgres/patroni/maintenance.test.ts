@@ -1,8 +1,11 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../core/index.js';
-import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
-import { transferLeaderLock, wakeAfterExit } from '../../../../../systems/postgres/patroni/leader-lock.js';
+import type { PatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { createMaintenance } from '../../../../../adapters/systems/postgres/patroni/maintenance.js';
+import {
+  transferLeaderLock,
+  wakeAfterExit,
+} from '../../../../../adapters/systems/postgres/patroni/leader-lock.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({

@@ -2,9 +2,9 @@ import type { ClientBase } from 'pg';
 import { expect, test } from 'vitest';
 import type { EffectContext, MigrationFacet, MigrationView, Pair } from '../../../../../core/index.js';
 import { ClusterSpec } from '../../../../../core/spec.js';
-import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { migrationUnderPatroni } from '../../../../../systems/postgres/patroni/migration.js';
-import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
+import type { PatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { migrationUnderPatroni } from '../../../../../adapters/systems/postgres/patroni/migration.js';
+import type { Sessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { sampleFacts } from './sample-facts.js';
 
 const ctx: EffectContext = {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import { patroniNotes } from '../../../../../systems/postgres/patroni/notes.js';
+import { patroniNotes } from '../../../../../adapters/systems/postgres/patroni/notes.js';
 
 test.each([
   { patroni: { quickAcknowledgements: true }, told: ['maintenance mode', 'network routes'] },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec, type ClusterView, findNode, known, unknown } from '../../../../../core/index.js';
-import { viewUnderPatroni } from '../../../../../systems/postgres/patroni/observe.js';
+import { viewUnderPatroni } from '../../../../../adapters/systems/postgres/patroni/observe.js';
 import { sampleFacts } from './sample-facts.js';
 
 const cluster = ClusterSpec.parse({

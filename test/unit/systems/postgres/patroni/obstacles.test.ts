@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { patroniObstacles } from '../../../../../systems/postgres/patroni/obstacles.js';
+import { patroniObstacles } from '../../../../../adapters/systems/postgres/patroni/obstacles.js';
 import { sampleFacts } from './sample-facts.js';
 
 type Change = Parameters<typeof sampleFacts>[0];

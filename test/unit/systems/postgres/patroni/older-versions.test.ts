@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { readPatroni } from '../../../../../systems/postgres/patroni/facts.js';
-import { patroniObstacles } from '../../../../../systems/postgres/patroni/obstacles.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { readPatroni } from '../../../../../adapters/systems/postgres/patroni/facts.js';
+import { patroniObstacles } from '../../../../../adapters/systems/postgres/patroni/obstacles.js';
 import { type RestApi, restApi } from './rest-api.js';
 
 let api: RestApi | undefined;

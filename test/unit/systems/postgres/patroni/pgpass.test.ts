@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findPassword } from '../../../../../systems/postgres/patroni/preflight.js';
+import { findPassword } from '../../../../../adapters/systems/postgres/patroni/preflight.js';
 
 it('reads the password of a role from the file that Patroni writes', () => {
   const file = String.raw`10.0.0.1:5432:*:postgres:other

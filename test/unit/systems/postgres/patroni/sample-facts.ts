@@ -1,5 +1,9 @@
-import type { PatroniFacts } from '../../../../../systems/postgres/patroni/facts.js';
-import { ClusterStatus, NodeStatus, DynamicConfig } from '../../../../../systems/postgres/patroni/status.js';
+import type { PatroniFacts } from '../../../../../adapters/systems/postgres/patroni/facts.js';
+import {
+  ClusterStatus,
+  NodeStatus,
+  DynamicConfig,
+} from '../../../../../adapters/systems/postgres/patroni/status.js';
 
 /*
  * REST API responses recorded from Patroni 4.1.5. p1 is the leader, p2 is an asynchronous replica, and p3 is

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { ClusterStatus } from '../../../../../systems/postgres/patroni/status.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { ClusterStatus } from '../../../../../adapters/systems/postgres/patroni/status.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { restApi } from './rest-api.js';
-import { maxResponseTimeoutMs } from '../../../../../systems/postgres/server/response-times.js';
+import { maxResponseTimeoutMs } from '../../../../../adapters/systems/postgres/server/response-times.js';
 
 test('R-ROLL-7: a stall of the worker does not make Patroni appear unreachable', async () => {
   // The API runs in this process, so its handler stalls the client too.

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import { createInstalledHost } from '../../../../../hosts/installed/host.js';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { runStopCallback } from '../../../../../systems/postgres/patroni/stop-callback.js';
-import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { createInstalledHost } from '../../../../../adapters/hosts/installed/host.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { runStopCallback } from '../../../../../adapters/systems/postgres/patroni/stop-callback.js';
+import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { createStubHost } from '../../../../support/machines/stub-host.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 

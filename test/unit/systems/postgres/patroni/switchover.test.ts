@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec, type EffectContext } from '../../../../../core/index.js';
-import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
-import { createPatroniSwitchover } from '../../../../../systems/postgres/patroni/switchover.js';
-import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
+import type { PatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
+import { createMaintenance } from '../../../../../adapters/systems/postgres/patroni/maintenance.js';
+import { createPatroniSwitchover } from '../../../../../adapters/systems/postgres/patroni/switchover.js';
+import type { Sessions } from '../../../../../adapters/systems/postgres/server/sessions.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
+import { createPatroniClient } from '../../../../../adapters/systems/postgres/patroni/client.js';
 import { type RestApi, restApi } from './rest-api.js';
 
 let api: RestApi | undefined;

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { loadScript } from '../../../../../shell/load-script.js';
-import { createScripts } from '../../../../../shell/scripts.js';
-import { maintenanceWatchdog } from '../../../../../systems/postgres/patroni/watchdog.js';
-import { checkPatronictlScript } from '../../../../../systems/postgres/patroni/patronictl.js';
+import { loadScript } from '../../../../../adapters/shell/load-script.js';
+import { createScripts } from '../../../../../adapters/shell/scripts.js';
+import { maintenanceWatchdog } from '../../../../../adapters/systems/postgres/patroni/watchdog.js';
+import { checkPatronictlScript } from '../../../../../adapters/systems/postgres/patroni/patronictl.js';
 import { createStubHost, type StubHost } from '../../../../support/machines/stub-host.js';
 
 const onLinux = test.runIf(process.platform === 'linux');
@@ -79,7 +79,10 @@ onLinux('resolves a relative configuration path from the working directory of Pa
 });
 
 onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async () => {
-  const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/find-rewind.sh');
+  const script = loadScript(
+    import.meta.url,
+    '../../../../../adapters/systems/postgres/patroni/find-rewind.sh',
+  );
   const file = (more: string): string =>
     stub.write(
       'config.yml',
@@ -94,7 +97,10 @@ onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async (
 });
 
 onLinux('prints the callbacks that are not commented out', async () => {
-  const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/print-callbacks.sh');
+  const script = loadScript(
+    import.meta.url,
+    '../../../../../adapters/systems/postgres/patroni/print-callbacks.sh',
+  );
   await beginPatroni(`${at('data')}\n  callbacks:\n    on_stop: /bin/vip\n    # on_start: /bin/vip`);
   const { stdout } = await createScripts()(stub.machine).asLogin()(script, [at('data')], ctx);
   expect(stdout.toString().trim()).toBe('on_stop: /bin/vip');
@@ -163,7 +169,7 @@ onLinux.each([
   ['\n"citus":\n  group: 1', {}, '"citus":'],
   ['', { PATRONI_CITUS_GROUP: '1' }, 'PATRONI_CITUS_GROUP'],
 ])('finds the settings that need a promotion by Patroni: %j %j', async (text, env, found) => {
-  const path = '../../../../../systems/postgres/patroni/print-promotion-hooks.sh';
+  const path = '../../../../../adapters/systems/postgres/patroni/print-promotion-hooks.sh';
   const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('data')}\n  ${text}\n`);
   await begin(at('bin/patroni'), [config], { env });
   const script = loadScript(import.meta.url, path);

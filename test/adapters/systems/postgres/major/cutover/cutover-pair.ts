@@ -10,13 +10,22 @@ import {
   type Side,
 } from '../../../../../../core/index.js';
 import { createSamplePair, type SamplePair } from '../../../../../../lab/postgres/sample-pair.js';
-import { createExport } from '../../../../../../systems/postgres/major/export.js';
-import { createMigration, prepareClusters } from '../../../../../../systems/postgres/major/migration.js';
-import { copyRoles } from '../../../../../../systems/postgres/major/roles.js';
-import { createStream, type StreamFacet } from '../../../../../../systems/postgres/major/stream/stream.js';
-import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
-import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
+import { createExport } from '../../../../../../adapters/systems/postgres/major/export.js';
+import {
+  createMigration,
+  prepareClusters,
+} from '../../../../../../adapters/systems/postgres/major/migration.js';
+import { copyRoles } from '../../../../../../adapters/systems/postgres/major/roles.js';
+import {
+  createStream,
+  type StreamFacet,
+} from '../../../../../../adapters/systems/postgres/major/stream/stream.js';
+import { fenceBypass } from '../../../../../../adapters/systems/postgres/server/objects.js';
+import {
+  createSessions,
+  type Sessions,
+} from '../../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
 
 /**
  * Running source and target clusters for cutover tests. Both have the same empty tables and sequences. Only

@@ -2,15 +2,18 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RollgateError, type Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { blockWriters } from '../../../../../../systems/postgres/major/cutover/clients.js';
-import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
-import { fence, type FenceStep } from '../../../../../../systems/postgres/major/cutover/fence.js';
-import { findHeldSnapshot } from '../../../../../../systems/postgres/major/held-snapshot.js';
-import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
-import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
-import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
+import { createLocalHost } from '../../../../../../adapters/hosts/local/host.js';
+import { blockWriters } from '../../../../../../adapters/systems/postgres/major/cutover/clients.js';
+import { cutOver } from '../../../../../../adapters/systems/postgres/major/cutover/cut-over.js';
+import { fence, type FenceStep } from '../../../../../../adapters/systems/postgres/major/cutover/fence.js';
+import { findHeldSnapshot } from '../../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { createMigration } from '../../../../../../adapters/systems/postgres/major/migration.js';
+import { serverOf } from '../../../../../../adapters/systems/postgres/server/primary.js';
+import {
+  createSessions,
+  type Sessions,
+} from '../../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
 import { crashAtStep } from './crash-at-step.js';
 import {
   readLogins,
@@ -19,8 +22,8 @@ import {
   type CutoverPair,
   validated,
 } from './cutover-pair.js';
-import { lockInactive } from '../../../../../../systems/postgres/major/cutover/side-state.js';
-import { transaction } from '../../../../../../systems/postgres/server/query.js';
+import { lockInactive } from '../../../../../../adapters/systems/postgres/major/cutover/side-state.js';
+import { transaction } from '../../../../../../adapters/systems/postgres/server/query.js';
 
 let two: CutoverPair;
 let before: Record<string, boolean>;

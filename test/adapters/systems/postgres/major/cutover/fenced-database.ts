@@ -2,16 +2,16 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Direction, opposite, type Side } from '../../../../../../core/index.js';
 import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { readResidue } from '../../../../../../systems/postgres/major/finalize.js';
-import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
+import { createLocalHost } from '../../../../../../adapters/hosts/local/host.js';
+import { readResidue } from '../../../../../../adapters/systems/postgres/major/finalize.js';
+import { cutOver } from '../../../../../../adapters/systems/postgres/major/cutover/cut-over.js';
 import {
   chooseFenceMethod,
   type FenceMethod,
-} from '../../../../../../systems/postgres/major/cutover/database-fence.js';
-import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
-import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
-import { createProbe } from '../../../../../../systems/postgres/server/probe.js';
+} from '../../../../../../adapters/systems/postgres/major/cutover/database-fence.js';
+import { createMigration } from '../../../../../../adapters/systems/postgres/major/migration.js';
+import { fenceBypass } from '../../../../../../adapters/systems/postgres/server/objects.js';
+import { createProbe } from '../../../../../../adapters/systems/postgres/server/probe.js';
 import { createCutoverPair, type CutoverPair, validated } from './cutover-pair.js';
 import { waitForDrain } from './under-load.js';
 import type { SampleVersion } from '../../../../../../lab/postgres/binaries.js';

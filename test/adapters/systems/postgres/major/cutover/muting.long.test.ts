@@ -2,14 +2,14 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Direction, type Pair, type Side, type SideFence } from '../../../../../../core/index.js';
 import { loseNode, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
-import { fence, type FenceStep } from '../../../../../../systems/postgres/major/cutover/fence.js';
-import { openSurvivor } from '../../../../../../systems/postgres/major/cutover/open-survivor.js';
-import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
-import { openLockSession } from '../../../../../../systems/postgres/major/validation/cut-locks.js';
-import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
-import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
-import type { Sessions } from '../../../../../../systems/postgres/server/sessions.js';
+import { cutOver } from '../../../../../../adapters/systems/postgres/major/cutover/cut-over.js';
+import { fence, type FenceStep } from '../../../../../../adapters/systems/postgres/major/cutover/fence.js';
+import { openSurvivor } from '../../../../../../adapters/systems/postgres/major/cutover/open-survivor.js';
+import { createCut } from '../../../../../../adapters/systems/postgres/major/validation/cut.js';
+import { openLockSession } from '../../../../../../adapters/systems/postgres/major/validation/cut-locks.js';
+import { fenceBypass } from '../../../../../../adapters/systems/postgres/server/objects.js';
+import { locatePrimary } from '../../../../../../adapters/systems/postgres/server/primary.js';
+import type { Sessions } from '../../../../../../adapters/systems/postgres/server/sessions.js';
 import { crashAtStep } from './crash-at-step.js';
 import {
   readLogins,

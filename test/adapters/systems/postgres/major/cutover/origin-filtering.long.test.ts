@@ -3,11 +3,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { MigrationFacet, Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { prepareRelease } from '../../../../../../lab/released.js';
-import type { createBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
-import { unfenceDatabase } from '../../../../../../systems/postgres/major/cutover/database-fence.js';
-import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
-import type { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
+import type { createBookkeeping } from '../../../../../../adapters/systems/postgres/major/bookkeeping.js';
+import { unfenceDatabase } from '../../../../../../adapters/systems/postgres/major/cutover/database-fence.js';
+import { createMigration } from '../../../../../../adapters/systems/postgres/major/migration.js';
+import type { createSessions } from '../../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
 import { mutedPublications, createCutoverPair, type CutoverPair, validated } from './cutover-pair.js';
 import { waitForDrain, switchUnderLoad } from './under-load.js';
 

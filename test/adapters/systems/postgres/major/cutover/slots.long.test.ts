@@ -4,13 +4,13 @@ import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Direction, Side } from '../../../../../../core/index.js';
 import { openLink } from '../../../../../../lab/network-cut.js';
-import { isDrained, skipTo } from '../../../../../../systems/postgres/cdc/drain.js';
-import { readUserSlots } from '../../../../../../systems/postgres/cdc/slots.js';
-import { renameSlot } from '../../../../../../systems/postgres/cdc/kept-slots.js';
-import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
+import { isDrained, skipTo } from '../../../../../../adapters/systems/postgres/cdc/drain.js';
+import { readUserSlots } from '../../../../../../adapters/systems/postgres/cdc/slots.js';
+import { renameSlot } from '../../../../../../adapters/systems/postgres/cdc/kept-slots.js';
+import { cutOver } from '../../../../../../adapters/systems/postgres/major/cutover/cut-over.js';
 import { startRecvlogical } from '../../../../../support/postgres/recvlogical.js';
 import { createCutoverPair, mutedPublications, validated } from './cutover-pair.js';
-import { durabilityFollowUps } from '../../../../../../systems/postgres/major/obstacles/durability.js';
+import { durabilityFollowUps } from '../../../../../../adapters/systems/postgres/major/obstacles/durability.js';
 import { withStuckSender } from '../../../../../support/postgres/stuck-sender.js';
 
 async function replicatingPair(...setup: string[]) {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { withReverseStandby } from '../../../../../../systems/postgres/major/cutover/synchronous-reverse.js';
+import { withReverseStandby } from '../../../../../../adapters/systems/postgres/major/cutover/synchronous-reverse.js';
 import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover-pair.js';
 import { switchUnderLoad } from './under-load.js';
 

@@ -2,14 +2,14 @@ import { Client } from 'pg';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Direction, opposite, type RollgateError, type Side } from '../../../../../../core/index.js';
 import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
 import {
   requireDiscardable,
   requireNoFencedWrites,
-} from '../../../../../../systems/postgres/major/cutover/fence-audit.js';
-import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
-import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
-import { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
+} from '../../../../../../adapters/systems/postgres/major/cutover/fence-audit.js';
+import { createMigration } from '../../../../../../adapters/systems/postgres/major/migration.js';
+import { locatePrimary } from '../../../../../../adapters/systems/postgres/server/primary.js';
+import { createSessions } from '../../../../../../adapters/systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf } from '../copying-pair.js';
 import { validated } from './cutover-pair.js';

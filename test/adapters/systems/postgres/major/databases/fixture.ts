@@ -1,13 +1,13 @@
 import { Client, escapeIdentifier } from 'pg';
 import { type Cut, type Direction, opposite, type Side } from '../../../../../../core/index.js';
-import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
-import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
-import { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
+import { createLocalHost } from '../../../../../../adapters/hosts/local/host.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
+import { createMigration } from '../../../../../../adapters/systems/postgres/major/migration.js';
+import { createSessions } from '../../../../../../adapters/systems/postgres/server/sessions.js';
 import { createStandbyFixture, ctx } from '../../standby/standby-fixture.js';
 import { createCopyingPair, nodeOf, rangesOf } from '../copying-pair.js';
 import { validated } from '../cutover/cutover-pair.js';
-import { createPostgresSystem } from '../../../../../../systems/postgres/system.js';
+import { createPostgresSystem } from '../../../../../../adapters/systems/postgres/system.js';
 import type { SampleVersion } from '../../../../../../lab/postgres/binaries.js';
 
 export const oddName = `Wiki "a".'b' $$ \\ x=ü`;

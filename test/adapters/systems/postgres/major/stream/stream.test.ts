@@ -4,12 +4,12 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeSpec, type Side } from '../../../../../../core/index.js';
 import { sampleLaunch, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { layoutOf } from '../../../../../../hosts/local/layout.js';
-import { readResidue } from '../../../../../../systems/postgres/major/finalize.js';
-import { limitRetainedWal } from '../../../../../../systems/postgres/major/stream/wal-retention.js';
-import { bypassDdlGuard } from '../../../../../../systems/postgres/server/objects.js';
-import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
+import { createLocalHost } from '../../../../../../adapters/hosts/local/host.js';
+import { layoutOf } from '../../../../../../adapters/hosts/local/layout.js';
+import { readResidue } from '../../../../../../adapters/systems/postgres/major/finalize.js';
+import { limitRetainedWal } from '../../../../../../adapters/systems/postgres/major/stream/wal-retention.js';
+import { bypassDdlGuard } from '../../../../../../adapters/systems/postgres/server/objects.js';
+import { locatePrimary } from '../../../../../../adapters/systems/postgres/server/primary.js';
 import { createCutoverPair, type CutoverPair, unmuteManually } from '../cutover/cutover-pair.js';
 
 let two: CutoverPair;

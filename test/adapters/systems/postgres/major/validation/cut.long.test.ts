@@ -2,13 +2,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Cut, type Direction, type ExportCut, RollgateError } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { setDdlGuard } from '../../../../../../systems/postgres/major/ddl-guard.js';
+import { setDdlGuard } from '../../../../../../adapters/systems/postgres/major/ddl-guard.js';
 import {
   findHeldSnapshot,
   holdSnapshot,
   releaseSnapshot,
-} from '../../../../../../systems/postgres/major/held-snapshot.js';
-import { parseLsn, serverOf } from '../../../../../../systems/postgres/server/primary.js';
+} from '../../../../../../adapters/systems/postgres/major/held-snapshot.js';
+import { parseLsn, serverOf } from '../../../../../../adapters/systems/postgres/server/primary.js';
 import { firstNode, createReplicatingPair, type ReplicatingPair } from './replicating-pair.js';
 import { startLoad, tables } from './load.js';
 

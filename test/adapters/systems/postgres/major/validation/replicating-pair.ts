@@ -12,14 +12,17 @@ import {
 } from '../../../../../../core/index.js';
 import { type SampleCluster, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePairOptions } from '../../../../../../lab/postgres/sample-pair.js';
-import { createBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
-import { replicatedTables } from '../../../../../../systems/postgres/major/stream/publication.js';
-import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
-import { createLocate } from '../../../../../../systems/postgres/major/validation/locate.js';
-import { createHashRange } from '../../../../../../systems/postgres/major/validation/row-hash.js';
-import { streamName } from '../../../../../../systems/postgres/server/objects.js';
-import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../../../registry/secrets.js';
+import { createBookkeeping } from '../../../../../../adapters/systems/postgres/major/bookkeeping.js';
+import { replicatedTables } from '../../../../../../adapters/systems/postgres/major/stream/publication.js';
+import { createCut } from '../../../../../../adapters/systems/postgres/major/validation/cut.js';
+import { createLocate } from '../../../../../../adapters/systems/postgres/major/validation/locate.js';
+import { createHashRange } from '../../../../../../adapters/systems/postgres/major/validation/row-hash.js';
+import { streamName } from '../../../../../../adapters/systems/postgres/server/objects.js';
+import {
+  createSessions,
+  type Sessions,
+} from '../../../../../../adapters/systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../../../adapters/registry/secrets.js';
 
 /**
  * Running source and target clusters for validation tests, with the operations under test and SQL helpers. A

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Side } from '../../../../../../core/index.js';
-import { holdSnapshot } from '../../../../../../systems/postgres/major/held-snapshot.js';
+import { holdSnapshot } from '../../../../../../adapters/systems/postgres/major/held-snapshot.js';
 import {
   readColumns,
   readSnapshot,
   rowHash,
-} from '../../../../../../systems/postgres/major/validation/row-hash.js';
-import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
+} from '../../../../../../adapters/systems/postgres/major/validation/row-hash.js';
+import { serverOf } from '../../../../../../adapters/systems/postgres/server/primary.js';
 import { firstNode, createReplicatingPair, type ReplicatingPair } from './replicating-pair.js';
 
 /** Distinct values for each type. Some of them compare as equal or print identically. */

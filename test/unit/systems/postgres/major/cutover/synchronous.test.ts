@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withReverseStandby } from '../../../../../../systems/postgres/major/cutover/synchronous-reverse.js';
+import { withReverseStandby } from '../../../../../../adapters/systems/postgres/major/cutover/synchronous-reverse.js';
 
 it.each([
   ['', undefined, 'FIRST 1 (rollgate_back)'],

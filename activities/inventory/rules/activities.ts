@@ -1,0 +1,139 @@
+import type { LaunchActivities } from '../../../core/api/launch.js';
+import type { HookActivities } from '../../../core/hooks/state.js';
+import type { PolicyActivities } from '../../../core/policy/state.js';
+import type { TrainActivities } from '../../../core/ports/train.js';
+import {
+  type Activities,
+  type BackupWorkerActivities,
+  changingActivities,
+  changingMigrationActivities,
+} from '../../../core/run/activities.js';
+import { inputRules } from './inputs.js';
+import { allOf, fields, inert, requireRecord, type Rule } from './rule.js';
+import { ownRunId, ownState, resumedProbe } from './run-values.js';
+import { trainAction } from './trains.js';
+
+/*
+ * Lists the activities that a worker with an inventory executes, with the rules that validate their untrusted input.
+ * A missing activity or input key is a type error.
+ */
+
+type RunActivities = Activities & BackupWorkerActivities & HookActivities & PolicyActivities;
+type AllActivities = RunActivities & TrainActivities & LaunchActivities;
+type Input<A extends keyof AllActivities> = Parameters<AllActivities[A]>[0];
+
+/** The activities that pin the definitions in their input. */
+export const planActivities = [
+  'makePlan',
+  'makeDrainPlan',
+  'makeSwitchPlan',
+  'makePipelinePlan',
+  'makeFormationPlan',
+  'makeGrowthPlan',
+  'makeStoragePlan',
+  'makeMaintenancePlan',
+  'makeMigrationPlan',
+  'makeInPlacePlan',
+] as const;
+
+const runActivities = [
+  ...planActivities,
+  ...changingActivities,
+  ...changingMigrationActivities,
+  'auditFence',
+  'awaitGates',
+  'awaitHostServices',
+  'awaitOrchestrator',
+  'awaitStall',
+  'checkInPlace',
+  'checkNodeFacts',
+  'checkReload',
+  'verifyNodeFacts',
+  'findDamage',
+  'compareCopies',
+  'compareDefinitions',
+  'compareTables',
+  'findAbandonedConsumers',
+  'inspectRestarts',
+  'verifySettingsApplied',
+  'findObstacles',
+  'findStalledConsumers',
+  'connectBackupWorker',
+  'findStandBys',
+  'hashRanges',
+  'identifyNodes',
+  'inspectFormation',
+  'listRepairs',
+  'listTables',
+  'locateMismatches',
+  'lookAtCalendars',
+  'observeBackups',
+  'observeCluster',
+  'observeMembers',
+  'observeSides',
+  'observeStorage',
+  'preflightTask',
+  'readRouting',
+  'readSetting',
+  'readWire',
+  'readWriteLedger',
+  'rehearseGrowth',
+  'rehearseRestart',
+  'rehearseStorage',
+  'runCheck',
+  'sendNotification',
+  'standBy',
+  'standByCutover',
+  'synchronousRequest',
+  'tryWrites',
+  'verifyArtifact',
+  'verifyInPlaceArchiving',
+  'listInPlaceTasks',
+  'verifyOldBackups',
+  'verifyRequest',
+  'verifyTargetArchiving',
+  'verifyTaskHost',
+  'watchFence',
+  'watchPrimaries',
+  'watchProbe',
+  'watchReplication',
+  'watchWriters',
+] as const;
+
+const runInput = fields<Input<keyof RunActivities>>(inputRules);
+const actionInput = fields<Input<'actForTrain'>>({
+  runId: ownRunId,
+  action: inert,
+  spec: inert,
+  pack: inert,
+});
+
+const otherActivities: Record<Exclude<keyof AllActivities, (typeof runActivities)[number]>, Rule> = {
+  // Resolution only parses the request. The guard checks the result.
+  resolveRequest: fields<Input<'resolveRequest'>>({ operation: inert, request: inert }),
+  // Any client in the namespace can send the same update.
+  forwardUpdate: fields<Input<'forwardUpdate'>>({ to: inert, action: inert, payload: inert }),
+  // `withTrustedMetrics` checks each metric when the activity queries it.
+  watchTrain: fields<Input<'watchTrain'>>({ runId: ownRunId, train: inert }),
+  actForTrain: allOf(actionInput, trainAction),
+};
+
+const reportInput = fields<Input<'writeReport'> & { authorization: unknown }>({
+  authorization: inert,
+  runId: ownRunId,
+  state: ownState,
+  cluster: inert,
+  identities: inert,
+});
+
+const exceptions: Partial<Record<keyof RunActivities, Rule>> = {
+  // A run whose cluster was rejected has no pin, but still writes a report, which does not access the cluster.
+  writeReport: (input, path, scope) =>
+    ('pin' in requireRecord(input, path) ? runInput : reportInput)(input, path, scope),
+  startProbe: allOf(runInput, resumedProbe),
+};
+
+export const activityRules: ReadonlyMap<string, Rule> = new Map([
+  ...runActivities.map((name) => [name, exceptions[name] ?? runInput] as const),
+  ...Object.entries(otherActivities),
+]);

@@ -1,0 +1,120 @@
+import { asObstacle } from '../../../core/as-obstacle.js';
+import { duration } from '../../../core/format.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  nodeSpec,
+  type Obstacle,
+  RollgateError,
+} from '../../../core/index.js';
+import { type TaskPreflight, unknownTask } from '../../../core/kinds/maintenance/plan.js';
+import {
+  assessSharedHost,
+  dcsNames,
+  type DcsObservation,
+  dcsObstacles,
+  locateMembers,
+  mayInterrupt,
+  relatedServices,
+} from '../../../core/kinds/maintenance/shared-host.js';
+import type { TaskSpec } from '../../../core/spec-tasks.js';
+import type { HostFacts } from '../../../core/ports/node/tasks.js';
+import type { TaskTarget } from '../../../core/kinds/maintenance/activities.js';
+import type { ActivityDependencies } from '../../effect.js';
+import { observed } from '../../observed.js';
+
+type Target = Pick<TaskTarget, 'cluster' | 'task' | 'node'>;
+
+export function taskOf({ cluster, task: name }: Omit<Target, 'node'>): TaskSpec {
+  const task = new Map(Object.entries(cluster.tasks ?? {})).get(name);
+  if (task) return task;
+  const { message, remedy } = unknownTask(cluster, name);
+  throw new RollgateError('SPEC_INVALID', message, remedy);
+}
+
+/** Observes the DCS. It is reported as having no members if the task cannot interrupt any. */
+export function observeDcs(
+  deps: ActivityDependencies,
+  target: Target,
+  ctx: EffectContext,
+): Promise<DcsObservation> {
+  const { cluster, node } = target;
+  // An excluded package with a similar name, such as `etcd-client`, does not protect the member.
+  const dcs = mayInterrupt({ ...taskOf(target), exclude: [] }, dcsNames)
+    ? deps.system(cluster).dcs
+    : undefined;
+  return observed(async () => (await dcs?.members(cluster, node, ctx)) ?? [], ctx);
+}
+
+export async function inspectTask(
+  deps: ActivityDependencies,
+  cluster: ClusterSpec,
+  name: string,
+  nodes: readonly NodeId[],
+  ctx: EffectContext,
+): Promise<TaskPreflight> {
+  const task = taskOf({ cluster, task: name });
+  const hosts = new Map<NodeId, HostFacts>();
+  const failures = await Promise.all(
+    cluster.nodes.map(async (spec): Promise<readonly Obstacle[]> => {
+      const host = deps.host(spec);
+      try {
+        const facts = host.has('tasks') ? await host.tasks.inspect?.(ctx) : undefined;
+        if (facts) hosts.set(spec.id, facts);
+        if (!nodes.includes(spec.id)) return [];
+        const isCommandOnly = task.update === undefined && task.reboot === 'never';
+        return facts || isCommandOnly
+          ? await host.tasks.preflight(task, ctx)
+          : [commandsOnly(cluster, spec.id)];
+      } catch (error) {
+        return [asObstacle(error, spec.id)];
+      }
+    }),
+  );
+  const results = await Promise.all(
+    nodes.map(async (node) => {
+      const host = hosts.get(node);
+      const { obstacles, notes } = assessSharedHost(cluster, task, node, hosts);
+      if (!host) return { node, obstacles, notes, effects: describeTask(task) };
+      const dcs = await observeDcs(deps, { cluster, task: name, node }, ctx);
+      const services = relatedServices(host).map((service) => service.name);
+      const effects = [
+        ...locateMembers(dcs, host).local.map(
+          (member) =>
+            `verifies that the DCS has a quorum without member ${member.name}, and moves its leadership to another host`,
+        ),
+        ...describeTask(task),
+        ...(services.length > 0 ? [`waits for ${services.join(', ')} on the same host`] : []),
+      ];
+      return { node, obstacles: [...obstacles, ...dcsObstacles(node, host, dcs)], notes, effects };
+    }),
+  );
+  return {
+    obstacles: [...failures.flat(), ...results.flatMap(({ obstacles }) => obstacles)],
+    notes: [
+      `on each host, task ${name} ${describeTask(task).join('; ')}`,
+      ...new Set(results.flatMap(({ notes }) => notes)),
+    ],
+    effects: Object.fromEntries(results.map(({ node, effects }) => [node, effects])),
+  };
+}
+
+const commandsOnly = (cluster: ClusterSpec, node: NodeId): Obstacle => ({
+  code: 'TASK_UNSUPPORTED',
+  node,
+  message: `host kind "${nodeSpec(cluster, node).host.kind}" of ${node} supports neither package updates nor reboots`,
+  remedy: 'Remove `update` and `reboot` from the task, or use host kind "installed".',
+});
+
+function describeTask({ update, exclude = [], command, runAs, reboot, timeouts }: TaskSpec): string[] {
+  const user = { login: '', owner: ' as the owner of the data', root: ' as root' }[runAs];
+  return [
+    update &&
+      `updates ${update === 'all' ? 'all packages' : update.join(', ')}, holding back ${['the database server', ...(update === 'all' ? ['etcd'] : []), ...exclude].join(', ')}`,
+    command &&
+      `runs \`${command.map((word) => (/\s/.test(word) ? JSON.stringify(word) : word)).join(' ')}\`${user}`,
+    reboot !== 'never' &&
+      `reboots the host${reboot === 'always' ? '' : ' if required'}, and waits up to ${duration(timeouts.reboot)} for a new boot ID`,
+  ].filter((effect) => typeof effect === 'string');
+}

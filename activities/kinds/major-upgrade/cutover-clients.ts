@@ -1,0 +1,137 @@
+import {
+  type ClusterSpec,
+  type Direction,
+  type EffectContext,
+  type MigrationChangingActivities,
+  type MigrationFacet,
+  type NodeId,
+  type Pair,
+  senderOf,
+  type RedirectResult,
+  type SideFence,
+  RollgateError,
+  valueOf,
+} from '../../../core/index.js';
+import { isRoutingError } from '../../../core/switchover/failures.js';
+import { createClientControl } from '../../clients.js';
+import { type ActivityDependencies, pollInActivity, sleep, toFailure } from '../../effect.js';
+
+/*
+ * Pauses clients and routes them to the other cluster during the cutover or rollback of a major upgrade.
+ *
+ *   after            publisher  other cluster  clients
+ *   (start)          writable   fenced         on the publisher
+ *   fenceSide        fenced     fenced         paused, until the pause expires
+ *   redirectClients  fenced     writable       on the other cluster
+ *
+ * The caller makes a cluster writable before `redirectClients`: the publisher again, if it reverts the
+ * cutover.
+ */
+
+/**
+ * Returns a cluster definition with the nodes of both clusters, and the source's routers that can pause
+ * clients. Returns `undefined` if no router can, in which case clients must find the writable cluster
+ * themselves.
+ */
+export function combinedCluster(
+  { router }: Pick<ActivityDependencies, 'router'>,
+  { source, destination }: Pair,
+): ClusterSpec | undefined {
+  const routing = [source.routing].flat().filter((spec) => router({ ...source, routing: spec }).hold);
+  return routing.length === 0
+    ? undefined
+    : { ...source, routing, nodes: [...source.nodes, ...destination.nodes] };
+}
+
+/**
+ * The delay before retrying a router. `fenceSide` doubles it, because every attempt to pause clients delays
+ * all of them.
+ */
+const retryDelayMs = 1000;
+
+/**
+ * Pauses the clients if possible, and fences the publishing cluster. They stay paused until the other cluster
+ * accepts writes.
+ */
+export async function fenceSide(
+  deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
+  facet: MigrationFacet,
+  { pair, direction, ...limits }: Omit<Parameters<MigrationChangingActivities['fenceSide']>[0], 'runId'>,
+  ctx: EffectContext,
+): Promise<SideFence> {
+  const combined = combinedCluster(deps, pair);
+  if (!combined) return facet.fence(pair, direction, limits, ctx);
+  const clients = createClientControl(deps.router(combined), combined, ctx);
+  const deadline = performance.now() + limits.timeoutMs;
+  for (let backoffMs = retryDelayMs; ; backoffMs *= 2) {
+    // `facet.fence` calls `hold` with the current primary, which is where the clients resume after a
+    // failure.
+    const paused: { primary?: NodeId } = {};
+    const hold = async (primary: NodeId): Promise<void> => {
+      paused.primary = primary;
+      await clients.hold(primary);
+      ctx.heartbeat({ kind: 'clients-paused' });
+    };
+    try {
+      const timeoutMs = Math.max(0, deadline - performance.now());
+      return await facet.fence(pair, direction, { ...limits, timeoutMs, hold }, ctx);
+    } catch (error) {
+      // Resume the clients if the fence was reverted. Otherwise, the watchdog on the router's host finds the
+      // writable cluster.
+      if (
+        paused.primary !== undefined &&
+        clients.arePaused &&
+        (await acceptsClients(facet, pair, direction, ctx))
+      )
+        // If this fails, the pause expires without renewal, and the fencing error is the one to report.
+        await clients.sendTo(paused.primary).catch(() => undefined);
+      // Only router failures are retried here. At the deadline, `final` prevents further retries by Temporal.
+      if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
+      if (performance.now() + backoffMs >= deadline) throw toFailure(error, deps.secrets, { final: true });
+    } finally {
+      clients.stopRenewing();
+    }
+    await sleep(backoffMs, ctx.signal);
+  }
+}
+
+/**
+ * Returns whether the publishing cluster accepts clients. Returns false if the check fails, as in a
+ * superseded attempt.
+ */
+async function acceptsClients(
+  facet: MigrationFacet,
+  pair: Pair,
+  direction: Direction,
+  ctx: EffectContext,
+): Promise<boolean> {
+  // `open` is read-only. It reports whether each cluster accepts clients.
+  const sides = await facet.open(pair, ctx).catch(() => undefined);
+  return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
+}
+
+/** How long to retry a router that fails to resume the clients. */
+const releaseTimeoutMs = 30_000;
+
+export async function redirectClients(
+  deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
+  pair: Pair,
+  to: NodeId,
+  ctx: EffectContext,
+): Promise<RedirectResult> {
+  const combined = combinedCluster(deps, pair);
+  if (!combined) return {};
+  const clients = createClientControl(deps.router(combined), combined, ctx);
+  const release = async (): Promise<{ error?: string }> => {
+    try {
+      await clients.sendTo(to);
+      return {};
+    } catch (error) {
+      if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
+      // The cutover has already happened, so a routing error is reported instead of thrown.
+      return { error: deps.secrets.redact(`${error.message}. ${error.remedy}`) };
+    }
+  };
+  const limits = { timeoutMs: releaseTimeoutMs, pollMs: retryDelayMs };
+  return { clients: await pollInActivity(release, ({ error }) => error === undefined, limits, ctx) };
+}

@@ -1,0 +1,171 @@
+import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../../core/format.js';
+import { receiverOf, senderOf, type Validation } from '../../core/index.js';
+import { asynchronousText, cutoverTakeoverText, indexesText } from '../../core/kinds/major-upgrade/view.js';
+import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from './format.js';
+import { summarizeValidation } from './summarize-writes.js';
+import type { MigrationSummary, Summary } from './summary-schema.js';
+
+export function migrationLines({ migration, run, asOf }: Summary): string[] {
+  if (!migration) return [];
+  const { phase, authority, copy, standby } = migration;
+  const spans = phaseSpans(migration, run.endedAt ?? asOf);
+  const lost = formatLossWindow(migration);
+  return [
+    `phase ${phase}, active cluster ${migration[authority]} (${sideLabel(authority)})`,
+    ...(lost === undefined ? [] : [lost]),
+    ...(copy ? [copyLine(copy)] : []),
+    ...(standby ? [`target cluster seeded from the physical standby on ${standby.node}`] : []),
+    ...(standby?.indexes ? [`indexes: ${indexesText(standby.indexes)}`] : []),
+    ...aligned(spans.map((s) => ['', formatClock(s.from), s.phase, s.to ? formatElapsed(s.from, s.to) : ''])),
+  ];
+}
+
+function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
+  const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
+  return ms === undefined
+    ? `copied so far: ${amount}, ${done} of ${ranges} chunks`
+    : `copied: ${amount} in ${formatMs(ms)}, ${counted(ranges, 'chunk')}`;
+}
+
+/** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
+export function describeEvidence({ migration, writes }: Summary): (readonly [string, string])[] {
+  if (!migration) return [];
+  const { source, cuts, switches, sourceVerifiedBy, asynchronousSince, foreignWrites = [] } = migration;
+  const completed = switches.filter((s) => s.result === 'done');
+  const cutoverEvidence = completed.map(({ direction }, i): readonly [string, string] => {
+    // Completed cutovers and rollbacks alternate, and each pair shares a number. The validation that
+    // follows each one is stored as `cutover-N` or `cut-back-N`.
+    const number = Math.floor(i / 2) + 1;
+    const [name, label] =
+      direction === 'forward'
+        ? [`cutover-${number}`, `cutover ${number}`]
+        : [`cut-back-${number}`, `rollback ${number}`];
+    return cuts.findLast((c) => c.name === name)?.mismatches === 0
+      ? ['all clients', `every replicated row matched on both clusters after ${label}`]
+      : ['not verified', `whether the source and target data matched after ${label}`];
+  });
+  const afterCutover = {
+    audit: [
+      'all clients',
+      `the WAL of ${source} contains no writes to replicated tables between cutover and finalization`,
+    ],
+    comparison: ['all clients', 'every replicated row matched on both clusters at finalization'],
+    none: ['not verified', `whether ${source} accepted any writes between cutover and finalization`],
+  } as const;
+  const unreplicated = `any changes on ${migration.destination} to large objects, unlogged tables, materialized views and extension tables, which are not replicated`;
+  return [
+    ...(migration.targetLost ? [['lost', unreplicated] as const] : []),
+    ...foreignWrites.map(
+      ({ side, tables }) =>
+        ['fence bypassed', `${migration[side]} accepted writes to ${tables.join(', ')}`] as const,
+    ),
+    ...(asynchronousSince === undefined ? [] : [['degraded', asynchronousText(asynchronousSince)] as const]),
+    ...cutoverEvidence,
+    ...(migration.authority === 'destination' ? [afterCutover[sourceVerifiedBy ?? 'none']] : []),
+    ...(writes
+      ? [['probe only', 'the counts of acknowledged and lost writes, and the measured downtime'] as const]
+      : []),
+  ];
+}
+
+export const validationLines = ({ migration }: Summary): string[] =>
+  (migration?.cuts ?? []).flatMap(validationText);
+
+const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
+  `${result.name}  ${formatEquality(result)}: compared ${counted(result.rows, 'row')} in ${counted(result.tables, 'table')} at ${result.position}, writes paused for ${formatMs(result.writePauseMs)}`,
+  ...result.differing.map(
+    ({ table, rows }) =>
+      `  ${table}: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
+  ),
+  ...result.differences.flatMap((d) => [
+    `    ${d.table} ${formatKey(d.key)}: ${differenceLabels[d.kind]}`,
+    ...d.columns.map((c) =>
+      c.source === undefined && c.destination === undefined
+        ? `      ${c.name}`
+        : `      ${c.name}: ${formatCell(c.source)} on the source, ${formatCell(c.destination)} on the target`,
+    ),
+  ]),
+];
+
+export function cutoverLines({ migration }: Summary): string[] {
+  if (!migration) return [];
+  return migration.switches.flatMap((s) => [
+    [
+      `${formatCutover(s, migration)}  ${cutoverLabels[s.result]}${s.openedAt === undefined ? '' : ` at ${formatClock(s.openedAt)}`}`,
+      ...(s.writeGapMs === undefined ? [] : [`writes paused for ${Math.round(s.writeGapMs)} ms`]),
+      ...(s.measuredGapMs === undefined ? [] : [`probe write gap ${Math.round(s.measuredGapMs)} ms`]),
+    ].join('  '),
+    ...(s.takeover ? [`  ${cutoverTakeoverText(s.takeover)}`] : []),
+  ]);
+}
+
+export const describeValidation = (validation: Validation): string =>
+  validationText(summarizeValidation(validation)).join('\n');
+
+/** Formats the direction of a cutover or rollback, as in `orders → orders-18`. */
+export const formatCutover = (
+  { direction }: MigrationSummary['switches'][number],
+  pair: MigrationSummary,
+): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
+
+export const cutoverLabels: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
+  'in-progress': 'in progress',
+  done: 'done',
+  undone: 'canceled',
+};
+
+/**
+ * Describes the writes lost with a target cluster that was declared lost, and the acknowledged risk that
+ * allowed it. Returns `undefined` if there was no such loss.
+ */
+export function formatLossWindow({ lossWindow, source, destination }: MigrationSummary): string | undefined {
+  if (!lossWindow) return undefined;
+  const { window, from, to, lost } = lossWindow;
+  const measured =
+    lost === undefined
+      ? `Any acknowledged writes that had not been replicated to ${source} are lost; their number was not measured`
+      : lost === 0
+        ? `No acknowledged probe writes are missing on ${source}`
+        : `${counted(lost, 'acknowledged probe write')} ${plural(lost, 'is', 'are')} missing on ${source}`;
+  return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}`;
+}
+
+export const formatEquality = ({ mismatches }: MigrationSummary['cuts'][number]): string =>
+  mismatches === 0 ? 'no differences' : counted(mismatches, 'row differs', 'rows differ');
+
+/** Formats a row's key as `id=7, part=2`. For a table without a key, `key` contains all columns. */
+export const formatKey = (key: Readonly<Record<string, string | null>>): string =>
+  Object.entries(key)
+    .map(([name, value]) => `${name}=${formatCell(value)}`)
+    .join(', ');
+
+/**
+ * Formats a column value, distinguishing NULL from an empty string. `undefined` means that values were not
+ * requested.
+ */
+export const formatCell = (value: string | null | undefined): string =>
+  value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);
+
+export const differenceLabels: Readonly<
+  Record<MigrationSummary['cuts'][number]['differences'][number]['kind'], string>
+> = {
+  missing: 'only on the source',
+  extra: 'only on the target',
+  differs: 'values differ',
+};
+
+interface PhaseSpan {
+  readonly phase: MigrationSummary['phase'];
+  /** The start time, in ISO 8601 format. */
+  readonly from: string;
+  /** Omitted for a terminal phase, which has no end. */
+  readonly to?: string;
+}
+
+/** Returns the period of each phase, which lasts until the next phase starts or until `end`. */
+export const phaseSpans = ({ phases }: MigrationSummary, end: string): PhaseSpan[] =>
+  phases.map(({ phase, at }, i) => {
+    const next = phases[i + 1]?.at;
+    const isTerminal = phase === 'accepted' || phase === 'discarded';
+    return { phase, from: at, to: next ?? (isTerminal ? undefined : end) };
+  });

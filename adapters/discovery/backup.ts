@@ -1,0 +1,67 @@
+import { type EffectContext, RollgateError } from '../../core/index.js';
+import type { DiscoveredCluster } from '../../core/ports/discovery.js';
+import { type BackupHost, dedicatedHost } from '../systems/postgres/backup/backup-host.js';
+import { isPgBackRest } from '../systems/postgres/backup/pgbackrest/archive-command.js';
+import { movePaths, optionsOf, readConfig } from '../systems/postgres/backup/pgbackrest/config.js';
+import { locateStanza, repositoryIn, type Stanza } from '../systems/postgres/backup/pgbackrest/stanza.js';
+import type { Scripts } from '../shell/scripts.js';
+import type { HostConnection } from '../shell/settings.js';
+
+interface Inspector {
+  readonly ctx: EffectContext;
+  connect(host: string): Promise<{ readonly machine: HostConnection; readonly scripts: Scripts }>;
+  tell(text: string): void;
+}
+
+/**
+ * Returns the `backup` setting if the cluster archives with pgBackRest. If a host cannot be inspected, the setting is
+ * incomplete, and the plan of a major upgrade names what is missing.
+ * @param users The operating system user of each node.
+ */
+export async function detectBackup(
+  inspector: Inspector,
+  { nodes }: DiscoveredCluster,
+  users: readonly (string | undefined)[],
+): Promise<object> {
+  const archiver = nodes.map((node) => node.archiver ?? '').find(isPgBackRest);
+  if (archiver === undefined) return {};
+  const { ctx } = inspector;
+  const connect = async (name: string, user = 'postgres'): Promise<BackupHost> => {
+    const { machine, scripts } = await inspector.connect(name);
+    // Discovery changes nothing, so it needs no fencing token.
+    return dedicatedHost(() => scripts, { machine, user }, { lock: { claim: () => Promise.resolve() }, ctx });
+  };
+  const dataDirs = new Map(nodes.map(({ process }) => [process.dataDir ?? '', '']));
+  const rootFilesOf = async (stanzas: readonly Stanza[]) => {
+    const files = await Promise.all(
+      stanzas.map(async (stanza) => movePaths(stanza.name, await readConfig(stanza), dataDirs)),
+    );
+    const rootFiles = [...new Set(files.flat().flatMap(({ path, isWritable }) => (isWritable ? [] : path)))];
+    return rootFiles.length > 0 ? { rootFiles } : {};
+  };
+  let backup: object = { tool: 'pgbackrest' };
+  try {
+    const stanzas: Stanza[] = [];
+    for (const [i, { address, process }] of nodes.entries()) {
+      const host = {
+        ...(await connect(address.replace(/:\d+$/, ''), users[i])),
+        dataDir: process.dataDir ?? '',
+      };
+      stanzas.push(await locateStanza(host, archiver, {}));
+    }
+    backup = { ...backup, ...(await rootFilesOf(stanzas)) };
+    const [first] = stanzas;
+    const repository = first && repositoryIn(optionsOf(first, await readConfig(first)));
+    if (!repository) return { backup };
+    const { address, user } = repository;
+    const files = await rootFilesOf([{ ...first, ...repository, host: await connect(address, user) }]);
+    backup = {
+      ...backup,
+      repositoryHost: { machine: (await inspector.connect(address)).machine, user, ...files },
+    };
+  } catch (error) {
+    if (!(error instanceof RollgateError)) throw error;
+    inspector.tell(`Complete settings.backup before a major upgrade: ${error.message}`);
+  }
+  return { backup };
+}

@@ -1,0 +1,34 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterSpec } from '../../../core/index.js';
+import { PgbouncerSettings } from '../../routers/pgbouncer/settings.js';
+import { routerHost } from '../../routers/router-host.js';
+import { loadScript } from '../../shell/load-script.js';
+import type { SetupContext } from './context.js';
+import type { SetupHost } from './hosts.js';
+
+const pgpassScript = loadScript(import.meta.url, './pgpass.sh');
+
+/** Offers to store the database password on each PgBouncer host, whose watchdog must find the primary without a worker. */
+export async function offerPgpass(
+  { options, questions, ctx }: SetupContext,
+  hosts: readonly SetupHost[],
+  cluster: ClusterSpec,
+  password: string,
+): Promise<void> {
+  for (const router of [cluster.routing].flat()) {
+    const { data: pooler } = PgbouncerSettings.safeParse(router);
+    const host = hosts.find(({ machine }) => isDeepStrictEqual(machine, pooler?.machine));
+    if (!pooler || !host) continue;
+    const shell = routerHost(`PgBouncer on ${host.name}`, host.scripts.as(pooler.user));
+    const run = (action: 'list' | 'add', secret = ''): Promise<string> =>
+      shell.query(
+        pgpassScript,
+        [action, pooler.login.user, secret, ...cluster.nodes.map(({ address }) => address)],
+        ctx,
+      );
+    if ((await run('list')) === '') continue;
+    const question = `The PgBouncer host must log in to the nodes to find the primary. Store the password of ${pooler.login.user} in ~${pooler.user}/.pgpass on ${host.name}?`;
+    if (options.writePgpass ?? (await questions.confirm(question, '--write-pgpass or --no-write-pgpass')))
+      await run('add', password.replace(/[\\:]/g, '\\$&'));
+  }
+}

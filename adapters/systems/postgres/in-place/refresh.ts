@@ -1,0 +1,206 @@
+import { type ClientBase, DatabaseError } from 'pg';
+import { listed, messageOf } from '../../../../core/index.js';
+import type { FollowUp } from '../../../../core/ports/consumers.js';
+import { queryPrimary, type Member } from '../clone/members.js';
+import { longSession } from '../major/long-session.js';
+import { databaseOn, listDatabases } from '../scratch/schema-size.js';
+import { hasSqlState, queryValues } from '../server/query.js';
+import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
+import { replicationTasks } from './replication-tasks.js';
+import { allFinished, type Upgrade, hostOf, readState } from './state.js';
+import { testArchiving } from '../server/test-archiving.js';
+import { archiverOf } from '../server/archiver.js';
+import { concurrentRebuilds, recordedIndexes } from './indexes.js';
+import { changeTasks, versionOf } from '../compatibility/detect.js';
+import { settingsOf } from '../server/sessions.js';
+
+/** Work in every database. `query` returns the statements to run, and `goal` completes "Could not …". */
+interface Pass {
+  /** Set if {@link remainingTasks} checks the work again. */
+  readonly code?: FollowUp['code'];
+  readonly goal: string;
+  readonly query: string;
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+/** Analyzing a partitioned table includes its partitions. Autovacuum analyzes the catalogs. */
+const analyzeTables = `SELECT format('ANALYZE %s', oid::regclass) FROM pg_class c
+  WHERE oid >= 16384 AND relkind IN ('r', 'm', 'p') AND relpersistence <> 't' AND NOT relispartition`;
+
+/** A small sample gives the planner usable statistics quickly. It never replaces those that version 18 preserves. */
+const roughStatistics: Pass = {
+  goal: 'collect initial statistics',
+  query: `${analyzeTables} AND NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid)`,
+  settings: { default_statistics_target: '1', vacuum_cost_delay: '0', lock_timeout: '2s' },
+};
+
+/** An update can lock objects that clients use, so it gives up quickly. */
+const extensions: Pass = {
+  code: 'PG_EXTENSION_VERSION',
+  goal: 'update extensions',
+  query: `SELECT format('ALTER EXTENSION %I UPDATE', name) FROM pg_available_extensions
+           WHERE installed_version <> default_version ORDER BY name`,
+  settings: { lock_timeout: '1s' },
+};
+
+const fullStatistics: Pass = {
+  goal: 'update statistics',
+  query: analyzeTables,
+  settings: { lock_timeout: '10s' },
+};
+
+/** Returns the pass for the indexes that the cutover has not rebuilt, if the upgrade invalidated any. */
+async function indexPasses(upgrade: Upgrade): Promise<Pass[]> {
+  const indexes = await recordedIndexes(upgrade);
+  return indexes
+    ? [
+        {
+          code: 'PG_REINDEX_PAUSE',
+          goal: 'rebuild indexes',
+          query: concurrentRebuilds(indexes),
+          settings: {},
+        },
+      ]
+    : [];
+}
+
+/**
+ * Rebuilds indexes and collects statistics concurrently with `work`, such as a replica rebuild that takes hours. The full pass ends with
+ * `work`, because {@link refresh} repeats it and reports the statements that fail.
+ */
+export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>): Promise<void> {
+  const finished = new AbortController();
+  // The heartbeat details must remain those of `work`.
+  const ctx = { ...upgrade.ctx, heartbeat: () => undefined };
+  const signal = AbortSignal.any([ctx.signal, finished.signal]);
+  const analyze = async (): Promise<void> => {
+    try {
+      await runPass({ ...upgrade, ctx }, roughStatistics);
+      for (const pass of await indexPasses(upgrade)) await runPass({ ...upgrade, ctx }, pass);
+      await runPass({ ...upgrade, ctx: { ...ctx, signal } }, fullStatistics);
+    } catch (error) {
+      if (error !== signal.reason) ctx.warn?.(`Could not collect statistics yet: ${messageOf(error)}`);
+    }
+  };
+  await allFinished([analyze(), work().finally(() => finished.abort())]);
+}
+
+async function runPass(
+  { deps: { sessions }, clusters, ctx }: Upgrade,
+  { code, goal, query, settings }: Pass,
+): Promise<FollowUp[]> {
+  const primary = await queryPrimary(sessions, clusters.new);
+  const followUps: FollowUp[] = [];
+  for (const database of await listDatabases(primary)) {
+    // The synchronous standbys may not have been rebuilt yet.
+    const session = {
+      name: 'refresh',
+      settings: { ...settings, synchronous_commit: 'local' },
+      progress: () => ({ goal, database }),
+    };
+    const failed = await longSession(databaseOn(sessions, primary, database), ctx, session, (client) =>
+      executeAll(client, query),
+    );
+    if (failed.size > 0)
+      followUps.push({
+        code,
+        what: `Could not ${goal} in database ${database}: ${listed([...new Set(failed.values())], 3)}`,
+        command: [...failed.keys()].map((statement) => `${statement};`).join(' '),
+      });
+  }
+  return followUps;
+}
+
+/**
+ * Updates the statistics and extensions of an upgraded cluster, and verifies WAL archiving. Clients already use the
+ * new version, so a statement that fails becomes a task for the operator instead of failing the run.
+ */
+export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
+  const { deps, clusters } = upgrade;
+  const primary = await queryPrimary(deps.sessions, clusters.new);
+  const tasks: FollowUp[] = [];
+  for (const pass of [...(await indexPasses(upgrade)), extensions, fullStatistics])
+    tasks.push(...(await runPass(upgrade, pass)));
+  tasks.push(
+    ...(await releaseTasks(upgrade, primary)),
+    ...(await verifyArchiving(upgrade)),
+    ...(await replicationTasks(upgrade)),
+  );
+  if (settingsOf(clusters.new).backup) return tasks;
+  return [
+    ...tasks,
+    {
+      what: `Backups from before the upgrade cannot recover later writes, because ${clusters.new.name} has a new system identifier (${primary.identity})`,
+      command: 'take a new full base backup',
+    },
+  ];
+}
+
+async function releaseTasks(upgrade: Upgrade, primary: Member): Promise<FollowUp[]> {
+  const state = await readState(hostOf(upgrade, primary.node));
+  if (!state) return [];
+  return changeTasks(upgrade.deps.sessions, primary, {
+    method: 'in-place',
+    from: state.record.from,
+    to: await versionOf(primary),
+  });
+}
+
+/** Returns the tasks of {@link refresh} that an operator has not completed. Read-only. */
+export async function remainingTasks(upgrade: Upgrade): Promise<FollowUp[]> {
+  const { sessions } = upgrade.deps;
+  const primary = await queryPrimary(sessions, upgrade.clusters.new);
+  const tasks = [...(await replicationTasks(upgrade)), ...(await releaseTasks(upgrade, primary))];
+  for (const pass of [...(await indexPasses(upgrade)), extensions])
+    for (const database of await listDatabases(primary)) {
+      const statements = await databaseOn(sessions, primary, database).withClient(
+        (client) => queryValues<string>(client, pass.query),
+        { fresh: true },
+      );
+      if (statements.length > 0)
+        tasks.push({
+          code: pass.code,
+          what: `Database ${database} has outdated ${pass === extensions ? 'extensions' : 'indexes'}`,
+          command: `${statements.join('; ')};`,
+        });
+    }
+  return tasks;
+}
+
+/** The detail of this error names the objects. The details of other errors can contain row data. */
+const dependentObjects = '2BP01';
+
+/** Runs each statement that `query` returns, and returns the error message of each that fails. */
+async function executeAll(client: ClientBase, query: string): Promise<Map<string, string>> {
+  const failed = new Map<string, string>();
+  for (const statement of await queryValues<string>(client, query)) {
+    try {
+      await client.query(statement);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown'))
+        throw error;
+      failed.set(
+        statement,
+        error.code === dependentObjects ? `${error.message} (${error.detail ?? ''})` : error.message,
+      );
+    }
+  }
+  return failed;
+}
+
+export async function verifyArchiving({ deps, clusters, ctx }: Upgrade): Promise<FollowUp[]> {
+  const primary = await queryPrimary(deps.sessions, clusters.new);
+  const archiver = archiverOf(primary);
+  if (archiver === '') return [];
+  const { segment, isArchived } = await testArchiving(primary, ctx);
+  if (isArchived) return [];
+  return [
+    {
+      code: 'ARCHIVING_FAILED',
+      what: `${primary.node} has not archived WAL segment ${segment} of the new version. WAL accumulates on its disk until archiving works`,
+      command: isPgBackRest(archiver)
+        ? `set pg1-path to ${primary.settings['data_directory'] ?? ''}, then run pgbackrest stanza-upgrade and pgbackrest check`
+        : `fix the archive error in the server log on ${primary.node}, and do not use the archive of the old version`,
+    },
+  ];
+}

@@ -1,0 +1,38 @@
+import { formatMs } from '../../../../core/format.js';
+import type { SchemaSize } from './schema-size.js';
+
+/* Compares the two methods of a major upgrade for a plan. The estimates use object counts, not measurements. */
+
+/** Clients that a connection pooler pauses for longer than this commonly reach their own timeouts. */
+const shortOutageMs = 30_000;
+
+/** Estimates the outage of `pg_upgrade --link`, which dumps and restores every object but copies no rows. */
+export const estimateInPlaceMs = (sizes: readonly SchemaSize[]): number =>
+  sizes.reduce((sum, size) => sum + 500 + 2 * size.relations + 0.3 * size.largeObjects, 5000);
+
+/** A cutover locks every table and copies every sequence. */
+const estimateCutoverMs = (sizes: readonly SchemaSize[]): number =>
+  sizes.reduce((sum, size) => sum + 0.2 * size.relations, 500);
+
+const rounded = (ms: number): string => (ms <= 59_000 ? `${Math.ceil(ms / 1000)} s` : formatMs(ms));
+
+/**
+ * Returns the plan note that recommends a method.
+ * @param options.additionalMs The time that an in-place upgrade needs to copy the data files and restart Patroni.
+ * @param options.againstBlueGreen The reason why blue/green does not suit this cluster, if one is known.
+ */
+export function recommendMethod(
+  sizes: readonly SchemaSize[],
+  {
+    additionalMs = 0,
+    againstBlueGreen,
+  }: { readonly additionalMs?: number; readonly againstBlueGreen?: string | undefined },
+): string {
+  const inPlaceMs = estimateInPlaceMs(sizes) + additionalMs;
+  const outages = `estimated outage: about ${rounded(inPlaceMs)} with pg_upgrade (--method pg-upgrade), and about ${rounded(estimateCutoverMs(sizes))} with blue/green`;
+  if (againstBlueGreen !== undefined)
+    return `${outages}. Recommended: pg_upgrade, because ${againstBlueGreen}`;
+  return inPlaceMs <= shortOutageMs
+    ? `${outages}. Recommended: pg_upgrade, which needs no second cluster, unless you need the shorter outage or a failback after the new version has accepted writes`
+    : `${outages}. Recommended: blue/green, for its shorter outage`;
+}

@@ -1,0 +1,15 @@
+import type { Treatment } from '../../core/ports/safety.js';
+
+/** Compiles names that are separated by white space, and in which `*` matches any text. */
+export function nameMatcher(names: string): RegExp {
+  const patterns = names.trim().split(/\s+/);
+  return new RegExp(`^(${patterns.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})$`);
+}
+
+/** Returns a lookup in which the first matching list applies. A setting that has not been reviewed blocks. */
+export function reviewedNames(lists: Partial<Record<Treatment, string>>): (name: string) => Treatment {
+  const matchers = Object.entries(lists).map(
+    ([treatment, names]) => [treatment as Treatment, nameMatcher(names)] as const,
+  );
+  return (name) => matchers.find(([, pattern]) => pattern.test(name))?.[0] ?? 'block';
+}

@@ -1,0 +1,49 @@
+import { Command } from 'commander';
+import type { Cli } from '../../cli/cli.js';
+import { addConfirmOptions } from '../../cli/options.js';
+
+export function growCommand(cli: Cli): Command {
+  const command = new Command('grow')
+    .description(
+      'Add nodes to a running cluster, or rebuild replicas.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress.',
+    )
+    .argument('<file>', 'Cluster file, including the new nodes')
+    .option(
+      '--seed <node>',
+      'Standalone server of a custom service to convert into the first member; requires downtime',
+    )
+    .option('--add <node...>', 'Empty nodes to add to the cluster')
+    .option('--rebuild <node...>', 'Replicas to rebuild; their existing data is moved aside, not deleted')
+    .option(
+      '--synchronous',
+      'Enable synchronous replication once the cluster has two replicas (default when starting from a single node)',
+    )
+    .option('--no-synchronous', 'Do not enable synchronous replication')
+    .option('--max-rate <size>', 'Maximum amount of data to copy from the primary per second, such as 50MiB')
+    .option(
+      '--restart',
+      'Restart every node at the end of the run, which requires two switchovers (default: restart only the new nodes)',
+    );
+  return addConfirmOptions(command).action(
+    cli.gracefulAction(async () => (await import('./actions.js')).grow),
+  );
+}
+
+export function changeStorageCommand(cli: Cli): Command {
+  const command = new Command('change-storage')
+    .description(
+      'Move a running cluster to new storage, node by node.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress.',
+    )
+    .argument('<file>', 'Cluster file')
+    .option('--directory <path>', 'New data directory on each host; {node} is replaced with the node ID')
+    .option('--checksums', 'Enable data checksums')
+    .option('--engine <name>', 'Storage engine of a custom service, as named by its adapter')
+    .option('--nodes <node...>', 'Nodes to change (default: all)')
+    .option(
+      '--feed-for <duration>',
+      'How long to replicate live writes to the new storage before comparing it with the old storage a second time (default: 1m)',
+    );
+  return addConfirmOptions(command).action(
+    cli.gracefulAction(async () => (await import('./actions.js')).changeStorage),
+  );
+}

@@ -1,0 +1,24 @@
+import { MaintenanceSpec } from '../../../core/spec.js';
+import { taskMistakes } from '../../../adapters/spec/cross-checks.js';
+import type { Invocation } from '../../cli/cli.js';
+import { documentFromFlags, requireNodes } from '../../cli/document-from-flags.js';
+import { confirmAndLaunch, type ConfirmOptions, loadCluster } from '../../cli/launch.js';
+
+type Options = ConfirmOptions & Partial<Pick<MaintenanceSpec, 'task' | 'ifPending' | 'switchBack' | 'nodes'>>;
+
+export const maintain =
+  (name: string) =>
+  async (invocation: Invocation, file: string, options: Options): Promise<number> => {
+    const cluster = await loadCluster(invocation, file, 'Maintenance');
+    const { task, ifPending, switchBack, nodes } = options;
+    requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
+    const fields = { name, task, ifPending, switchBack, nodes };
+    const maintenance = documentFromFlags(
+      MaintenanceSpec,
+      (document) => taskMistakes(document, cluster),
+      cluster,
+      fields,
+      options,
+    );
+    return confirmAndLaunch(invocation, { cluster, maintenance }, 'Apply this plan?', options);
+  };

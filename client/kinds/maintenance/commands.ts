@@ -1,0 +1,32 @@
+import { Command } from 'commander';
+import type { Cli } from '../../cli/cli.js';
+import { addConfirmOptions } from '../../cli/options.js';
+
+const procedure =
+  'Replicas come first, and the primary follows after a switchover. rollgate shows the plan, prompts for confirmation, starts the run and displays its progress.';
+
+export const restartCommand = (cli: Cli): Command =>
+  withMaintenanceAction(
+    cli,
+    new Command('restart')
+      .description(`Restart a cluster, one node at a time.\n\n${procedure}`)
+      .option('--if-pending', 'Restart only the nodes with settings that await a restart'),
+  );
+
+export const maintainCommand = (cli: Cli): Command =>
+  withMaintenanceAction(
+    cli,
+    new Command('maintain')
+      .description(`Update packages, run a command or reboot, one host at a time.\n\n${procedure}`)
+      .requiredOption('--task <name>', 'Task to run, from spec.tasks in the cluster file'),
+  );
+
+function withMaintenanceAction(cli: Cli, command: Command): Command {
+  command
+    .argument('<file>', 'Cluster file')
+    .option('--nodes <node...>', 'Nodes to include (default: all)')
+    .option('--switch-back', 'Return the primary role to its original node at the end');
+  return addConfirmOptions(command).action(
+    cli.gracefulAction(async () => (await import('./actions.js')).maintain(command.name())),
+  );
+}

@@ -1,0 +1,64 @@
+import { Command, InvalidArgumentError } from 'commander';
+import { formerCommands } from '../../../adapters/spec/former-spellings.js';
+import type { Cli } from '../../cli/cli.js';
+import { addMajorUpgradeOption, fileOption, addConfirmOptions } from '../../cli/options.js';
+
+export const majorCommand = (cli: Cli): Command =>
+  new Command('major')
+    .description(
+      'Upgrade PostgreSQL to a new major version (blue/green).\n\nrollgate replicates the source cluster to a target cluster on the new version, compares the data and cuts over. You can roll back until you finalize the upgrade. To generate the configuration, use "rollgate discover --major".',
+    )
+    .addCommand(upgradeCommand(cli))
+    .addCommand(validateCommand(cli))
+    .addCommand(discardCommand(cli));
+
+/** The same commands under the top-level names of earlier releases. */
+export const formerMajorCommands = (cli: Cli): Command[] => [
+  majorCommand(cli).name(formerCommands.major),
+  validateCommand(cli).name(formerCommands.majorValidate),
+];
+
+const documents = 'both Cluster documents and the MajorUpgrade document';
+
+function upgradeCommand(cli: Cli): Command {
+  const command = new Command('upgrade')
+    .alias('start')
+    .description(
+      'Plan and run a major upgrade.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. By default, the cutover and finalize steps each wait for "rollgate approve", even with --yes.',
+    )
+    .argument('<file...>', `Files or directories containing ${documents}`);
+  return addConfirmOptions(addMajorUpgradeOption(command)).action(
+    cli.gracefulAction(async () => (await import('./actions.js')).upgradeMajor),
+  );
+}
+
+function discardCommand(cli: Cli): Command {
+  const command = new Command('discard')
+    .description(
+      'Clean up after an abandoned major upgrade.\n\nrollgate removes the objects that it created for the upgrade from the source and target clusters. The command is rejected while a run is in progress.',
+    )
+    .addOption(fileOption(documents).makeOptionMandatory());
+  return addMajorUpgradeOption(command).action(
+    cli.action(async () => (await import('./actions.js')).discard),
+  );
+}
+
+function validateCommand(cli: Cli): Command {
+  return new Command('validate')
+    .description(
+      'Compare the source and target clusters row by row.\n\nA major upgrade must be in progress. Writes pause briefly so that both clusters can be compared at a consistent point.\n\nExit codes: 0 if the data matches, 1 if it differs.',
+    )
+    .argument('<cluster>', 'Source cluster name or workflow ID')
+    .option('--sample <n>', 'Maximum number of mismatched rows to list and count per table', parseSampleSize)
+    .option(
+      '--values',
+      'Also show the mismatched values, which are then stored in the Temporal workflow history',
+    )
+    .action(cli.action(async () => (await import('./actions.js')).validate));
+}
+
+function parseSampleSize(text: string): number {
+  const n = Number(text);
+  if (Number.isInteger(n) && n >= 1 && n <= 1000) return n;
+  throw new InvalidArgumentError('Expected an integer from 1 to 1000.');
+}

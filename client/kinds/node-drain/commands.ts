@@ -1,0 +1,36 @@
+import { Command } from 'commander';
+import type { Cli } from '../../cli/cli.js';
+import { byOption, durationOption, fileOption, timeoutOption } from '../../cli/options.js';
+
+export function drainCommand(cli: Cli): Command {
+  return new Command('drain')
+    .description(
+      'Take a node out of service for maintenance.\n\nUse this command before you update or repair a node with your own tools. Afterward, run "rollgate rejoin".\n\nStop the node only if the exit code is 0. If the drain fails, the node stays in service.',
+    )
+    .argument('<node>', 'Node ID from the cluster file')
+    .addOption(fileOption('the Cluster document').makeOptionMandatory())
+    .addOption(
+      durationOption(
+        '--within <duration>',
+        'Time limit for in-flight requests to finish and replication lag to reach zero (default: 30s)',
+      ),
+    )
+    .addOption(durationOption('--poll <duration>', 'Polling interval (default: 100ms)'))
+    .option('--accept <name...>', 'Acknowledge risks, using the names shown in the failed checks')
+    .addOption(timeoutOption())
+    .action(cli.action(async () => (await import('./actions.js')).drain));
+}
+
+export function rejoinCommand(cli: Cli): Command {
+  return new Command('rejoin')
+    .description(
+      'Return a drained node to service.\n\nExit code 0 means that the node is back in service. If the node fails to rejoin, it stays drained and you can repeat the command.',
+    )
+    .argument('<cluster>', 'Cluster name or workflow ID')
+    .argument('<node>', 'ID of the drained node')
+    .addOption(durationOption('--within <duration>', 'Time limit for the node to catch up (default: 60s)'))
+    .option('--reason <text>', 'Reason to record in the run history')
+    .addOption(byOption())
+    .addOption(timeoutOption())
+    .action(cli.action(async () => (await import('./actions.js')).rejoin));
+}

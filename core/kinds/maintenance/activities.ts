@@ -1,0 +1,56 @@
+import type { JobPart } from '../../ports/node/tasks.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { NodeId } from '../../view.js';
+
+/** Activities receive only the name of a task, and read its definition from the cluster. */
+export interface TaskTarget {
+  readonly cluster: ClusterSpec;
+  readonly runId: string;
+  readonly node: NodeId;
+  readonly task: string;
+  readonly accept: readonly string[];
+  /** The limit for waits that have no timeout in the task. */
+  readonly timeoutMs: number;
+}
+
+/** The progress of a task on one node, from which a retry continues. */
+export interface TaskProgress {
+  /** The proxies and similar services that ran on the host before the task. */
+  readonly services: readonly string[];
+  readonly done: (JobPart | 'reboot')[];
+  /** The ID of the job that may be running. */
+  job?: string | undefined;
+  /** The IDs of the jobs that failed, possibly after they updated some packages. */
+  readonly failedJobs: string[];
+  /** The boot ID before the reboot. */
+  bootId?: string | undefined;
+}
+
+export interface TaskReadingActivities {
+  /** Repeats the plan's checks for one node, and returns `TaskProgress.services`. */
+  preflightTask(input: TaskTarget): Promise<readonly string[]>;
+  /**
+   * Waits until the host is up and `job` has ended, and verifies that `version` is still installed. `bootId` is set
+   * if a reboot was requested.
+   */
+  verifyTaskHost(
+    input: TaskTarget & { version: string; bootId?: string | undefined; job?: string | undefined },
+  ): Promise<{ readonly bootId?: string | undefined; readonly rebootReasons: readonly string[] }>;
+  /** Waits for the services and DCS members on the host, and describes their states. */
+  awaitHostServices(input: TaskTarget & { services: readonly string[] }): Promise<readonly string[]>;
+}
+
+export interface TaskChangingActivities {
+  /** Stops the node and its supervisor, checks the DCS quorum, and moves the DCS leader. Returns events. */
+  vacateHost(input: TaskTarget): Promise<readonly string[]>;
+  /** Starts the job unless it exists, waits for it, and returns the changed packages. */
+  runTaskJob(input: TaskTarget & { job: string; part: JobPart; failedJobs: readonly string[] }): Promise<{
+    readonly changes: readonly string[];
+    readonly keptBack?: readonly string[];
+    readonly log: string;
+  }>;
+  /** Reboots the host if it still has `bootId`, and returns the new boot ID. */
+  rebootHost(input: TaskTarget & { bootId: string }): Promise<string>;
+  /** Stops the package update timers and drains the node again, because a reboot or an update can reset both. */
+  reclaimHost(input: TaskTarget): Promise<void>;
+}
