@@ -192,7 +192,7 @@ export default tseslint.config(
   {
     // Workflow code is replayed: it must not read a clock, perform I/O or load Zod (as `core/index.ts` does).
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/api/requests.ts', 'core/index.ts'],
+    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/api/requests.ts', 'core/kinds/documents.ts', 'core/index.ts'],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',
@@ -200,7 +200,7 @@ export default tseslint.config(
           patterns: [
             { regex: '^(node:|zod|pg|pino)', message: 'Workflow code must not import this module.' },
             {
-              regex: '/(spec|spec-kinds|spec-values|index)\\.js$',
+              regex: '/(spec|spec-tasks|spec-values|kinds/documents|index)\\.js$',
               message: 'Workflow code may import only types from this module.',
               allowTypeImports: true,
             },

@@ -11,7 +11,6 @@ import {
   type GateWait,
   type NodeId,
   type Observed,
-  type ReadingActivities,
   type RoutingState,
   type StreamView,
   unknown,
@@ -21,8 +20,9 @@ import { sealedGroups } from '../core/gates/node-traits.js';
 import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
+import type { Activities } from '../core/run/all-activities.js';
 
-type Input = Parameters<ReadingActivities['awaitGates']>[0];
+type Input = Parameters<Activities['awaitGates']>[0];
 
 /**
  * Changed verdicts are reported only after this long, so that a flapping gate does not fill the workflow

@@ -1,7 +1,7 @@
 import { type ClusterSpec, type EffectContext, RollgateError } from '../core/index.js';
 import type { BackupFindings, BackupHandover, BackupToolFacet } from '../core/ports/backup-tool.js';
 import type { MajorTarget } from '../core/run/backup-activities.js';
-import type { InPlaceRunSpec } from '../core/run/specs.js';
+import type { InPlaceRunSpec } from '../core/kinds/in-place-upgrade/types.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
 import { facetOf, requestOf } from './kinds/in-place-upgrade/job.js';
 import { isOldPrimaryUp } from './kinds/in-place-upgrade/old-primary.js';

@@ -1,11 +1,22 @@
 import { Context } from '@temporalio/activity';
 import { whyUnreachable } from '../core/gates/checks.js';
-import type { ClusterSpec, DrainResult, EffectContext, NodeId } from '../core/index.js';
-import { findNode, nodeSpec, RollgateError } from '../core/index.js';
-import { changeLevel } from './kinds/version-switch/change-level.js';
+import {
+  type ClusterSpec,
+  type DrainResult,
+  type EffectContext,
+  type NodeId,
+  findNode,
+  nodeSpec,
+  RollgateError,
+} from '../core/index.js';
 import { lockData, unlockData } from './data-lock.js';
-import type { ActivityDependencies } from './effect.js';
-import { changing, requireFacet, requireSwitchover, requireVersionSwitch } from './effect.js';
+import {
+  type ActivityDependencies,
+  changing,
+  requireFacet,
+  requireSwitchover,
+  requireVersionSwitch,
+} from './effect.js';
 import { awaitLeader, stopLeader } from './switchover/election.js';
 import { awaitRecreation, verifyStartup } from './verify-startup.js';
 import { requirePreflight } from './preflight.js';
@@ -195,10 +206,13 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       requireVersionSwitch('by-last-node', deps.system(cluster)).lower(cluster, to, ctx),
     cancelDowngrade: ({ cluster }, ctx) =>
       requireVersionSwitch('by-last-node', deps.system(cluster)).cancel(cluster, ctx),
-    changeLevel: (input, ctx) => {
-      const system = deps.system(input.cluster);
-      return changeLevel(system, requireVersionSwitch('by-command', system), input, ctx);
-    },
+    addLearner: ({ cluster, node }, ctx) => membershipOf(deps, cluster).addLearner(cluster, node, ctx),
+    startMember: ({ cluster, node }, ctx) => membershipOf(deps, cluster).startMember(cluster, node, ctx),
+    promoteLearner: ({ cluster, node }, ctx) =>
+      membershipOf(deps, cluster).promoteLearner(cluster, node, ctx),
+    removeMember: ({ cluster, node, timeoutMs, pollMs }, ctx) =>
+      membershipOf(deps, cluster).removeMember(cluster, node, { timeoutMs, pollMs }, ctx),
+
     saveBackup: async ({ cluster, runId, name }, ctx) =>
       requireFacet(deps.system(cluster), 'backup').save(cluster, await deps.backupFile(runId, name), ctx),
     writeReport: ({ state }) => deps.writeArtifacts(state),
@@ -239,3 +253,6 @@ async function verifyRouting(
     'Check the connection pooler or load balancer. If the automatic retries also fail, retry the step.',
   );
 }
+
+const membershipOf = (deps: ActivityDependencies, cluster: ClusterSpec) =>
+  requireFacet(deps.system(cluster), 'membership');

@@ -8,7 +8,8 @@ import {
   type NodeSpec,
   RollgateError,
 } from '../core/index.js';
-import type { Activities, LockScope, SkippedNode, Target } from '../core/run/activities.js';
+import type { Activities } from '../core/run/all-activities.js';
+import type { LockScope, SkippedNode, Target } from '../core/run/activities.js';
 import type { ActivityDependencies } from './effect.js';
 
 /*

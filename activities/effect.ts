@@ -3,14 +3,12 @@ import { ApplicationFailure, CancelledFailure, Context } from '@temporalio/activ
 import type { Identities } from '../core/identity.js';
 import {
   type Activities,
-  type ChangingActivities,
   type ClusterSpec,
   type DataSystem,
   type EffectContext,
   type Holder,
   type HostLookup,
   messageOf,
-  type MigrationChangingActivities,
   type NotAfter,
   type ProbeRunner,
   RollgateError,
@@ -21,9 +19,10 @@ import {
   type VersionSwitchFacet,
 } from '../core/index.js';
 import { poll, sleep as delay } from '../adapters/util/poll.js';
-import { requireOpenWindow } from './not-after.js';
+import { requireOpenWindow, type UnchangedChecks } from './not-after.js';
 import { startHeartbeats } from './heartbeats.js';
 import { createProgressReporter } from './progress.js';
+import type { CheckedActivities } from '../core/run/all-activities.js';
 
 /*
  * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
@@ -104,19 +103,22 @@ type Effects<A> = {
     : never;
 };
 
-export type CheckedActivities = ChangingActivities & MigrationChangingActivities;
-
 type Implemented<A, E> = Pick<A, keyof E & keyof A>;
 type WrapperDeps = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;
 
-const asActivities = <A, E>(deps: WrapperDeps, run: typeof effect, effects: E): Implemented<A, E> =>
+const asActivities = <A, E>(
+  deps: WrapperDeps,
+  run: typeof effect,
+  effects: E,
+  unchanged?: UnchangedChecks,
+): Implemented<A, E> =>
   Object.fromEntries(
     Object.entries(effects as Readonly<Record<string, AnyEffect>>).map(([name, body]) => [
       name,
       (input: AnyInput) =>
         run(input, deps.secrets, async (ctx) => {
           // This throws if the step's maintenance window (`input.notAfter`) closed while the task was queued.
-          await requireOpenWindow(deps, input, ctx);
+          await requireOpenWindow(deps, input, ctx, unchanged);
           return body(input, ctx);
         }),
     ]),
@@ -127,8 +129,11 @@ export const reading = <E extends Partial<Effects<Activities>>>(deps: WrapperDep
   asActivities<Activities, E>(deps, effect, effects);
 
 /** Creates activities with a fencing token. Each must declare its preflight checks in `preflight.ts`. */
-export const changing = <E extends Partial<Effects<CheckedActivities>>>(deps: WrapperDeps, effects: E) =>
-  asActivities<CheckedActivities, E>(deps, fencedEffect, effects);
+export const changing = <E extends Partial<Effects<CheckedActivities>>>(
+  deps: WrapperDeps,
+  effects: E,
+  unchanged?: UnchangedChecks,
+) => asActivities<CheckedActivities, E>(deps, fencedEffect, effects, unchanged);
 
 /**
  * Converts an error to a Temporal failure with secrets redacted. Its type is the error code, and its details

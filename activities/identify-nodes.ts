@@ -1,11 +1,12 @@
 import { type Identities, identityKey } from '../core/identity.js';
-import { type EffectContext, messageOf, type ReadingActivities } from '../core/index.js';
+import { type EffectContext, messageOf } from '../core/index.js';
 import type { ActivityDependencies } from './effect.js';
+import type { Activities } from '../core/run/all-activities.js';
 
 /** Only missing identities are read, so one that the run has pinned is never replaced. */
 export async function identifyNodes(
   deps: Pick<ActivityDependencies, 'host' | 'system'>,
-  { cluster, accessibleOnly }: Parameters<ReadingActivities['identifyNodes']>[0],
+  { cluster, accessibleOnly }: Parameters<Activities['identifyNodes']>[0],
   ctx: EffectContext,
 ): Promise<Identities> {
   const entries = cluster.nodes.map(async (node) => {

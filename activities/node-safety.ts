@@ -1,8 +1,17 @@
 import { isAcknowledged } from '../core/risks.js';
 import { whyUnhealthy, notKnown } from '../core/gates/checks.js';
-import type { ChangingActivities, ClusterView, DataSystem, EffectContext, NodeId } from '../core/index.js';
-import { findNode, otherServer, RollgateError, valueOf } from '../core/index.js';
+import {
+  type ClusterView,
+  type DataSystem,
+  type EffectContext,
+  type NodeId,
+  findNode,
+  otherServer,
+  RollgateError,
+  valueOf,
+} from '../core/index.js';
 import { pollInActivity } from './effect.js';
+import type { Activities } from '../core/run/all-activities.js';
 
 /* The last checks before an activity stops a node or routes clients to it. Each uses a fresh observation. */
 
@@ -12,7 +21,7 @@ import { pollInActivity } from './effect.js';
  */
 export async function awaitSafeToStop(
   system: DataSystem,
-  { cluster, node, accept, timeoutMs }: Parameters<ChangingActivities['stopNode']>[0],
+  { cluster, node, accept, timeoutMs }: Parameters<Activities['stopNode']>[0],
   ctx: EffectContext,
 ): Promise<void> {
   const check = async () => findStopBlocker(await system.observe(cluster, ctx), node, accept);

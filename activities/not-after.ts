@@ -1,10 +1,18 @@
 import { Context } from '@temporalio/activity';
 import { whyUnreachable } from '../core/gates/checks.js';
-import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
-import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
-import { senderOf } from '../core/kinds/major-upgrade/migration.js';
+import {
+  type Activities,
+  type ClusterSpec,
+  type DataSystem,
+  type EffectContext,
+  type NotAfter,
+  type Router,
+  findNode,
+  nodeSpec,
+  RollgateError,
+  valueOf,
+} from '../core/index.js';
 import type { PrimaryRestartInput } from '../core/run/activities.js';
-import { isOldPrimaryUp } from './kinds/in-place-upgrade/old-primary.js';
 
 /*
  * Prevents a step from starting after its maintenance window has closed. A step that has already made a
@@ -16,7 +24,7 @@ interface Dependencies {
   readonly router: (cluster: ClusterSpec) => Router;
 }
 
-type UnchangedChecks = {
+export type UnchangedChecks = {
   readonly [N in keyof Activities]?: (
     deps: Dependencies,
     input: Parameters<Activities[N]>[0],
@@ -44,19 +52,7 @@ const unchangedChecks: UnchangedChecks = {
   },
   stopLeader: async ({ system }, { cluster, node }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.some((g) => g.primaries.includes(node)),
-  changeLevel: async ({ system }, { cluster, to }, ctx) =>
-    (await system(cluster).observe(cluster, ctx)).groups.every(
-      ({ featureLevel }) => ![undefined, to].includes(featureLevel && valueOf(featureLevel.active)),
-    ),
-  // The cluster that a major upgrade is about to fence still accepts clients. `open` only reads that state.
-  fenceSide: async ({ system }, { pair, direction }, ctx) => {
-    const sides = await system(pair.source).migration?.open(pair, ctx);
-    return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
-  },
-  // Writes resume automatically after a cut, and the run releases its remaining resources.
-  makeCut: () => Promise.resolve(true),
   restartPrimary: isPrimaryUnchanged,
-  cutOverInPlace: isOldPrimaryUp,
 };
 
 /** Returns whether the process that the workflow observed is still the running primary. */
@@ -78,12 +74,13 @@ export async function requireOpenWindow(
   deps: Dependencies,
   input: NotAfter,
   ctx: EffectContext,
+  ownChecks?: UnchangedChecks,
 ): Promise<void> {
   const { notAfter } = input;
   if (notAfter === undefined || Date.now() < notAfter) return;
   const { attempt, activityType } = Context.current().info;
   // The casts are safe because each entry takes the input of the activity with the same name.
-  const isUnchanged = unchangedChecks[activityType as keyof Activities];
+  const isUnchanged = { ...unchangedChecks, ...ownChecks }[activityType as keyof Activities];
   // A retry proceeds despite the deadline, unless the cluster is known to be unchanged.
   if (attempt > 1 && (await isUnchanged?.(deps, input as never, ctx)) !== true) return;
   throw new RollgateError(

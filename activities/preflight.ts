@@ -18,10 +18,12 @@ import {
 } from '../core/index.js';
 import { whyUnreachable } from '../core/gates/checks.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
-import { type ActivityDependencies, type CheckedActivities, sleep } from './effect.js';
+import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { checkRouting } from './routing-obstacles.js';
 import { enforceRisks } from '../core/plan/enforce-risks.js';
+import type { CheckName } from '../core/run/changes.js';
+import { checksByActivity } from '../core/run/all-activities.js';
 
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
 /** `staying` lists replicas that keep their upstream after a switchover. */
@@ -57,121 +59,7 @@ const checks = {
       (switchover?.kind === 'fence' && (await switchover.rehearse?.(cluster, nodes, ctx, staying))) || []
     );
   },
-} satisfies Record<string, Check>;
-
-type CheckName = keyof typeof checks;
-/** Maps each activity to its preflight checks, or to the reason why it needs none. */
-export type PreflightChecks<A> = {
-  readonly [K in keyof A]: readonly [CheckName, ...CheckName[]] | { readonly none: string };
-};
-
-const checkedByPlan = { none: 'planning a major upgrade inspects both the source and target clusters' };
-const inspects = {
-  none: 'the `inspect` method checks this operation during planning and before each node is changed',
-};
-const undoes = {
-  none: 'this operation reverts an earlier change and needs only the access already checked for that change',
-};
-
-/** The type requires an entry for every activity that makes changes. */
-const checksByActivity: PreflightChecks<CheckedActivities> = {
-  holdData: ['host'],
-  releaseData: undoes,
-  createScratch: ['system'],
-  dropScratch: undoes,
-  startProbe: {
-    none: 'the probe is an ordinary client that writes only to its own temporary test tables or keys',
-  },
-  stopProbe: undoes,
-  proveReplication: ['system'],
-  drainNode: ['routing'],
-  restoreNode: ['routing'],
-  borrowSetting: ['system'],
-  giveBackSetting: undoes,
-  stopNode: ['host'],
-  fetchArtifacts: ['host'],
-  installArtifact: ['host'],
-  startNode: ['host', 'system'],
-  startRetention: ['host', 'system'],
-  releaseRetention: undoes,
-  preparePrimaryRestart: ['system'],
-  restartPrimary: ['host', 'routing', 'system'],
-  prepareSwitchover: ['switchover'],
-  settlePrimary: ['host', 'routing', 'switchover'],
-  stopLeader: ['host', 'routing'],
-  awaitLeader: ['routing'],
-  writeMode: ['host'],
-  stopStandalone: ['host'],
-  snapshotStandalone: ['host'],
-  restoreSeed: { none: 'this operation works on a copy of the data' },
-  verifySeed: { none: 'this operation works on a copy of the data' },
-  finalizeSeed: ['host'],
-  restoreStandalone: undoes,
-  addLearner: ['system'],
-  startMember: ['host'],
-  promoteLearner: ['system'],
-  removeMember: ['system'],
-  startDowngrade: ['system'],
-  cancelDowngrade: undoes,
-  changeLevel: ['system'],
-  saveBackup: ['backup'],
-  writeReport: { none: 'writing the report is retried, and the run does not depend on it' },
-  clearNode: inspects,
-  fillNode: inspects,
-  advanceSeed: inspects,
-  revertSeed: undoes,
-  recordExpansion: inspects,
-  enrollNode: inspects,
-  restartMembers: inspects,
-  startJoiner: inspects,
-  admitNode: inspects,
-  withdrawNode: undoes,
-  noteProven: inspects,
-  vacateHost: inspects,
-  runTaskJob: inspects,
-  rebootHost: inspects,
-  reclaimHost: inspects,
-  exportStorage: inspects,
-  makeStorage: inspects,
-  compareStorage: inspects,
-  feedStorage: inspects,
-  cutOverStorage: inspects,
-  dropStorage: undoes,
-  installInPlace: inspects,
-  tryInPlace: inspects,
-  prepareInPlace: inspects,
-  cutOverInPlace: inspects,
-  reconcileInPlace: undoes,
-  restoreRedundancy: inspects,
-  refreshInPlace: inspects,
-  handOverBackups: inspects,
-  ensureBackup: inspects,
-  finalizeInPlace: inspects,
-  discardInPlace: undoes,
-
-  prepareMigration: checkedByPlan,
-  exportSource: checkedByPlan,
-  createSchema: checkedByPlan,
-  copyRanges: checkedByPlan,
-  finishSchema: checkedByPlan,
-  startStream: checkedByPlan,
-  stopStream: undoes,
-  makeCut: checkedByPlan,
-  releaseCut: undoes,
-  followSource: checkedByPlan,
-  promoteStandby: checkedByPlan,
-  upgradeStandby: checkedByPlan,
-  startDestination: checkedByPlan,
-  checkIndexes: checkedByPlan,
-  gatherStatistics: checkedByPlan,
-  addReplicas: checkedByPlan,
-  fenceSide: checkedByPlan,
-  unfenceSide: undoes,
-  openSide: checkedByPlan,
-  openSurvivor: checkedByPlan,
-  acceptMigration: checkedByPlan,
-  discardMigration: undoes,
-};
+} satisfies Record<CheckName, Check>;
 
 type ActivityName = keyof typeof checksByActivity;
 

@@ -1,9 +1,9 @@
-import type { EffectContext, ReadingActivities, WatchedWriters } from '../core/index.js';
+import type { EffectContext, Activities, WatchedWriters } from '../core/index.js';
 import type { UnwritableGroup } from '../core/ports/probe.js';
 import type { Stall } from '../core/run/state.js';
 import { type ActivityDependencies, effect, reading, pollInActivity } from './effect.js';
 
-type WatchInput = Parameters<ReadingActivities['watchProbe']>[0];
+type WatchInput = Parameters<Activities['watchProbe']>[0];
 
 const pollMs = 500;
 /** The watch lasts as long as the run, and Temporal Cloud bills each heartbeat. */
@@ -11,7 +11,7 @@ const heartbeatMs = 2000;
 
 export const createProbeStallActivities = (
   deps: ActivityDependencies,
-): Pick<ReadingActivities, 'watchProbe' | 'tryWrites'> => ({
+): Pick<Activities, 'watchProbe' | 'tryWrites'> => ({
   watchProbe: (input) => effect(input, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
   ...reading(deps, {
     // Tests once whether every group accepts writes. This is used only while the probe is not running.

@@ -1,12 +1,9 @@
 import { Context } from '@temporalio/activity';
 import { RollgateError } from '../core/errors.js';
-import { type ArtifactReport, documentOf, type GateVerdict, nodeSpec } from '../core/index.js';
-import { withCalendars, withStageCalendars } from '../core/schedule/plan-schedule.js';
+import { type ArtifactReport, type GateVerdict, nodeSpec } from '../core/index.js';
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, reading, requireFacet } from './effect.js';
 import { identifyNodes } from './identify-nodes.js';
-import { makeDrainPlan, makePlan, makeSwitchPlan } from './kinds/rolling-upgrade/plan.js';
-import { makePipelinePlan } from './pipeline.js';
 import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
 import { awaitOrchestrator, findDrift } from './templates.js';
@@ -14,6 +11,7 @@ import { withProbeRetries } from './probe-host.js';
 import { inspectSafety } from './safety/inspect.js';
 import { findDamage } from './safety/health.js';
 import { checkNodeFacts, checkReload, verifyNodeFacts } from './safety/nodes.js';
+import { observeMembers } from './plan-facts.js';
 
 /**
  * The activities that upgrade or restart one node. Their preflight checks run together before the first of
@@ -43,24 +41,11 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       return { ...view, obstacles: [...view.obstacles, ...obstacles] };
     },
 
-    makePlan: async (input, ctx) =>
-      withCalendars(await makePlan(deps, input, ctx), [input.upgrade, input.cluster], Date.now()),
-
-    makeDrainPlan: (input, ctx) => makeDrainPlan(deps, input, ctx),
-    makeSwitchPlan: async (input, ctx) =>
-      withCalendars(await makeSwitchPlan(deps, input, ctx), [input.versionSwitch, input.cluster], Date.now()),
-
-    makePipelinePlan: async (input, ctx) => {
-      const documents = input.stages.map((s) =>
-        'migration' in s ? [s.migration, s.cluster, s.destination] : [documentOf(s), s.cluster],
-      );
-      return withStageCalendars(await makePipelinePlan(deps, input, ctx), documents, Date.now());
-    },
-
     awaitGates: (input, ctx) => awaitGates(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
 
     awaitOrchestrator: (input, ctx) => awaitOrchestrator(deps, input, ctx),
 
+    observeMembers: (input, ctx) => observeMembers(deps, input.cluster, input.joining, ctx, input.patienceMs),
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
 
     identifyNodes: (input, ctx) => identifyNodes(deps, input, ctx),

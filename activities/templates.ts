@@ -4,11 +4,11 @@ import {
   type EffectContext,
   nodeSpec,
   type Obstacle,
-  type ReadingActivities,
 } from '../core/index.js';
 import { type ActivityDependencies, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
+import type { Activities } from '../core/run/all-activities.js';
 
 /** A template that cannot be read is a blocker. */
 export async function inspectTemplates(
@@ -55,9 +55,9 @@ const checks = {
 
 export async function awaitOrchestrator(
   { host }: ActivityDependencies,
-  { cluster, node, name, timeoutMs }: Parameters<ReadingActivities['awaitOrchestrator']>[0],
+  { cluster, node, name, timeoutMs }: Parameters<Activities['awaitOrchestrator']>[0],
   ctx: EffectContext,
-): ReturnType<ReadingActivities['awaitOrchestrator']> {
+): ReturnType<Activities['awaitOrchestrator']> {
   const { template } = host(nodeSpec(cluster, node));
   const blocker = await pollInActivity(
     () => template[checks[name]](ctx),

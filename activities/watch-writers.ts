@@ -4,7 +4,6 @@ import {
   messageOf,
   type NodeId,
   type Obstacle,
-  type ReadingActivities,
   type WaitingWriter,
   type WatchedWriters,
 } from '../core/index.js';
@@ -12,8 +11,9 @@ import { isNotTried } from '../core/view.js';
 import { lastPauseOf } from './clients.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { withLoginsAt } from './routing-obstacles.js';
+import type { Activities } from '../core/run/all-activities.js';
 
-type Input = Parameters<ReadingActivities['watchWriters']>[0];
+type Input = Parameters<Activities['watchWriters']>[0];
 type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
 
 /**

@@ -6,10 +6,18 @@ import {
   selectStep,
   type SwitchoverStep,
 } from '../core/switchover/next-step.js';
+import type { GrowthRunState } from '../core/kinds/cluster-growth/types.js';
+import type { SwitchRunState } from '../core/kinds/version-switch/types.js';
+import type { UpgradeRunState } from '../core/kinds/rolling-upgrade/types.js';
+import { type CheckedActivities, type Activities, checksByActivity } from '../core/run/all-activities.js';
+import {
+  type MigrationChangingActivities,
+  type MigrationReadingActivities,
+  migrationChanges,
+  type RedirectResult,
+} from '../core/kinds/major-upgrade/activities.js';
 
-/* The current names of `core`, and aliases for names that earlier releases exported. */
-export * from '../core/index.js';
-export type { Host, SystemDependencies } from '../adapters/registry/released-host.js';
+/* Aliases for names that earlier releases exported from `rollgate/core`. */
 
 /** @deprecated Use `Capabilities`. */
 export type Means = Capabilities;
@@ -83,8 +91,7 @@ export {
   type PreflightObstacle as RehearsalObstacle,
   /** @deprecated Use `PreflightScope`. */
   type PreflightScope as Rehearsed,
-  /** @deprecated Use `RedirectResult`. */
-  type RedirectResult as SentClients,
+
   /** @deprecated Use `ReconcileResult`. */
   type ReconcileResult as SettledPrimary,
   /** @deprecated Use `ReconcileInput`. */
@@ -132,3 +139,21 @@ export {
   /** @deprecated Use `awaitedWindow`. */
   awaitedWindow as windowAwaited,
 } from '../core/index.js';
+
+/** The state of a stage that can be rolled back after it has completed. */
+export type UndoableRunState = UpgradeRunState | SwitchRunState | GrowthRunState;
+
+/** @deprecated Internal. */
+export type ChangingActivities = Omit<CheckedActivities, keyof MigrationChangingActivities>;
+/** @deprecated Internal. */
+export type ReadingActivities = Omit<Activities, keyof CheckedActivities | keyof MigrationReadingActivities>;
+/** @deprecated Internal. */
+export const changingMigrationActivities = Object.keys(
+  migrationChanges,
+) as (keyof MigrationChangingActivities)[];
+/** @deprecated Internal. */
+export const changingActivities = Object.keys(checksByActivity).filter(
+  (name) => !(name in migrationChanges),
+) as Exclude<keyof CheckedActivities, keyof MigrationChangingActivities>[];
+/** @deprecated Internal. */
+export type SentClients = RedirectResult;

@@ -1,19 +1,19 @@
 import type {
   AwaitedApproval,
   TemporaryChange,
-  ClusterFormationSpec,
   ClusterSpec,
   Ending,
   FormationState,
   MigrationState,
   Outcome,
   Phase,
-  RollingUpgradeSpec,
   RunFailure,
   RunState,
-  StorageMigrationSpec,
   SwitchoverRecord,
 } from '../core/index.js';
+import type { ClusterFormationSpec } from '../core/kinds/cluster-formation/spec.js';
+import type { RollingUpgradeSpec } from '../core/kinds/rolling-upgrade/spec.js';
+import type { StorageMigrationSpec } from '../core/kinds/major-upgrade/spec.js';
 import {
   awaitedApproval,
   currentFailure,

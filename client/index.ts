@@ -11,13 +11,14 @@ export type {
   StartInput,
   StartMigrationInput,
   StartPipelineInput,
+  StartRunInput,
   StartInPlaceUpgradeInput,
   StartStorageChangeInput,
   StartMaintenanceInput,
   StartSwitchInput,
 } from './run-start.js';
-export type { StartDrainInput } from '../adapters/temporal/runs.js';
-export type { RejoinOptions } from './kinds/node-drain/drain.js';
+
+export type { RejoinOptions, StartDrainInput } from './kinds/node-drain/drain.js';
 export type { PublicRunState as RunState } from './former-names.js';
 export type { RunHandle, WaitOptions } from './run-handle.js';
 export type { RunFilter, RunListing } from './run-list.js';
@@ -32,12 +33,15 @@ export {
   checkFormation,
   checkGrowth,
   checkInPlaceUpgrade,
-  checkMigration,
-  checkPipeline,
-  checkStorageChange,
   checkMaintenance,
+  checkMigration,
+  checkStorageChange,
   checkSwitch,
   checkTarget,
+} from './shorthands.js';
+export {
+  checkPipeline,
+  checkRun,
   checkTrain,
   loadSpecs,
   parseSpecs,
@@ -63,17 +67,8 @@ export type {
 export { loadPlugins, type Plugins } from '../adapters/registry/plugins.js';
 export { connectTemporal, type TemporalConnection } from '../adapters/temporal/connection.js';
 export {
-  ClusterFormationSpec,
-  ClusterGrowthSpec,
   ClusterSpec,
-  PipelineSpec,
   ReleaseTrainSpec,
-  InPlaceUpgradeSpec,
-  StorageChangeSpec,
-  MaintenanceSpec,
-  StorageMigrationSpec,
-  RollingUpgradeSpec,
-  VersionSwitchSpec,
   RollgateError,
   errorCatalogue,
   formationStages,
@@ -84,9 +79,7 @@ export {
   type ControlReply,
   type Decision,
   type ErrorCode,
-  type FormationStage,
   type FormationState,
-  type FormationView,
   type GateVerdict,
   type SwitchoverRecord,
   /** @deprecated Use {@link SwitchoverRecord}. */
@@ -109,3 +102,13 @@ export {
 export { signControl, signStart } from './signing.js';
 export type { Starter } from '../core/policy/state.js';
 export type { StepType } from '../core/plan/step-types.js';
+export { RollingUpgradeSpec } from '../core/kinds/rolling-upgrade/spec.js';
+export { VersionSwitchSpec } from '../core/kinds/version-switch/spec.js';
+export { ClusterFormationSpec, type FormationStage } from '../core/kinds/cluster-formation/spec.js';
+export { ClusterGrowthSpec } from '../core/kinds/cluster-growth/spec.js';
+export { StorageChangeSpec } from '../core/kinds/storage-change/spec.js';
+export { MaintenanceSpec } from '../core/kinds/maintenance/spec.js';
+export { StorageMigrationSpec } from '../core/kinds/major-upgrade/spec.js';
+export { InPlaceUpgradeSpec } from '../core/kinds/in-place-upgrade/spec.js';
+export { PipelineSpec } from '../core/pipeline/spec.js';
+export type { FormationView } from '../core/kinds/cluster-formation/activities.js';

@@ -3,6 +3,7 @@ import type { LoadedDataConverter } from '@temporalio/common';
 import type { RunState } from '../core/index.js';
 import { asStale, dataActivities, type DataProgress } from '../core/run/progress.js';
 import { heartbeatDetailsOf, type PendingActivity } from './heartbeat-details.js';
+import { kindOf } from '../core/kinds/registry.js';
 
 /** `PENDING_ACTIVITY_STATE_SCHEDULED` in Temporal's API. */
 const scheduled = 1;
@@ -26,11 +27,6 @@ export async function withLiveProgress(
   const progress = details?.dataProgress ?? state.dataProgress ?? [];
   if (progress.length === 0) return { ...state, dataProgress: undefined };
   const dataProgress = pending.every(awaitsRetry) ? progress.map(asStale) : progress;
-  // The only activities of a major upgrade that measure their own progress are base backups.
-  if (!('migration' in state) || !details?.dataProgress) return { ...state, dataProgress };
-  const backups = {
-    bytes: progress.reduce((sum, { done }) => sum + done, 0),
-    totalBytes: progress.reduce((sum, { done, total }) => sum + (total ?? done), 0),
-  };
-  return { ...state, dataProgress, migration: { ...state.migration, backups } };
+  const live = { ...state, dataProgress };
+  return (details?.dataProgress && kindOf(live).withMeasuredProgress?.(live, progress)) ?? live;
 }

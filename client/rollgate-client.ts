@@ -1,55 +1,49 @@
 import { type Connection, WorkflowNotFoundError } from '@temporalio/client';
+import type { ClusterFormationSpec } from '../core/kinds/cluster-formation/spec.js';
 import {
-  type ClusterFormationSpec,
   type ClusterSpec,
   type ClusterView,
   defaultTaskQueue,
-  type FormationInput,
-  type FormationStage,
-  type FormationView,
-  type MigrationInput,
   type NodeId,
   type Observed,
   type PipelinePlan,
   type Plan,
   RollgateError,
-  type RollingUpgradeSpec,
-  type RunInput,
   type RunState,
   type Side,
   type Validation,
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
+import type { FormationView } from '../core/kinds/cluster-formation/activities.js';
+import type { MigrationInput } from '../core/kinds/major-upgrade/types.js';
 import type { FollowUp } from '../core/ports/consumers.js';
 import type { RunMark } from '../core/train/state.js';
 import { rethrowFor } from '../adapters/temporal/errors.js';
 import { describeIfExists, describeRun, firstRunIdOf, isOpen } from '../adapters/temporal/executions.js';
 import {
   attributeOf,
-  type StartDrainInput,
   pipelineRun,
-  drainRun,
   kindsOfRuns,
   type RunStart,
   runStartOf,
 } from '../adapters/temporal/runs.js';
+import {
+  type StartDrainInput,
+  drainNode,
+  rejoinNode,
+  type RejoinOptions,
+  drainSpec,
+} from './kinds/node-drain/drain.js';
 import { type Check, diagnose } from './diagnose.js';
-import { drainNode, rejoinNode, type RejoinOptions } from './kinds/node-drain/drain.js';
 import { createRunHandle } from './follow-run.js';
 import { type RunHandle, executeWorkflow, type WaitOptions } from './run-handle.js';
 import { listRuns, type RunFilter, type RunListing } from './run-list.js';
 import {
-  type StartFormationInput,
-  type StartGrowthInput,
-  type StartInput,
   type StartMigrationInput,
   type StartPipelineInput,
-  type StartInPlaceUpgradeInput,
-  type StartStorageChangeInput,
-  type StartMaintenanceInput,
-  type StartSwitchInput,
   submitRun,
+  type StartRunInput,
 } from './run-start.js';
 import { type ConnectEmbedded, createSessionSource, type WorkerSeen, listWorkers } from './session.js';
 import type { TrainSpecs } from '../adapters/spec/train-problems.js';
@@ -61,6 +55,9 @@ import { requireNoRun, validationInput, type ValidationOptions } from './kinds/m
 import { nameInWorkflowId } from '../core/api/launch.js';
 import { currentUser } from './current-user.js';
 import { signStart } from './signing.js';
+import { type KindShorthands, kindShorthands } from './shorthands.js';
+import type { RunSpec } from '../core/run/documents.js';
+import { kindOfSpec } from '../core/kinds/registry.js';
 
 /** Options for {@link createRollgateClient}. */
 export interface RollgateClientOptions {
@@ -93,27 +90,27 @@ export interface RollgateClientOptions {
  * Methods take parsed specs, as returned by {@link loadSpecs} or by the Zod schemas. Methods that contact
  * Temporal can throw a {@link RollgateError} with code `TEMPORAL_UNREACHABLE`.
  */
-export interface RollgateClient {
+export interface RollgateClient extends KindShorthands {
   /**
-   * Plans a rolling upgrade without starting it (a dry run). Failed checks do not throw an error: the
+   * Plans a run of any kind without starting it (a dry run). Failed checks do not throw an error: the
    * returned plan has the kind `refused` and lists them in `refusals`.
    *
    * @example
    * ```ts
-   * const plan = await client.plan(cluster, upgrade);
+   * const plan = await client.planRun(checkRun(specs, 'RollingUpgrade'));
    * for (const { code, message } of plan.refusals) console.error(code, message);
    * ```
    *
    * @throws A {@link RollgateError} with code `NO_WORKER` if no worker is available.
    */
-  plan(cluster: ClusterSpec, upgrade: RollingUpgradeSpec): Promise<Plan>;
+  planRun(input: RunSpec): Promise<Plan>;
   /**
-   * Starts a rolling upgrade and returns without waiting for it. The run executes when a worker is
+   * Starts a run of any kind and returns without waiting for it. The run executes when a worker is
    * available, and continues after this process exits.
    *
    * @example
    * ```ts
-   * const run = await client.start({ cluster, upgrade, expectPlan: plan.hash });
+   * const run = await client.startRun({ cluster, upgrade, expectPlan: plan.hash });
    * const { status } = await run.result();
    * ```
    *
@@ -121,93 +118,17 @@ export interface RollgateClient {
    * `RUN_ALREADY_RUNNING` if the cluster has a run in progress, or `NO_WORKER` if the search attributes are
    * not registered and no worker is available.
    */
-  start(input: StartInput): Promise<RunHandle>;
-  /**
-   * Plans a version switch, which changes the feature level of a cluster. Failed checks and errors are
-   * reported as for {@link RollgateClient.plan}.
-   */
-  planSwitch(input: StartSwitchInput): Promise<Plan>;
-  /** Starts a version switch. This method throws the same errors as {@link RollgateClient.start}. */
-  startSwitch(input: StartSwitchInput): Promise<RunHandle>;
-  /**
-   * Plans the given stages of a cluster formation, which converts a standalone node to a cluster. Failed
-   * checks and errors are reported as for {@link RollgateClient.plan}.
-   */
-  planFormation(
-    cluster: ClusterSpec,
-    formation: ClusterFormationSpec,
-    stages: readonly FormationStage[],
-  ): Promise<Plan>;
-  /**
-   * Starts the given stages of a cluster formation, continuing from the progress of earlier runs. This
-   * method throws the same errors as {@link RollgateClient.start}.
-   */
-  startFormation(input: StartFormationInput): Promise<RunHandle>;
-  /**
-   * Plans adding nodes to a cluster or rebuilding replicas. Failed checks and errors are reported as for
-   * {@link RollgateClient.plan}.
-   */
-  planGrowth(input: StartGrowthInput): Promise<Plan>;
-  /**
-   * Starts a run that adds nodes or rebuilds replicas, continuing from the progress of earlier runs. This
-   * method throws the same errors as {@link RollgateClient.start}.
-   */
-  startGrowth(input: StartGrowthInput): Promise<RunHandle>;
-  /** Plans a storage change. Failed checks and errors are reported as for {@link RollgateClient.plan}. */
-  planStorageChange(input: StartStorageChangeInput): Promise<Plan>;
-  /**
-   * Starts a run that moves a cluster to new storage, one node at a time. This method throws the same errors
-   * as {@link RollgateClient.start}.
-   */
-  startStorageChange(input: StartStorageChangeInput): Promise<RunHandle>;
-  /** Plans a rolling restart or maintenance task without changing the cluster. */
-  planMaintenance(input: StartMaintenanceInput): Promise<Plan>;
-  /**
-   * Starts a rolling restart or maintenance task. This method throws the same errors as {@link RollgateClient.start}.
-   *
-   * @example
-   * ```ts
-   * const maintenance = MaintenanceSpec.parse({ name: 'settings', cluster: 'orders', ifPending: true });
-   * const run = await client.startMaintenance({ cluster, maintenance });
-   * ```
-   */
-  startMaintenance(input: StartMaintenanceInput): Promise<RunHandle>;
-  /** Plans an in-place major upgrade without changing the cluster. */
-  planInPlaceUpgrade(input: StartInPlaceUpgradeInput): Promise<Plan>;
-  /**
-   * Starts an in-place major upgrade. Afterward, `plan.inPlace.upgraded` in the run's state is the cluster's new
-   * definition.
-   *
-   * @example
-   * ```ts
-   * const run = await client.startInPlaceUpgrade(checkInPlaceUpgrade(await loadSpecs(['major.yaml'])));
-   * ```
-   */
-  startInPlaceUpgrade(input: StartInPlaceUpgradeInput): Promise<RunHandle>;
+  startRun(input: StartRunInput): Promise<RunHandle>;
   /**
    * Plans all stages of a pipeline. Failed checks and errors are reported as for
-   * {@link RollgateClient.plan}.
+   * {@link RollgateClient.planRun}.
    */
   planPipeline(input: StartPipelineInput): Promise<PipelinePlan>;
   /**
    * Starts a run that executes the stages of a pipeline in order. This method throws the same errors as
-   * {@link RollgateClient.start}.
+   * {@link RollgateClient.startRun}.
    */
   startPipeline(input: StartPipelineInput): Promise<RunHandle>;
-  /** Plans a major upgrade. Failed checks and errors are reported as for {@link RollgateClient.plan}. */
-  planMigration(input: StartMigrationInput): Promise<Plan>;
-  /**
-   * Starts a major upgrade. The run is identified by the name of the source cluster. This method throws the
-   * same errors as {@link RollgateClient.start}.
-   *
-   * @example
-   * ```ts
-   * const input = checkMigration(await loadSpecs(['major.yaml']));
-   * const plan = await client.planMigration(input);
-   * const run = await client.startMigration({ ...input, expectPlan: plan.hash });
-   * ```
-   */
-  startMigration(input: StartMigrationInput): Promise<RunHandle>;
   /**
    * Compares the source and target clusters of a major upgrade in progress, and reports mismatched rows and
    * columns. Writes pause for at most `cutover.maxWritePause` while rollgate takes a consistent snapshot.
@@ -366,12 +287,12 @@ export function createClientWith(
 
   /** Runs a short, read-only workflow that plans or inspects, and returns its result. */
   const request = async <T>(
-    type: keyof typeof workflowTypes,
+    type: string,
     summary: string,
     input: object & { readonly cluster: ClusterSpec },
   ): Promise<T> =>
     executeWorkflow<T>(await sessions.open(), {
-      type: workflowTypes[type],
+      type,
       idPrefix: `rollgate-${type.startsWith('plan') ? 'plan' : 'inspect'}/${input.cluster.name}`,
       input,
       summary: `${input.cluster.name}: ${summary}`,
@@ -406,10 +327,17 @@ export function createClientWith(
     return train === undefined ? handle : { ...handle, train };
   };
 
-  const plan: RollgateClient['plan'] = (cluster, upgrade) => {
-    const input: RunInput = { cluster, upgrade };
-    return request('plan', `plan the ${cluster.system} upgrade to ${upgrade.to}`, input);
+  const planRun: RollgateClient['planRun'] = async (input) => {
+    const { planWorkflow, title } = kindOfSpec(input);
+    if (planWorkflow === undefined)
+      throw new RollgateError(
+        'USAGE',
+        `a ${title} has no dry run`,
+        'Start the run, which checks the cluster before it changes anything.',
+      );
+    return request(planWorkflow, `plan the ${title}`, input);
   };
+  const startRun: RollgateClient['startRun'] = (input) => start(runStartOf(input));
 
   // Temporal reports whether a workflow is open, so this check needs no worker.
   async function isBusy(cluster: string): Promise<boolean> {
@@ -420,40 +348,14 @@ export function createClientWith(
   }
 
   return {
-    plan,
-
-    start: (input) => start(runStartOf(input)),
-    startSwitch: (input) => start(runStartOf(input)),
-    startFormation: (input) => start(runStartOf(input)),
+    planRun,
+    startRun,
+    ...kindShorthands(planRun, startRun),
     startPipeline: (input) => start(pipelineRun(input)),
-    startMigration: (input) => start(runStartOf(input)),
-    startGrowth: (input) => start(runStartOf(input)),
-    startStorageChange: (input) => start(runStartOf(input)),
-    startMaintenance: (input) => start(runStartOf(input)),
-    startInPlaceUpgrade: (input) => start(runStartOf(input)),
-    planInPlaceUpgrade: (input) =>
-      request('planInPlaceUpgrade', `plan the in-place upgrade to ${input.inPlace.to}`, input),
-    planGrowth: (input) => request('planGrowth', 'plan adding or rebuilding nodes', input),
-    planStorageChange: (input) => request('planStorageChange', 'plan the storage change', input),
-    planMaintenance: (input) => request('planMaintenance', 'plan the maintenance', input),
-
-    planSwitch: (input) =>
-      request(
-        'planSwitch',
-        `plan the ${input.cluster.system} version switch to feature level ${input.versionSwitch.to}`,
-        input,
-      ),
-    planMigration: (input) =>
-      request('planMigration', `plan the major upgrade to target cluster ${input.destination.name}`, input),
     planPipeline: (input) =>
       request('planPipeline', `plan pipeline stages ${input.pipeline.stages.join(', ')}`, input),
-    planFormation: (cluster, formation, stages) => {
-      const input: FormationInput = { cluster, formation, stages };
-      const summary = `plan the cluster formation from ${formation.seed} (${stages.join(', ')})`;
-      return request('planFormation', summary, input);
-    },
 
-    drain: (input, options) => drainNode(input, { start: () => start(drainRun(input)), get }, options),
+    drain: (input, options) => drainNode(input, { start: () => startRun(drainSpec(input)), get }, options),
     rejoin: async (cluster, node, options) => rejoinNode(await get(cluster), node, options),
 
     get,
@@ -483,14 +385,7 @@ export function createClientWith(
 
     list: (filter = {}) => listRuns(sessions, filter),
 
-    planTrain: (input) =>
-      planTrain(input, {
-        plan: (run) =>
-          'maintenance' in run
-            ? request('planMaintenance', 'plan the maintenance', run)
-            : plan(run.cluster, run.upgrade),
-        isBusy,
-      }),
+    planTrain: (input) => planTrain(input, { plan: planRun, isBusy }),
     startTrain: async (input) => {
       const documents = validateAndPack(input);
       const runId = await startTrain(await sessions.open(), documents);
@@ -499,7 +394,7 @@ export function createClientWith(
     getTrain: (name, runId) => getTrain(sessions, name, runId),
     listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),
 
-    inspect: (cluster) => request('inspect', 'inspect all nodes', { cluster }),
+    inspect: (cluster) => request(workflowTypes.inspect, 'inspect all nodes', { cluster }),
     inspectFormation: (cluster, formation) => {
       const input = { cluster, formation };
       const summary = `inspect seed node ${formation.seed} and the cluster members`;

@@ -1,20 +1,24 @@
 import {
   type ClusterSpec,
-  type FormationRunSpec,
-  type MigrationRunSpec,
-  type PipelineSpec,
   RollgateError,
   searchAttributes,
   type StageSpec,
-  type SwitchRunSpec,
-  type UpgradeRunSpec,
   workflowIdOf,
 } from '../core/index.js';
-import type { GrowthRunSpec, InPlaceRunSpec, MaintenanceRunSpec, StorageRunSpec } from '../core/run/specs.js';
+import type { FormationRunSpec } from '../core/kinds/cluster-formation/types.js';
+import type { MigrationRunSpec } from '../core/kinds/major-upgrade/types.js';
+import type { PipelineSpec } from '../core/pipeline/spec.js';
+import type { SwitchRunSpec } from '../core/kinds/version-switch/types.js';
+import type { UpgradeRunSpec } from '../core/kinds/rolling-upgrade/types.js';
+import type { GrowthRunSpec } from '../core/kinds/cluster-growth/types.js';
+import type { InPlaceRunSpec } from '../core/kinds/in-place-upgrade/types.js';
+import type { MaintenanceRunSpec } from '../core/kinds/maintenance/types.js';
+import type { StorageRunSpec } from '../core/kinds/storage-change/types.js';
 import { lacksSearchAttribute, rethrowFor } from '../adapters/temporal/errors.js';
 import { type RunStart, startRun } from '../adapters/temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
+import type { RunSpec } from '../core/run/documents.js';
 
 interface ExpectedPlan {
   /** The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes. */
@@ -88,3 +92,6 @@ export async function submitRun(session: Session, run: RunStart): Promise<RunKey
     `Wait for the run to finish with "rollgate watch ${cluster}", or stop it with "rollgate abort ${cluster}".`,
   );
 }
+
+/** The input for a run of any kind. Use {@link checkRun} to build it from configuration files. */
+export type StartRunInput = RunSpec & ExpectedPlan;

@@ -33,18 +33,19 @@ export * from './ports/router.js';
 export type { NodeFacts, SafetyFacet } from './ports/safety.js';
 export * from './ports/storage.js';
 export * from './run/activities.js';
+export * from './run/all-activities.js';
 export * from './run/control.js';
 export * from './run/ledger.js';
 export * from './run/compensation.js';
-export * from './run/input.js';
+export * from './pipeline/types.js';
 export * from './run/documents.js';
 export type { DataAmount, DataProgress, Measurement } from './run/progress.js';
-export * from './run/specs.js';
+
 export * from './run/state.js';
 export type { Takeover } from './run/takeover.js';
 export * from './run/status.js';
 export * from './spec.js';
-export * from './spec-kinds.js';
+export * from './kinds/documents.js';
 export { ReleaseTrainSpec } from './train/spec.js';
 export {
   type StoppedPrimary,

@@ -1,5 +1,5 @@
 import { workflowInfo } from '@temporalio/workflow';
-import { kindOfSpec, nameOfKind } from '../core/kinds/registry.js';
+import { kindOfSpec, originalKinds, runKinds } from '../core/kinds/registry.js';
 import { withoutAbsentNodes } from '../core/pipeline/absent-nodes.js';
 import { asChapter } from '../core/pipeline/chapter.js';
 import { nextStage } from '../core/pipeline/next-stage.js';
@@ -7,9 +7,8 @@ import type { PipelineState } from '../core/pipeline/state.js';
 import type { PipelinePlan } from '../core/plan/plan.js';
 import type { PlanTokens } from '../core/policy/state.js';
 import { documentOf } from '../core/run/documents.js';
-import type { PipelineInput } from '../core/run/input.js';
-import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../core/run/state.js';
-import { growthStage } from './kinds/cluster-growth/cluster-growth.js';
+import type { PipelineInput, StageRunState, StageSpec } from '../core/pipeline/types.js';
+import type { RunState } from '../core/run/state.js';
 import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
 import { failStep } from './engine/failure.js';
@@ -17,13 +16,9 @@ import { finish } from './engine/finish.js';
 import { workflowResult } from './engine/outcome.js';
 import { planChanged } from './engine/prepare.js';
 import { type Run, createRun } from './engine/run.js';
-import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
-import { upgradeStage } from './kinds/rolling-upgrade/rolling-upgrade.js';
-import { maintenanceStage } from './kinds/maintenance/maintenance.js';
-import { migrationStage } from './kinds/major-upgrade/major-upgrade.js';
-import { storageStage } from './kinds/storage-change/storage-change.js';
-import { switchStage } from './kinds/version-switch/version-switch.js';
+import { type KindLoop, executeRun } from './engine/kind.js';
+import * as workflows from './kinds/registry.js';
 
 /**
  * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a
@@ -44,7 +39,7 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
 
   let state = input.state ?? initialStageState(stages, initialPipelineState(input), 0);
   // Earlier releases start a pipeline of these kinds even if a later stage is refused.
-  const needsFullPlan = !stages.every((s) => 'upgrade' in s || 'versionSwitch' in s || 'migration' in s);
+  const needsFullPlan = !stages.every((stage) => originalKinds.includes(kindOfSpec(stage).name));
   if (input.state === undefined && expectPlan !== undefined && !needsFullPlan) {
     const { hash } = await planAllStages(state, input);
     if (hash !== expectPlan)
@@ -118,26 +113,16 @@ async function requireFullPlan(run: Run<StageRunState>, input: PipelineInput): P
   run.target = { ...run.target, cluster: state.spec.cluster };
 }
 
-const kinds: { readonly [K in StageRunState['kind']]: Stage<Extract<StageRunState, { kind: K }>> } = {
-  RollingUpgrade: upgradeStage,
-  VersionSwitch: switchStage,
-  StorageMigration: migrationStage,
-  ClusterGrowth: growthStage,
-  StorageChange: storageStage,
-  Maintenance: maintenanceStage,
-};
-
-const stageKind = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) as StageRunState['kind'];
-
-// Widening to `Stage` is safe, because each stage is called only with a state of its own kind.
-const stageOf = ({ kind }: Pick<StageRunState, 'kind'>): Stage => kinds[kind];
+// Widening is safe, because each loop is called only with a state of its own kind.
+const stageOf = ({ kind }: Pick<RunState, 'kind'>) =>
+  workflows[runKinds[kind].workflow].loop as KindLoop<StageRunState>;
 
 async function runStage(run: Run<StageRunState>): Promise<void> {
   const { state } = run;
-  const { run: execute, undo } = stageOf(state);
+  const stage = stageOf(state);
   // A stage that is already rolling back, as after continue-as-new, resumes in its ordinary loop.
   const needsUndo = state.pipeline?.direction === 'back' && state.direction === 'forward';
-  await (needsUndo && undo ? undo : execute)(run);
+  await (needsUndo && stage.undo ? stage.undo(run) : executeRun(stage, run));
 }
 
 function initialPipelineState({ pipeline: spec, stages }: PipelineInput): PipelineState {
@@ -150,7 +135,7 @@ function initialPipelineState({ pipeline: spec, stages }: PipelineInput): Pipeli
     direction: 'forward',
     stages: stages.map((stage, i) => ({
       name: documentOf(stage).name,
-      kind: stageKind(stage),
+      kind: kindOfSpec(stage).name,
       to: kindOfSpec(stage).stage?.to(stage) ?? '',
       runId: `${runId}.${i + 1}`,
     })),
@@ -172,13 +157,14 @@ function initialStageState(
   return { ...fresh, run: { ...fresh.run, id }, pipeline };
 }
 
-const freshState = (spec: StageSpec): StageRunState => stageOf({ kind: stageKind(spec) }).initialState(spec);
+const freshState = (spec: StageSpec): StageRunState =>
+  stageOf({ kind: kindOfSpec(spec).name }).initialState(spec);
 
 /**
  * Creates the state of a run that rolls back a completed stage. It reuses that stage's plan and approvals.
  */
 function rollbackState(
-  { run, spec, plan, nodes, approved }: UndoableRunState,
+  { run, spec, plan, nodes, approved }: StageRunState,
   pipeline: PipelineState,
 ): StageRunState {
   const fresh = freshState(spec);

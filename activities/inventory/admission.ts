@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isRecord } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 import { type ArtifactSpec, type ClusterSpec, Sha256 } from '../../core/index.js';
 import {
   absentNodeEntry,

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { toFailure } from '../effect.js';
 import type { WorkflowStart } from '../../core/api/launch.js';
-import { isRecord } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 import {
   type ClusterSpec,
   type Plan,
@@ -17,8 +17,7 @@ import type { GuardedCall } from './guarded-call.js';
 import type { Inventory } from './open.js';
 import { nothingPinned, openPin, sealPin } from './pin.js';
 import { guardPolicy } from './policy/guard.js';
-import { unexpectedInput } from './rejections.js';
-import { activityRules, planActivities } from './rules/activities.js';
+import { planActivities, inputRuleOf } from './rules/activities.js';
 import { runSpecRules } from './rules/documents.js';
 import { requireRecord, type Scope } from './rules/rule.js';
 import { issuesPath, withSealedPath } from './rules/run-values.js';
@@ -57,8 +56,7 @@ async function callGuarded(
 ): Promise<unknown> {
   const { sealer, callers } = deps;
   const caller = callers.identify;
-  const rule = activityRules.get(activity);
-  if (!rule) throw unexpectedInput(activity, 'the activity is unknown');
+  const rule = inputRuleOf(activity);
   const given = requireRecord(value, 'input');
   const { pin } = given;
   const pinned = pin === undefined ? nothingPinned : openPin(sealer, (await caller()).firstRunId, pin);

@@ -1,10 +1,11 @@
 import type { z } from 'zod';
 import type { Operation } from '../../core/api/launch.js';
-import { isRecord } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 import { RequestOptions } from '../../core/api/spec.js';
 import { apiVersion, RollgateError } from '../../core/index.js';
 import { kindName } from '../../adapters/spec/former-spellings.js';
 import type { Source } from '../../adapters/spec/read-documents.js';
+import { requestOfKind } from '../../core/kinds/documents.js';
 
 export interface RequestParts {
   readonly options: z.infer<typeof RequestOptions>;
@@ -67,11 +68,13 @@ export function parseFields<T>(operation: Operation, schema: z.ZodType<T>, value
   throw invalidRequest(operation, problems.join('; '));
 }
 
-export const invalidRequest = (operation: Operation, message: string): RollgateError =>
-  new RollgateError(
+export function invalidRequest(operation: Operation, message: string): RollgateError {
+  const request = requestOfKind(operation);
+  return new RollgateError(
     'SPEC_INVALID',
     message,
-    operation === 'NodeDrain'
-      ? 'Pass an object such as { "cluster": "orders", "node": "pg-2" }. See docs/reference/workflows.md.'
+    request
+      ? `Pass an object such as ${request.example}. See docs/reference/workflows.md.`
       : `Pass one ${kindName(operation)} document with "apiVersion": "${apiVersion}", or an object with the keys of its "spec". See docs/reference/workflows.md.`,
   );
+}

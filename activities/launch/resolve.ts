@@ -1,41 +1,25 @@
 import type { Operation, WorkflowStart } from '../../core/api/launch.js';
 import { isParsedInput } from '../../core/api/parsed-input.js';
-import { DrainRequest } from '../../core/api/spec.js';
 import {
   apiVersion,
   type ClusterSpec,
-  formationStages,
   type PipelineInput,
   RollgateError,
   type RunSpec,
 } from '../../core/index.js';
 import type { Plugins } from '../../adapters/registry/plugins.js';
-import { documentKinds } from '../../adapters/spec/document-kinds.js';
 import { kindName } from '../../adapters/spec/former-spellings.js';
-import {
-  checkFormation,
-  checkGrowth,
-  checkInPlaceUpgrade,
-  checkMajorUpgrade,
-  checkPipeline,
-  checkStorageChange,
-  checkMaintenance,
-  checkSwitch,
-  checkTarget,
-  checkTrain,
-  type Specs,
-} from '../../adapters/spec/index.js';
+import { checkTrain, type Specs } from '../../adapters/spec/index.js';
 import { notInRequest, parseRequestSpecs } from '../../adapters/spec/parse-specs.js';
-import {
-  drainRun,
-  pipelineRun,
-  type RunStart,
-  runStartOf,
-  workflowStartOf,
-} from '../../adapters/temporal/runs.js';
+import { pipelineRun, type RunStart, runStartOf, workflowStartOf } from '../../adapters/temporal/runs.js';
 import { packTrain, trainStartOf } from '../../adapters/temporal/train-payload.js';
 import { invalidRequest, parseFields, readRequest, type RequestParts, toSource } from './read-request.js';
-import { majorUpgrades } from '../../adapters/spec/choose.js';
+import { requestOfKind } from '../../core/kinds/documents.js';
+import type { KindName } from '../../core/kinds/states.js';
+import type { Requestable } from '../../adapters/spec/selectors.js';
+import { selectOperation, kindsByName } from '../../adapters/spec/choose.js';
+import type { RunRequest } from '../../core/kinds/document.js';
+import { runKinds } from '../../core/kinds/registry.js';
 
 export interface ResolveContext {
   readonly plugins: Plugins;
@@ -44,21 +28,6 @@ export interface ResolveContext {
   /** The search attributes that are not registered in the namespace. */
   readonly missing?: readonly string[];
 }
-
-const selectors = {
-  RollingUpgrade: checkTarget,
-  VersionSwitch: checkSwitch,
-  ClusterFormation: (specs: Specs, name?: string) => ({
-    ...checkFormation(specs, name),
-    stages: formationStages,
-  }),
-  ClusterGrowth: checkGrowth,
-  StorageChange: checkStorageChange,
-  Maintenance: checkMaintenance,
-  StorageMigration: checkMajorUpgrade,
-  InPlaceUpgrade: checkInPlaceUpgrade,
-  Pipeline: checkPipeline,
-};
 
 const describeRun = (input: (RunSpec & { expectPlan?: string }) | PipelineInput): RunStart =>
   'pipeline' in input ? pipelineRun(input) : runStartOf(input);
@@ -78,14 +47,13 @@ export function resolveRequest(
 
   const parts = readRequest(operation, request);
   const { expectPlan, starter } = parts.options;
-  if (operation === 'NodeDrain')
-    return workflowStartOf({ ...resolveDrain(parts, context), starter }, missing);
-  const { specs, name } = loadDocuments(operation, parts, context);
-  if (operation !== 'ReleaseTrain')
-    return workflowStartOf(
-      { ...describeRun({ ...selectors[operation](specs, name), expectPlan }), starter },
-      missing,
-    );
+  const start = (input: RunSpec | PipelineInput): WorkflowStart =>
+    workflowStartOf({ ...describeRun({ ...input, expectPlan }), starter }, missing);
+  const plain = requestOfKind(operation);
+  if (plain) return start(resolvePlain(operation as KindName, plain, parts, context));
+  const kind = operation as Requestable;
+  const { specs, name } = loadDocuments(kind, parts, context);
+  if (kind !== 'ReleaseTrain') return start(selectOperation(specs, kind, name));
   if (expectPlan !== undefined)
     throw invalidRequest(operation, 'a release train does not accept "expectPlan"');
   if (starter !== undefined) throw invalidRequest(operation, 'a release train does not accept "starter"');
@@ -95,16 +63,14 @@ export function resolveRequest(
 
 /** Validates the documents of a request, and returns them with the name of the one to run. */
 function loadDocuments(
-  kind: Exclude<Operation, 'NodeDrain'>,
+  kind: Requestable,
   { options, sources, spec }: RequestParts,
   { plugins, inventory }: ResolveContext,
 ): { specs: Specs; name: string } {
   const wanted = options.name ?? (spec && defaultName(spec));
   const inline = spec ? [toSource({ apiVersion, kind, metadata: { name: wanted }, spec }, 'input')] : [];
   const specs = parseRequestSpecs([...sources, ...inline], plugins, inventory);
-  const documents =
-    kind === 'StorageMigration' ? majorUpgrades(specs) : specs[documentKinds[kind].collection];
-  const names = [...documents.keys()];
+  const names = [...kindsByName(specs, kind).keys()];
   const [name, ...others] = names.filter((candidate) => wanted === undefined || candidate === wanted);
   if (name === undefined)
     throw invalidRequest(
@@ -123,23 +89,21 @@ const defaultName = ({ to }: Readonly<Record<string, unknown>>): string =>
   typeof to === 'string' && /^[\d.]*\d$/.test(to) ? `to-${to}` : 'request';
 
 /** A drain has no document of its own. */
-function resolveDrain(
-  { options, sources, spec }: RequestParts,
+function resolvePlain(
+  kind: KindName,
+  request: RunRequest<{ cluster: string }>,
+  { sources, spec }: RequestParts,
   { plugins, inventory }: ResolveContext,
-): RunStart {
-  const { cluster: name, node, within, accept } = parseFields('NodeDrain', DrainRequest, spec ?? {});
+): RunSpec {
+  const fields = parseFields(kind, request.schema, spec ?? {});
+  const name = fields.cluster;
   const { clusters } = parseRequestSpecs(sources, plugins, inventory);
   const cluster = clusters.get(name);
   if (!cluster) {
     const { message, remedy } = notInRequest(name, [...clusters.keys()], inventory);
     throw new RollgateError('SPEC_INVALID', message, remedy);
   }
-  const nodes = cluster.nodes.map(({ id }) => id);
-  if (!nodes.includes(node))
-    throw invalidRequest(
-      'NodeDrain',
-      `cluster ${name} has no node "${node}" (available: ${nodes.join(', ')})`,
-    );
-  const run = drainRun({ cluster, node, withinMs: within, accept });
-  return { ...run, input: { ...run.input, expectPlan: options.expectPlan } };
+  const [mistake] = request.checkAgainst(fields, cluster);
+  if (mistake) throw invalidRequest(kind, mistake.message);
+  return { cluster, [runKinds[kind].document]: request.toDocument(fields) } as unknown as RunSpec;
 }

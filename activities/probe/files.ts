@@ -6,7 +6,7 @@ import { RollgateError } from '../../core/index.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import { ifExists } from '../../adapters/util/errors.js';
 import type { Assignment } from './groups.js';
-import { isRecord } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 
 /* The files through which workers communicate with the probe. */
 

@@ -1,15 +1,12 @@
 import { z } from 'zod';
-import type { StageRunState } from '../../core/index.js';
-import { runKinds } from '../../core/kinds/registry.js';
 import { Count, type DeepReadonly, Ms, Summary, Time } from './summary-schema.js';
+import { allKinds } from '../../core/kinds/registry.js';
 
 /* A chapter is the summary of one executed stage of a pipeline, or of its rollback. */
 
 const Outcome = Summary.shape.run.shape.outcome;
 
-const stageKinds = Object.entries(runKinds).flatMap(([kind, { stage }]) =>
-  stage ? [kind as StageRunState['kind']] : [],
-);
+const stageKinds = allKinds.flatMap(({ name, stage }) => (stage ? name : []));
 
 const Stage = z.strictObject({
   name: z.string(),

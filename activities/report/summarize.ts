@@ -1,4 +1,6 @@
-import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../../core/index.js';
+import type { FormationRunState } from '../../core/kinds/cluster-formation/types.js';
+import { migrationIn } from '../../core/kinds/major-upgrade/types.js';
+import type { NodeProgress, RunState } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
 import {
   endedAtOf,

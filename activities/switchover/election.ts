@@ -1,6 +1,14 @@
 import { isAcknowledged } from '../../core/risks.js';
-import type { ChangingActivities, EffectContext, Promotion } from '../../core/index.js';
-import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../../core/index.js';
+import {
+  type Activities,
+  type EffectContext,
+  type Promotion,
+  findNode,
+  nodeSpec,
+  otherServer,
+  RollgateError,
+  valueOf,
+} from '../../core/index.js';
 import { poll } from '../../adapters/util/poll.js';
 import { createClientControl } from '../clients.js';
 import type { ActivityDependencies } from '../effect.js';
@@ -11,7 +19,7 @@ import type { ActivityDependencies } from '../effect.js';
  */
 
 type Dependencies = Pick<ActivityDependencies, 'system' | 'host' | 'router'>;
-type Input<N extends keyof ChangingActivities> = Parameters<ChangingActivities[N]>[0];
+type Input<N extends keyof Activities> = Parameters<Activities[N]>[0];
 
 /**
  * Drains and stops a node once the other voters form a quorum. The node stops even if it has lost the leadership

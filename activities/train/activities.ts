@@ -1,6 +1,5 @@
 import { Context } from '@temporalio/activity';
 import { type ControlInput, type EffectContext, messageOf, type Plan } from '../../core/index.js';
-import { planMaintenance } from '../../core/kinds/maintenance/plan.js';
 import type { TrainActivities, TrainPorts, TrainRuns } from '../../core/ports/train.js';
 import { calendarOf } from '../../core/schedule/calendar.js';
 import { runQueries, startWithinMs } from '../../core/train/decide/update-progress.js';
@@ -10,11 +9,10 @@ import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../../core/train
 import type { ActionOutcome, RunMark, RunObservation, Train, TrainDecision } from '../../core/train/state.js';
 import { clipText } from '../../core/train/text.js';
 import { type ActivityDependencies, effect, pollInActivity } from '../effect.js';
-import { inspectMaintenance } from '../kinds/maintenance/activities.js';
-import { makePlan } from '../kinds/rolling-upgrade/plan.js';
 import { sha256 } from '../plan-facts.js';
 import { deliveryOutcome } from '../../core/hooks/delivery.js';
 import { trainTarget } from '../../core/train/operation.js';
+import { activitiesOf } from '../kinds/registry.js';
 
 /** The watch returns after a day without a decision, so that the workflow can continue as new. */
 const maxWatchMs = 86_400_000;
@@ -40,10 +38,7 @@ export interface TrainDeps extends TrainPorts {
 const createTrainDeps = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainDeps => ({
   ...ports,
   now: () => Date.now(),
-  plan: async (input) =>
-    'maintenance' in input
-      ? planMaintenance(await inspectMaintenance(deps, input.cluster, input.maintenance, ctx))
-      : makePlan(deps, { ...input, runId: ctx.runId }, ctx),
+  plan: (input) => activitiesOf(input).plan(deps, input, ctx),
   redact: (text) => deps.secrets.redact(text),
   signal: ctx.signal,
   token: Context.current().info.currentAttemptScheduledTimestampMs,

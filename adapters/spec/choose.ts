@@ -1,22 +1,17 @@
-import { RollgateError } from '../../core/index.js';
-import type {
-  ClusterFormationSpec,
-  ClusterGrowthSpec,
-  ClusterSpec,
-  Kind,
-  PipelineSpec,
-  RollingUpgradeSpec,
-  InPlaceUpgradeSpec,
-  StorageChangeSpec,
-  MaintenanceSpec,
-  StorageMigrationSpec,
-  VersionSwitchSpec,
-} from '../../core/index.js';
-import type { StageSpec } from '../../core/run/state.js';
-import { documentKinds, type Specs } from './document-kinds.js';
+import { RollgateError, type ClusterSpec, type Kind } from '../../core/index.js';
+import type { PipelineSpec } from '../../core/pipeline/spec.js';
+import type { StageSpec, PipelineInput } from '../../core/pipeline/types.js';
+import { documentKinds } from './document-kinds.js';
+import { type Specs, runDocumentOf, documentsOf, clusterReferences } from './specs.js';
 import { kindName } from './former-spellings.js';
-import { didYouMean } from './problems.js';
+import { didYouMean } from '../../core/suggest.js';
 import type { TrainSpecs } from './train-problems.js';
+import { type Requestable, selectors, requestableKinds, variantsOf } from './selectors.js';
+import { findStage } from './stages.js';
+import type { DocumentedKind } from '../../core/kinds/documents.js';
+import type { RunStates } from '../../core/kinds/states.js';
+import { runKinds, kindNamed } from '../../core/kinds/registry.js';
+import type { RunSpec } from '../../core/run/documents.js';
 
 /**
  * Returns the document with the given name, or the only document of its kind if no name is given.
@@ -24,12 +19,12 @@ import type { TrainSpecs } from './train-problems.js';
  * @throws `USAGE` if the document is missing or the selection is ambiguous.
  */
 function selectDocument<D>(
-  kind: Kind,
+  kind: Requestable,
   documents: ReadonlyMap<string, D>,
   name: string | undefined,
   hint = '',
 ): D {
-  const { option = '', example = '' } = documentKinds[kind];
+  const { example } = documentKinds[kind];
   const names = [...documents.keys()];
   const selectedName = name ?? (names.length === 1 ? names[0] : undefined);
   if (selectedName === undefined) {
@@ -39,7 +34,7 @@ function selectDocument<D>(
       : `the input files contain ${names.length} ${kindName(kind)} documents: ${names.join(', ')}`;
     const remedy = isMissing
       ? `Also pass a file that contains a ${kindName(kind)} document. For an example, see docs/examples/${example}.${hint}`
-      : `Select one document with ${option} NAME.`;
+      : `Select one document with ${selectors[kind]} NAME.`;
     throw new RollgateError('USAGE', message, remedy);
   }
   const document = documents.get(selectedName);
@@ -51,25 +46,6 @@ function selectDocument<D>(
     );
   }
   return document;
-}
-
-function selectRun<D extends { readonly name: string; readonly cluster: string }>(
-  { clusters }: Specs,
-  kind: Kind,
-  documents: ReadonlyMap<string, D>,
-  name: string | undefined,
-  hint = '',
-): { cluster: ClusterSpec; document: D } {
-  const document = selectDocument(kind, documents, name, hint);
-  const cluster = clusters.get(document.cluster);
-  if (!cluster) {
-    throw new RollgateError(
-      'USAGE',
-      `the input files do not define Cluster "${document.cluster}", which ${kindName(kind)} "${document.name}" refers to`,
-      'Also pass the file that defines the cluster.',
-    );
-  }
-  return { cluster, document };
 }
 
 /**
@@ -88,50 +64,6 @@ export function checkCluster({ clusters }: Specs, remedy: string): ClusterSpec {
 }
 
 /**
- * Selects a ClusterFormation document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkFormation(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; formation: ClusterFormationSpec } {
-  const hint =
-    specs.upgrades.size === 0 ? '' : ' To run the RollingUpgrade in these files, use "rollgate start".';
-  const { cluster, document } = selectRun(specs, 'ClusterFormation', specs.formations, name, hint);
-  return { cluster, formation: document };
-}
-
-/**
- * Selects a MajorUpgrade document and its source and target clusters. You can omit `name` if there is only
- * one document of this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkMigration(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; destination: ClusterSpec; migration: StorageMigrationSpec } {
-  // `selectRun` needs a `cluster` key, so it receives copies in which that key names the source cluster. The
-  // original document is returned.
-  const documents = new Map([...specs.migrations].map(([key, m]) => [key, { ...m, cluster: m.source }]));
-  const { cluster, document } = selectRun(specs, 'StorageMigration', documents, name);
-  const destination = specs.clusters.get(document.destination);
-  const migration = specs.migrations.get(document.name);
-  if (!destination || !migration) {
-    throw new RollgateError(
-      'USAGE',
-      `the input files do not define Cluster "${document.destination}", which MajorUpgrade "${document.name}" refers to`,
-      'Also pass the file that defines the target cluster.',
-    );
-  }
-  return { cluster, destination, migration };
-}
-
-/**
  * Selects a Pipeline document, its cluster and the documents for its stages. You can omit `name` if there is
  * only one document of this kind.
  *
@@ -142,99 +74,15 @@ export function checkPipeline(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; pipeline: PipelineSpec; stages: StageSpec[] } {
-  const { cluster, document } = selectRun(specs, 'Pipeline', specs.pipelines, name);
-  const stages = document.stages.map((stage) => {
-    if (specs.migrations.has(stage)) return checkMigration(specs, stage);
-    if (specs.switches.has(stage)) return checkSwitch(specs, stage);
-    if (specs.upgrades.has(stage)) return checkTarget(specs, stage);
-    if (specs.maintenances.has(stage)) return checkMaintenance(specs, stage);
-    return specs.growths.has(stage) ? checkGrowth(specs, stage) : checkStorageChange(specs, stage);
-  });
-  return { cluster, pipeline: document, stages };
-}
-
-/**
- * Selects a VersionSwitch document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkSwitch(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; versionSwitch: VersionSwitchSpec } {
-  const { cluster, document } = selectRun(specs, 'VersionSwitch', specs.switches, name);
-  return { cluster, versionSwitch: document };
-}
-
-/**
- * Selects a RollingUpgrade document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- *
- * @example
- * ```ts
- * const { cluster, upgrade } = checkTarget(specs, 'orders-17.10');
- * ```
- */
-export function checkTarget(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; upgrade: RollingUpgradeSpec } {
-  const hint =
-    specs.formations.size === 0
-      ? ' To upgrade with only a cluster file, use "rollgate plan FILE --to VERSION" or "rollgate upgrade FILE --to VERSION".'
-      : ' To run the ClusterFormation in these files, use "rollgate form".';
-  const { cluster, document } = selectRun(specs, 'RollingUpgrade', specs.upgrades, name, hint);
-  return { cluster, upgrade: document };
-}
-
-/**
- * Selects a ClusterGrowth document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkGrowth(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; growth: ClusterGrowthSpec } {
-  const { cluster, document } = selectRun(specs, 'ClusterGrowth', specs.growths, name);
-  return { cluster, growth: document };
-}
-
-/**
- * Selects a StorageChange document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkStorageChange(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; storageChange: StorageChangeSpec } {
-  const { cluster, document } = selectRun(specs, 'StorageChange', specs.storageChanges, name);
-  return { cluster, storageChange: document };
-}
-
-/**
- * Selects a Maintenance document and its cluster. You can omit `name` if there is only one document of
- * this kind.
- *
- * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is
- * ambiguous.
- */
-export function checkMaintenance(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; maintenance: MaintenanceSpec } {
-  const { cluster, document } = selectRun(specs, 'Maintenance', specs.maintenances, name);
-  return { cluster, maintenance: document };
+  const pipeline = selectDocument('Pipeline', specs.pipelines, name);
+  const stages = pipeline.stages.map(
+    (stage) => checkRun(specs, findStage(specs, stage)[0]?.kind ?? 'RollingUpgrade', stage) as StageSpec,
+  );
+  return {
+    cluster: requireCluster(specs, pipeline.cluster, `Pipeline "${pipeline.name}"`),
+    pipeline,
+    stages,
+  };
 }
 
 /**
@@ -249,24 +97,71 @@ export const checkTrain = (specs: Specs, name?: string): TrainSpecs => ({
   clusters: [...specs.clusters.values()],
 });
 
-/**
- * Selects a MajorUpgrade document with `method: pg-upgrade`, and its cluster. You can omit `name` if there is only one
- * such document.
- *
- * @throws `USAGE` if the document or its cluster is missing, or if the selection is ambiguous.
- */
-export function checkInPlaceUpgrade(
-  specs: Specs,
-  name?: string,
-): { cluster: ClusterSpec; inPlace: InPlaceUpgradeSpec } {
-  const { cluster, document } = selectRun(specs, 'InPlaceUpgrade', specs.inPlaceUpgrades, name);
-  return { cluster, inPlace: document };
+function requireCluster({ clusters }: Specs, name: string, referrer: string): ClusterSpec {
+  const cluster = clusters.get(name);
+  if (cluster) return cluster;
+  throw new RollgateError(
+    'USAGE',
+    `the input files do not define Cluster "${name}", which ${referrer} refers to`,
+    'Also pass the file that defines the cluster.',
+  );
 }
 
-export const majorUpgrades = ({ migrations, inPlaceUpgrades }: Specs) =>
-  new Map<string, StorageMigrationSpec | InPlaceUpgradeSpec>([...migrations, ...inPlaceUpgrades]);
+/**
+ * Selects a document and its clusters, as the input for {@link RollgateClient.startRun}. You can omit `name` if there
+ * is only one document of this kind. For a MajorUpgrade, `kind` is `StorageMigration` (blue/green) or `InPlaceUpgrade`.
+ *
+ * @throws A {@link RollgateError} with code `USAGE` if the document is missing or the selection is ambiguous.
+ *
+ * @example
+ * ```ts
+ * const { cluster, upgrade } = checkRun(specs, 'RollingUpgrade', 'orders-17.10');
+ * ```
+ */
+export function checkRun<K extends DocumentedKind>(
+  specs: Specs,
+  kind: K,
+  name?: string,
+): RunStates[K]['spec'] {
+  const entry = runDocumentOf(kind);
+  const document = selectDocument(kind, documentsOf(specs, entry), name, hintFor(specs, kind));
+  const clusters = clusterReferences(entry, document).map((reference) => [
+    reference.role,
+    requireCluster(specs, reference.name, `${kindName(kind)} "${document.name}"`),
+  ]);
+  return {
+    ...Object.fromEntries(clusters),
+    [runKinds[kind].document]: document,
+    ...entry.defaults,
+  } as RunStates[K]['spec'];
+}
 
-export function checkMajorUpgrade(specs: Specs, name?: string) {
-  const document = selectDocument('StorageMigration', majorUpgrades(specs), name);
-  return (document.method === 'pg-upgrade' ? checkInPlaceUpgrade : checkMigration)(specs, document.name);
+function hintFor(specs: Specs, missing: Requestable): string {
+  const commandOf = (kind: Kind): string => kindNamed(kind)?.command ?? 'rollgate start';
+  const other = requestableKinds.find(
+    (kind) => commandOf(kind) !== commandOf(missing) && kindsByName(specs, kind).size > 0,
+  );
+  const hint = other
+    ? `To run the ${kindName(other)} in these files, use "${commandOf(other)}".`
+    : documentKinds[missing].whenMissing;
+  return hint === undefined ? '' : ` ${hint}`;
+}
+
+/** Maps the name of each document of this kind or one of its variants to its exact kind. */
+export const kindsByName = (specs: Specs, kind: Requestable): Map<string, Requestable> =>
+  new Map(
+    variantsOf(kind).flatMap((variant) =>
+      [...documentsOf(specs, documentKinds[variant]).keys()].map((name) => [name, variant] as const),
+    ),
+  );
+
+/** Selects a run or a pipeline. Unlike `checkRun`, it includes the variants of the kind. */
+export function selectOperation(
+  specs: Specs,
+  kind: DocumentedKind | 'Pipeline',
+  name?: string,
+): RunSpec | PipelineInput {
+  if (kind === 'Pipeline') return checkPipeline(specs, name);
+  const variant = selectDocument(kind, kindsByName(specs, kind), name, hintFor(specs, kind));
+  return checkRun(specs, variant as DocumentedKind, name);
 }

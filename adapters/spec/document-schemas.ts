@@ -1,29 +1,13 @@
-import type { Document, LineCounter, Node } from 'yaml';
-import { isMap, isNode, isScalar, isSeq } from 'yaml';
+import { type Document, type LineCounter, type Node, isMap, isNode, isScalar, isSeq } from 'yaml';
 import { z, type ZodType } from 'zod';
-import {
-  apiVersion,
-  ClusterFormationSpec,
-  ClusterGrowthSpec,
-  ClusterSpec,
-  type Kind,
-  Labels,
-  Name,
-  NodeSpec,
-  PipelineSpec,
-  ReleaseTrainSpec,
-  RollingUpgradeSpec,
-  InPlaceUpgradeSpec,
-  StorageChangeSpec,
-  MaintenanceSpec,
-  StorageMigrationSpec,
-  VersionSwitchSpec,
-} from '../../core/index.js';
+import { apiVersion, ClusterSpec, type Kind, Labels, Name, NodeSpec } from '../../core/index.js';
 import type { Plugins } from '../registry/plugins.js';
 import { hostSettings, routingSettings, systemSettings } from '../registry/settings.js';
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 import { pairsOf, resolveAlias } from './yaml-keys.js';
+import { kinds } from '../../core/kinds/documents.js';
+import { documentKinds } from './document-kinds.js';
 
 /*
  * The imported `…Spec` schemas describe the flattened result of parsing, so `name` and `labels` are moved
@@ -87,69 +71,18 @@ function makeSchemas(plugins: Plugins) {
   const labels = Labels.optional().describe(
     'Labels that a release train uses to assign the cluster to a wave.',
   );
-  const description = 'Describes the nodes of a cluster and how to connect to them.';
-  return { Cluster: documentSchema('Cluster', description, cluster, { labels }), ...runSchemas };
+
+  return { Cluster: documentSchema('Cluster', cluster, { labels }), ...runSchemas };
 }
 
-const runSchemas = {
-  RollingUpgrade: documentSchema(
-    'RollingUpgrade',
-    'Upgrades a cluster to another version, one node at a time.',
-    RollingUpgradeSpec.omit({ name: true }),
-  ),
-  VersionSwitch: documentSchema(
-    'VersionSwitch',
-    'Changes the feature level (the cluster-wide compatibility version) with one replicated command. Every node must support both the current and the new level.',
-    VersionSwitchSpec.omit({ name: true }),
-  ),
-  ClusterFormation: documentSchema(
-    'ClusterFormation',
-    'Converts a standalone node to a cluster while keeping its data, and adds or removes members.',
-    ClusterFormationSpec.omit({ name: true }),
-  ),
-  ClusterGrowth: documentSchema(
-    'ClusterGrowth',
-    'Adds nodes to a running cluster, or rebuilds replicas.',
-    ClusterGrowthSpec.omit({ name: true }),
-  ),
-  StorageChange: documentSchema(
-    'StorageChange',
-    'Moves a running cluster to new storage, one node at a time.',
-    StorageChangeSpec.omit({ name: true }),
-  ),
-  Maintenance: documentSchema(
-    'Maintenance',
-    'Restarts a running cluster or runs a maintenance task on its hosts, one node at a time.',
-    MaintenanceSpec.omit({ name: true }),
-  ),
-  StorageMigration: documentSchema(
-    'StorageMigration',
-    'Performs a blue/green major upgrade: replicates a live source cluster to a target cluster on the new version, then cuts over.',
-    StorageMigrationSpec.omit({ name: true }),
-  ),
-  InPlaceUpgrade: documentSchema(
-    'InPlaceUpgrade',
-    'Performs an in-place major upgrade: stops the cluster and converts its data files with pg_upgrade.',
-    InPlaceUpgradeSpec.omit({ name: true }),
-  ),
-  Pipeline: documentSchema(
-    'Pipeline',
-    'Runs several operations on a cluster in sequence, with one plan, one report and one rollback.',
-    PipelineSpec.omit({ name: true }),
-  ),
-  ReleaseTrain: documentSchema(
-    'ReleaseTrain',
-    'Upgrades or maintains many clusters in waves, with a separate run for each cluster.',
-    ReleaseTrainSpec.omit({ name: true }),
-  ),
-} as const satisfies Record<Exclude<Kind, 'Cluster'>, ZodType>;
+const runSchemas = Object.fromEntries(
+  Object.entries<z.ZodObject>(kinds)
+    .filter(([kind]) => kind !== 'Cluster')
+    .map(([kind, schema]) => [kind, documentSchema(kind as Kind, schema.omit({ name: true }))]),
+) as Record<Exclude<Kind, 'Cluster'>, ReturnType<typeof documentSchema>>;
 
-function documentSchema<K extends Kind, S extends ZodType>(
-  kind: K,
-  description: string,
-  spec: S,
-  metadata: z.ZodRawShape = {},
-) {
+function documentSchema(kind: Kind, spec: ZodType, metadata: z.ZodRawShape = {}) {
+  const { description } = documentKinds[kind];
   return z
     .strictObject({
       apiVersion: z.literal(apiVersion).describe('The version of the file format.'),

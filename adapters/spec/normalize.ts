@@ -1,4 +1,4 @@
-import { isRecord } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 import { absoluteTime } from '../../core/schedule/syntax.js';
 import { type Path, problemAt, type SourceDocument, sourceTextAt, valueAt } from './document-schemas.js';
 import type { SpecProblem } from './spec-error.js';

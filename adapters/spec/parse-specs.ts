@@ -1,13 +1,14 @@
 import type { ZodType } from 'zod';
 import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
 import { loadPlugins, noPlugins, type Plugins } from '../registry/plugins.js';
-import type { Mistake } from './cross-checks.js';
-import { type AnyDocument, documentKinds, type Specs } from './document-kinds.js';
-import type { SourceDocument } from './document-schemas.js';
-import { documentSchemas, problemAt, valueAt } from './document-schemas.js';
+import type { Mistake } from '../../core/kinds/document.js';
+import { type AnyDocument, type Specs, clusterReferences, documentsOf } from './specs.js';
+import { documentKinds } from './document-kinds.js';
+import { type SourceDocument, documentSchemas, problemAt, valueAt } from './document-schemas.js';
 import { kindName } from './former-spellings.js';
 import { normalizeDocument } from './normalize.js';
-import { nearestWord, problemsOfIssue, toJsonSchema } from './problems.js';
+import { nearestWord } from '../../core/suggest.js';
+import { problemsOfIssue, toJsonSchema } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
 import { readFiles } from './read-files.js';
 import { showValue } from './show-value.js';
@@ -67,19 +68,8 @@ function collectSpecs(
   { allFilesRead = true, inventory = [], describeMissing = notInFiles }: CollectOptions = {},
 ): { specs: Specs; problems: SpecProblem[] } {
   const schemas = documentSchemas(plugins);
-  const specs: Specs = {
-    clusters: new Map(),
-    upgrades: new Map(),
-    switches: new Map(),
-    growths: new Map(),
-    storageChanges: new Map(),
-    maintenances: new Map(),
-    formations: new Map(),
-    migrations: new Map(),
-    inPlaceUpgrades: new Map(),
-    pipelines: new Map(),
-    trains: new Map(),
-  };
+  const collections = Object.values(documentKinds).map(({ collection }) => [collection, new Map()]);
+  const specs = Object.fromEntries(collections) as Specs;
   const problems: SpecProblem[] = [];
   // Maps `<kind> <name>` to its location. Unlike `specs`, this map includes invalid documents.
   const definitions = new Map<string, SpecProblem>();
@@ -114,17 +104,17 @@ function collectSpecs(
         // the flattened form that the rest of rollgate uses.
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
         // `checkAgainst` and `checkFleet` need other documents, so both are deferred to the second pass.
-        const { collection, clusters, check, checkAgainst, checkFleet } = documentKinds[kind];
+        const { check, checkAgainst, checkFleet } = documentKinds[kind];
         const parsed = kinds[kind].parse(value) as AnyDocument;
         const locate = (mistakes: Iterable<Mistake> = []): SpecProblem[] =>
           [...mistakes].map((mistake) => problemAt(document, ['spec', ...mistake.path], mistake));
         errors.push(...locate(check?.(parsed)));
-        for (const key of clusters) {
+        for (const { key, name } of clusterReferences(documentKinds[kind], parsed)) {
           const checkCluster = (cluster: ClusterSpec) => locate(checkAgainst?.(parsed, cluster, specs));
-          references.push({ document, cluster: parsed[key], key, checkAgainst: checkCluster });
+          references.push({ document, cluster: name, key, checkAgainst: checkCluster });
         }
         if (checkFleet) fleetChecks.push(() => locate(checkFleet(parsed, [...specs.clusters.values()])));
-        (specs[collection] as Map<string, unknown>).set(parsed.name, parsed);
+        documentsOf(specs, documentKinds[kind]).set(parsed.name, parsed);
       }
       problems.push(...errors);
     }

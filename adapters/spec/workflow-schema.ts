@@ -1,11 +1,12 @@
 import { z, type ZodType } from 'zod';
 import type { Operation } from '../../core/api/launch.js';
-import { DrainRequest, RequestOptions } from '../../core/api/spec.js';
+import { RequestOptions } from '../../core/api/spec.js';
 import { publicTrainControls, publicWorkflows } from '../../core/api/workflow-types.js';
 import { controlActions } from '../../core/index.js';
 import { noPlugins, type Plugins } from '../registry/plugins.js';
 import { schemaName } from './former-spellings.js';
 import { inputSchema, type JsonSchema } from './json-schema.js';
+import { requestOfKind, type Kind } from '../../core/kinds/documents.js';
 import * as messages from './workflow-messages.js';
 
 const ref = (name: string): JsonSchema => ({ $ref: `#/$defs/${name}` });
@@ -80,17 +81,17 @@ function inputOf(operation: Operation, plugins: Plugins): JsonSchema {
   const allowed =
     operation === 'ReleaseTrain' ? RequestOptions.omit({ expectPlan: true, starter: true }) : RequestOptions;
   const options = { ...convert(allowed).properties, documents: ref('Documents') };
-  const spec =
-    operation === 'NodeDrain'
-      ? convert(DrainRequest)
-      : (inputSchema('value', operation, plugins).properties?.['spec'] as JsonSchema);
+  const request = requestOfKind(operation);
+  const spec = request
+    ? convert(request.schema)
+    : (inputSchema('value', operation as Kind, plugins).properties?.['spec'] as JsonSchema);
   const properties: JsonSchema['properties'] = { ...spec.properties, ...options };
   for (const key of ['cluster', 'source', 'destination']) {
     const name = properties[key];
     if (typeof name === 'object') properties[key] = { anyOf: [name, ref('Document')] };
   }
   const shortForm = { ...spec, properties };
-  if (operation === 'NodeDrain') return shortForm;
+  if (request) return shortForm;
   return {
     anyOf: [
       shortForm,

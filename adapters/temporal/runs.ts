@@ -1,16 +1,18 @@
 import { createHash } from 'node:crypto';
 import { type Client, WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { defineSearchAttributeKey, type TypedSearchAttributes } from '@temporalio/common';
-import type { ClusterSpec, CommonInput, PipelineInput, RunSpec, RunState } from '../../core/index.js';
 import {
-  NodeDrainSpec,
-  type NodeId,
+  type ClusterSpec,
+  type CommonInput,
+  type PipelineInput,
+  type RunSpec,
+  type RunState,
   searchAttributes,
   withoutSearchAttributes,
   workflowIdOf,
   workflowTypes,
 } from '../../core/index.js';
-import { kindOfSpec, runKinds } from '../../core/kinds/registry.js';
+import { kindOfSpec, allKinds } from '../../core/kinds/registry.js';
 import { type RunMark, trainAttribute } from '../../core/train/state.js';
 import type { WorkflowStart } from '../../core/api/launch.js';
 import { requestId } from '../../core/policy/signed-text.js';
@@ -23,7 +25,7 @@ import type { Starter, StarterClaim } from '../../core/policy/state.js';
 
 /** Maps the workflow type of each run to its kind. Standalone plans and inspections are not runs. */
 export const kindsOfRuns: ReadonlyMap<string, RunState['kind'] | 'Pipeline'> = new Map([
-  ...(Object.keys(runKinds) as RunState['kind'][]).map((kind) => [runKinds[kind].workflow, kind] as const),
+  ...allKinds.map(({ workflow, name }) => [workflow, name] as const),
   [workflowTypes.pipeline, 'Pipeline'] as const,
 ]);
 
@@ -73,46 +75,6 @@ export function pipelineRun({ cluster, pipeline, stages, expectPlan }: PipelineI
     memo: { pipeline: pipeline.name, stages: pipeline.stages, to: goals },
     input: { cluster, pipeline, stages, expectPlan } satisfies PipelineInput,
   };
-}
-
-/** The input for {@link RollgateClient.drain}. */
-export interface StartDrainInput {
-  /** The cluster that contains the node. */
-  readonly cluster: ClusterSpec;
-  /** The ID of the node to drain. */
-  readonly node: NodeId;
-  /**
-   * The time limit in milliseconds for in-flight requests to finish and replication lag to reach zero. If
-   * the limit is exceeded, the node returns to service. The default is 30 seconds.
-   */
-  readonly withinMs?: number;
-  /** The polling interval in milliseconds. The default is 100. */
-  readonly pollMs?: number;
-  /** The names of the risks that you acknowledge. */
-  readonly accept?: readonly string[];
-}
-
-/** A drain has no configuration document, so its settings are built here. */
-export function drainRun({
-  cluster,
-  node,
-  withinMs = 30_000,
-  pollMs = 100,
-  accept,
-}: StartDrainInput): RunStart {
-  const drain = NodeDrainSpec.parse({
-    name: `drain of ${node}`,
-    cluster: cluster.name,
-    node,
-    accept,
-    poll: `${pollMs}ms`,
-    timeouts: { drain: `${withinMs}ms`, gate: `${withinMs}ms` },
-    soak: '0ms',
-    // A failed drain must return the node to service instead of waiting for an operator.
-    onFailure: 'rollback',
-    probe: { enabled: false },
-  });
-  return runStartOf({ cluster, drain });
 }
 
 export interface StartContext {

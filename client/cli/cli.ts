@@ -186,3 +186,13 @@ export class Interrupted extends Error {
     super('interrupted');
   }
 }
+
+/** The commands of one kind of run. */
+export interface KindCommands {
+  readonly group: 'Upgrades:' | 'Cluster maintenance:';
+  readonly create: readonly ((cli: Cli) => Command)[];
+  /** Creates hidden commands with released names. */
+  readonly former?: (cli: Cli) => Command[];
+  /** The example in the help of each command and subcommand. */
+  readonly examples: Readonly<Record<string, string>>;
+}

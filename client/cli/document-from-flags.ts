@@ -1,22 +1,21 @@
 import type { ZodType } from 'zod';
 import { RollgateError } from '../../core/errors.js';
 import type { ClusterSpec } from '../../core/spec.js';
-import type { Mistake } from '../../adapters/spec/cross-checks.js';
 import type { ConfirmOptions } from './launch.js';
+import type { RunDocument } from '../../core/kinds/document.js';
 
 /**
  * Builds and validates a document. Errors name the flag of each key, such as `--max-rate` for `maxRate`.
  * @throws `USAGE` if a value is invalid.
  */
 export function documentFromFlags<D>(
-  schema: ZodType<D>,
-  findMistakes: (document: D) => Iterable<Mistake>,
+  { schema, check, checkAgainst }: RunDocument<D>,
   cluster: ClusterSpec,
   fields: { readonly name: string },
   { accept, approveBefore: before }: ConfirmOptions,
 ): D {
   const help = `Run "rollgate ${fields.name} --help" to list the options.`;
-  const parsed = schema.safeParse(
+  const parsed = (schema as ZodType<D>).safeParse(
     { ...fields, cluster: cluster.name, accept, approvals: { before } },
     { reportInput: true },
   );
@@ -27,7 +26,7 @@ export function documentFromFlags<D>(
     });
     throw new RollgateError('USAGE', messages.join('; '), help);
   }
-  const [mistake] = findMistakes(parsed.data);
+  const [mistake] = [...(check?.(parsed.data) ?? []), ...(checkAgainst?.(parsed.data, cluster) ?? [])];
   if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
   return parsed.data;
 }

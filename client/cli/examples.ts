@@ -1,3 +1,5 @@
+import { kindCommands } from '../kinds/registry.js';
+
 export const examples: Readonly<Record<string, string>> = {
   init: 'rollgate init postgres://postgres@db-1 --admin-user admin',
   completion: 'rollgate completion bash > ~/.local/share/bash-completion/completions/rollgate',
@@ -9,7 +11,6 @@ export const examples: Readonly<Record<string, string>> = {
   'embedded status': 'rollgate embedded status -o json',
   'embedded stop': 'rollgate embedded stop',
   doctor: 'rollgate doctor -f cluster.yaml',
-  upgrade: 'rollgate upgrade cluster.yaml --to 17.10',
   plan: 'rollgate plan cluster.yaml --to latest',
   start: 'rollgate start cluster.yaml upgrade.yaml --wait',
   schema: 'rollgate schema Cluster > cluster.schema.json',
@@ -30,17 +31,6 @@ export const examples: Readonly<Record<string, string>> = {
   proceed: 'rollgate proceed orders --reason "urgent security fix"',
   reschedule: 'rollgate reschedule orders -f cluster.yaml -f upgrade.yaml',
   train: 'rollgate train status postgres-17.10',
-  grow: 'rollgate grow cluster.yaml --add pg-2 pg-3',
-  restart: 'rollgate restart cluster.yaml --if-pending --switch-back',
-  maintain: 'rollgate maintain cluster.yaml --task patch',
-  'change-storage': 'rollgate change-storage cluster.yaml --directory /srv/fast/orders --checksums',
-  drain: 'rollgate drain -f cluster.yaml pg-2',
-  rejoin: 'rollgate rejoin orders pg-2',
-  form: 'rollgate form plan -f cluster.yaml -f formation.yaml',
-  major: 'rollgate major upgrade major.yaml',
-  'major upgrade': 'rollgate major upgrade major.yaml',
-  'major validate': 'rollgate major validate orders --sample 50',
-  'major discard': 'rollgate major discard -f major.yaml',
   'train status': 'rollgate train status postgres-17.10 --all',
   'train watch': 'rollgate train watch postgres-17.10',
   'train list': 'rollgate train list --limit 10',
@@ -52,10 +42,8 @@ export const examples: Readonly<Record<string, string>> = {
   'train skip': 'rollgate train skip postgres-17.10 orders --reason "being decommissioned"',
   'train update': 'rollgate train update -f train.yaml -f clusters/',
   'train abort': 'rollgate train abort postgres-17.10',
-  'form plan': 'rollgate form plan -f cluster.yaml -f formation.yaml',
-  'form run': 'rollgate form run -f cluster.yaml -f formation.yaml --wait',
-  'form status': 'rollgate form status -f cluster.yaml -f formation.yaml',
   'adapter init': 'rollgate adapter init python ./adapter',
   'adapter test': 'rollgate adapter test -f cluster.yaml',
   adapter: 'rollgate adapter init python',
+  ...Object.fromEntries(kindCommands.flatMap((kind) => Object.entries(kind.examples))),
 };

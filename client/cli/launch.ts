@@ -6,15 +6,11 @@ import {
   type RunSpec,
   type RunState,
 } from '../../core/index.js';
-import { clusterFormation } from '../../core/kinds/cluster-formation/kind.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { describePipelinePlan, describePlan } from '../../core/plan/describe.js';
-import { latestTarget } from '../../core/plan/latest-release.js';
 import { approveCommand, decisionText } from '../../core/run/view.js';
 import { versionMismatch } from '../../adapters/temporal/worker-identity.js';
 import { activeRun } from '../follow-run.js';
-import type { RollgateClient } from '../rollgate-client.js';
-import type { RunHandle } from '../run-handle.js';
 import type { StartFormationInput, StartPipelineInput } from '../run-start.js';
 import { kindName } from '../../adapters/spec/former-spellings.js';
 import { checkCluster, loadSpecs } from '../../adapters/spec/index.js';
@@ -24,6 +20,7 @@ import { exitCodeOfPlan, exitCodes } from './print-error.js';
 import { describeRisk, openRisks, withAcknowledged } from './risks.js';
 import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
+import { kindOfSpec } from '../../core/kinds/registry.js';
 
 // A run that receives a plan hash stops without changes if its own plan differs.
 
@@ -44,31 +41,8 @@ export const loadCluster = async (invocation: Invocation, file: string, kind: Ki
   );
 
 /** The documents of a run that has a single plan, unlike a pipeline, which has one per stage. */
-type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
+type Operation = RunSpec & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
 export type Launchable = Operation | StartPipelineInput;
-
-export function requestPlan(client: RollgateClient, input: Operation): Promise<Plan> {
-  if ('upgrade' in input) return client.plan(input.cluster, input.upgrade);
-  if ('formation' in input) return client.planFormation(input.cluster, input.formation, input.stages);
-  if ('migration' in input) return client.planMigration(input);
-  if ('growth' in input) return client.planGrowth(input);
-  if ('storageChange' in input) return client.planStorageChange(input);
-  if ('maintenance' in input) return client.planMaintenance(input);
-  if ('inPlace' in input) return client.planInPlaceUpgrade(input);
-  return client.planSwitch(input);
-}
-
-function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
-  if ('pipeline' in input) return client.startPipeline(input);
-  if ('upgrade' in input) return client.start(input);
-  if ('formation' in input) return client.startFormation(input);
-  if ('migration' in input) return client.startMigration(input);
-  if ('growth' in input) return client.startGrowth(input);
-  if ('storageChange' in input) return client.startStorageChange(input);
-  if ('maintenance' in input) return client.startMaintenance(input);
-  if ('inPlace' in input) return client.startInPlaceUpgrade(input);
-  return client.startSwitch(input);
-}
 
 export async function printPlan(
   invocation: Invocation,
@@ -80,9 +54,9 @@ export async function printPlan(
     invocation.data(plan, describePipelinePlan(plan, { verbose, onFailure: input.pipeline.onFailure }));
     return exitCodeOfPlan(plan);
   }
-  const plan = await requestPlan(invocation.client, input);
-  const wording = 'formation' in input ? clusterFormation.plan : undefined;
-  invocation.data(plan, describePlan(plan, wording, { verbose }));
+  const plan = await invocation.client.planRun(input);
+
+  invocation.data(plan, describePlan(plan, kindOfSpec(input).plan, { verbose }));
   return exitCodeOfPlan(plan);
 }
 
@@ -103,13 +77,13 @@ export async function confirmAndLaunch(
   if (active) throw runInProgressError(active.state);
   invocation.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
   const { plan, planned } = await planAndAcknowledge(invocation, input);
-  invocation.log(describePlan(plan, undefined, { verbose }));
+  invocation.log(describePlan(plan, kindOfSpec(input).plan, { verbose }));
   if (plan.kind !== 'possible') return exitCodeOfPlan(plan);
   if (yes !== true && !(await confirm(invocation, question))) {
     invocation.log('Canceled. No run was started.');
     return exitCodes.failed;
   }
-  const exitCode = await launch(invocation, withResolvedTarget(planned, plan), {
+  const exitCode = await launch(invocation, kindOfSpec(planned).resolve?.(planned, plan) ?? planned, {
     planHash: plan.hash,
     wait: true,
     promptsForApprovals: yes !== true,
@@ -126,7 +100,7 @@ async function planAndAcknowledge(
   invocation: Invocation,
   input: Operation,
 ): Promise<{ readonly plan: Plan; readonly planned: Operation }> {
-  const plan = await requestPlan(invocation.client, input);
+  const plan = await invocation.client.planRun(input);
   const risks = openRisks(plan, input);
   if (risks.length === 0 || !invocation.context.ask) return { plan, planned: input };
   for (const name of risks) {
@@ -136,12 +110,6 @@ async function planAndAcknowledge(
   invocation.log(`Planning again with --accept ${risks.join(' ')}`);
   return planAndAcknowledge(invocation, withAcknowledged(input, risks));
 }
-
-/** Replaces `latest` with the planned version, so that a release published afterward does not affect the run. */
-const withResolvedTarget = (input: Operation, { target }: Plan): Operation =>
-  'upgrade' in input && input.upgrade.to === latestTarget
-    ? { ...input, upgrade: { ...input.upgrade, name: `to-${target}`, to: target } }
-    : input;
 
 export interface LaunchOptions extends FollowOptions {
   readonly planHash?: string;
@@ -154,7 +122,9 @@ export async function launch(
   options: LaunchOptions,
   files?: FileOptions,
 ): Promise<number> {
-  const handle = await start(invocation.client, { ...input, expectPlan: options.planHash });
+  const { client } = invocation;
+  const request = { ...input, expectPlan: options.planHash };
+  const handle = await ('pipeline' in request ? client.startPipeline(request) : client.startRun(request));
   const { cluster, workflowId, runId } = handle;
   const lines = [
     `Started      ${workflowId}`,

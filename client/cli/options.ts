@@ -1,11 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentUser } from '../current-user.js';
 import { RollgateError } from '../../core/errors.js';
-import type { FormationStage, RunState } from '../../core/index.js';
+import type { FormationStage } from '../../core/kinds/cluster-formation/spec.js';
+import type { RunState } from '../../core/index.js';
 import { formationStages, namePattern, nameRule } from '../../core/spec-constants.js';
 import { durationMs, durationPattern, durationRules, maxDurationMs } from '../../core/spec-durations.js';
-import { formerMajorUpgradeFlag, storedStep } from '../../adapters/spec/former-spellings.js';
+import { formerMajorUpgradeFlag, storedStep, kindName } from '../../adapters/spec/former-spellings.js';
 import { shellQuote } from './shell-quote.js';
+import { type Requestable, selectors } from '../../adapters/spec/selectors.js';
 
 export const fileOption = (contents: string): Option =>
   new Option('-f, --file <file>', `File or directory containing ${contents}; repeatable`).argParser<string[]>(
@@ -48,10 +50,13 @@ export const verboseOption = (): Option =>
   );
 
 /** Adds `--major-upgrade` and its hidden former spelling. Read the value with `selectedMajorUpgrade`. */
-export const addMajorUpgradeOption = (command: Command): Command =>
-  command
-    .option('--major-upgrade <name>', 'Select a MajorUpgrade document by name')
+export const addSelectors = (command: Command, kinds: readonly Requestable[]): Command =>
+  kinds
+    .reduce((result, kind) => result.addOption(selectorOption(kind)), command)
     .addOption(new Option(formerMajorUpgradeFlag).hideHelp().conflicts('majorUpgrade'));
+
+export const selectorOption = (kind: Requestable): Option =>
+  new Option(`${selectors[kind]} <name>`, `Select a ${kindName(kind)} document by name`);
 
 export const timeoutOption = (): Option =>
   durationOption(

@@ -8,30 +8,26 @@ import {
   Interrupted,
   type OutputFormat,
   outputFormats,
+  type KindCommands,
 } from './cli.js';
 import { adapterCommand } from './commands/adapter.js';
 import { completionCommand } from './commands/completion.js';
 import { controlCommand, plainControls } from './commands/control.js';
 import { discoverCommand } from './commands/discover.js';
-import { drainCommand, rejoinCommand } from '../kinds/node-drain/commands.js';
 import { digestCommand, schemaCommand } from './commands/files.js';
 import { embeddedCommand } from './commands/embedded.js';
 import { explainCommand } from './commands/explain.js';
-import { formCommand } from '../kinds/cluster-formation/commands.js';
-import { changeStorageCommand, growCommand } from '../kinds/cluster-growth/commands.js';
 import { hostAccessCommand } from './commands/host-access.js';
 import { initCommand } from './commands/init.js';
-import { formerMajorCommands, majorCommand } from '../kinds/major-upgrade/commands.js';
 import { rescheduleCommand } from './commands/reschedule.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
 import { planCommand, startCommand } from './commands/start.js';
 import { trainCommand } from './commands/train.js';
-import { upgradeCommand } from '../kinds/rolling-upgrade/commands.js';
 import { doctorCommand, workerCommand } from './commands/worker.js';
 import { examples } from './examples.js';
 import { pluginOption } from './options.js';
 import { exitCodes, printError } from './print-error.js';
-import { maintainCommand, restartCommand } from '../kinds/maintenance/commands.js';
+import { kindCommands } from '../kinds/registry.js';
 
 /** `argv` excludes the name of the executable. */
 export async function runCli(argv: readonly string[], context: CliContext): Promise<number> {
@@ -55,6 +51,8 @@ export async function runCli(argv: readonly string[], context: CliContext): Prom
 export function buildProgram(context: CliContext): { program: Command; cli: Cli } {
   const program = new Command('rollgate');
   const cli = createCli(context, program);
+  const commandsIn = (heading: KindCommands['group']): Command[] =>
+    kindCommands.flatMap(({ group, create }) => (group === heading ? create.map((f) => f(cli)) : []));
   program
     .description(
       'Upgrade PostgreSQL, etcd and other replicated services while they serve traffic. Each upgrade or other operation (a "run") is a durable Temporal workflow.',
@@ -91,24 +89,10 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       embeddedCommand(cli),
       doctorCommand(cli),
     ],
-    'Upgrades:': [
-      upgradeCommand(cli),
-      majorCommand(cli),
-      planCommand(cli),
-      startCommand(cli),
-      trainCommand(cli),
-    ],
+    'Upgrades:': [...commandsIn('Upgrades:'), planCommand(cli), startCommand(cli), trainCommand(cli)],
     'Monitoring:': [watchCommand(cli), statusCommand(cli), listCommand(cli), reportCommand(cli)],
     'Run control:': [...plainControls.map((action) => controlCommand(cli, action)), rescheduleCommand(cli)],
-    'Cluster maintenance:': [
-      restartCommand(cli),
-      maintainCommand(cli),
-      growCommand(cli),
-      changeStorageCommand(cli),
-      drainCommand(cli),
-      rejoinCommand(cli),
-      formCommand(cli),
-    ],
+    'Cluster maintenance:': commandsIn('Cluster maintenance:'),
     'Tools:': [
       explainCommand(cli),
       schemaCommand(cli),
@@ -121,7 +105,8 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
     program.commandsGroup(heading);
     for (const command of commands) program.addCommand(command);
   }
-  for (const command of formerMajorCommands(cli)) program.addCommand(command, { hidden: true });
+  for (const command of kindCommands.flatMap(({ former }) => former?.(cli) ?? []))
+    program.addCommand(command, { hidden: true });
   for (const command of [program, ...program.commands.flatMap((c) => [c, ...c.commands])]) {
     const path = [command.parent, command].flatMap((c) => (c?.parent ? c.name() : []));
     const example = examples[path.join(' ')];

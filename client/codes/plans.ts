@@ -52,32 +52,6 @@ export const planCodes = {
     help: "For a custom service, implement the `add`, `promote` and `remove` operations in the adapter, then restart the workers. Otherwise, add the node with the system's own tools.",
     see: 'docs/grow.md',
   },
-  JOINER_LEADS: {
-    means:
-      'A node that you asked to add or rebuild is accepting writes, so it may have data that no other node has.',
-    help: 'Rebuild only replicas. To rebuild the primary, switch over to another node first. If the node is running an unused standalone server, stop that server.',
-  },
-  STORAGE_UNSUPPORTED: {
-    means:
-      'The system or its adapter does not support the requested storage change, or an earlier storage change is unfinished.',
-    help: 'For a custom service, implement all eight storage operations of the adapter protocol, and choose a storage engine that the adapter supports. Finalize or roll back any unfinished change. Alternatively, rebuild each node on the new storage with `rollgate grow FILE --rebuild NODE`.',
-    see: 'docs/change-storage.md',
-  },
-  IN_PLACE_UNSUPPORTED: {
-    means: 'The system does not support in-place major upgrades.',
-    help: 'Omit `--method` to use a rolling upgrade.',
-    see: 'docs/systems/postgres-in-place.md',
-  },
-  TASK_UNKNOWN: {
-    means: 'The Cluster document does not define the requested maintenance task.',
-    help: 'Define the task under `spec.tasks` in the Cluster document.',
-    see: 'docs/maintenance.md',
-  },
-  PENDING_UNSUPPORTED: {
-    means: 'The database or service does not report settings that await a restart.',
-    help: 'Omit `--if-pending` to restart all nodes, or select nodes with `--nodes`.',
-    see: 'docs/maintenance.md',
-  },
   VERSIONS_MIXED: {
     means:
       'The nodes run different versions, and this operation would require a switchover between those versions.',
@@ -200,29 +174,10 @@ export const planCodes = {
     help: 'First upgrade to a release that supports both the old and the new feature level. Then change the level with a `VersionSwitch`, and continue with the upgrade.',
     see: 'docs/your-own-service.md#version-switches',
   },
-  LEVEL_DOWNGRADE: {
-    means:
-      'The requested feature level is lower than the active level, and the system cannot lower its feature level.',
-    help: 'Specify a higher feature level. If a custom service can lower its level, implement the `lower` operation in its adapter.',
-  },
-  LEVELS_DIFFER: {
-    means: 'The nodes report different feature levels.',
-    help: 'If the feature level just changed, wait a few seconds and run the plan again. Otherwise, check the server log of the node whose level differs.',
-  },
   FEATURE_LEVEL_UNKNOWN: {
     means:
       "rollgate could not determine a node's feature level (the cluster version, for etcd) or whether a downgrade is in progress.",
     help: 'If the feature level just changed, wait a few seconds and run the plan again. For etcd, grant the `root` role to the user that rollgate connects as.',
-  },
-  SWITCH_BY_LAST_NODE: {
-    means:
-      'A `VersionSwitch` does not apply to this system, because the system raises its feature level automatically when the last node is upgraded.',
-    help: 'Use a `RollingUpgrade` to a release that has the required feature level.',
-  },
-  NO_FEATURE_LEVELS: {
-    means:
-      'A `VersionSwitch` does not apply to this system, because the system has no feature level that can be changed by a command.',
-    help: 'Use a `RollingUpgrade` instead. If a custom service does have feature levels, implement the `raise` operation in its adapter.',
   },
   MEMBERS_UNKNOWN: {
     means: 'rollgate could not read the member list. For etcd, reading the list requires a quorum.',

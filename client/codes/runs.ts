@@ -1,7 +1,5 @@
-import type { ErrorCode } from '../../core/index.js';
-import type { CodeExplanation } from './explanation.js';
-import { taskErrorCodes } from '../kinds/maintenance/codes.js';
 import { kubernetesCodes } from './kubernetes.js';
+import type { Codes } from './explanation.js';
 
 export const runCodes = {
   ...kubernetesCodes,
@@ -98,7 +96,6 @@ export const runCodes = {
     means: 'The package manager or the custom install command failed to install the version.',
     help: 'Fix the installation error on the host, such as a locked package database or a full disk. Then run `rollgate retry CLUSTER`.',
   },
-  ...taskErrorCodes,
   HOST_PREPARING: {
     means:
       "A run that forms a cluster or adds nodes has not finished preparing this node's data directory. The node must not be started on incomplete data.",
@@ -207,18 +204,6 @@ export const runCodes = {
     means:
       'The fenced primary was started outside rollgate, or a client wrote to the fenced cluster during a major upgrade cutover. rollgate canceled the promotion or cutover.',
     help: 'Identify and stop the service manager, script or client that bypassed the fence. Then run `rollgate retry CLUSTER`.',
-  },
-  FENCE_BYPASSED: {
-    means:
-      'During a major upgrade, the fenced cluster accepted a write or its fence was removed. Such writes are not replicated, so rollgate refuses to cut over, finalize the upgrade, or empty the target cluster, because these actions could lose the writes.',
-    help: 'Point the client at the active cluster, copy the affected rows to that cluster, and run the SQL statement shown in the error. Then run `rollgate retry CLUSTER`.',
-    see: 'docs/systems/postgres-major-fenced-writes.md',
-  },
-  FENCE_UNVERIFIED: {
-    means:
-      'The major upgrade cannot be finalized because a required comparison of the two clusters did not pass. The comparison is required if you repaired rows that a client wrote to the fenced source cluster, or if the WAL needed to detect such writes is unavailable.',
-    help: 'Repair the rows that differ, then run `rollgate retry CLUSTER`. If the comparison cannot run because reverse replication is permanently broken, check the source data manually, then skip the comparison with the SQL statement in the documentation.',
-    see: 'docs/systems/postgres-major-fenced-writes.md',
   },
   CANDIDATE_BEHIND: {
     means:
@@ -376,44 +361,6 @@ export const runCodes = {
       'The data differs between nodes or clusters that should be identical, or the comparison could not be completed ("inconclusive"). For a major upgrade, `rollgate report` lists the rows and columns that differ.',
     help: 'If the data differs, determine which copy is correct before you make any other change. If the schemas differ, apply the missing changes so that both clusters match. If the comparison was inconclusive, run `rollgate retry CLUSTER`.',
   },
-  RESTART_PENDING: {
-    means:
-      'A node has settings that await a restart. Either the run does not include the node, or the settings were still pending after its restart.',
-    help: 'Run `rollgate restart FILE --if-pending`. If a restart never clears the pending state, check the setting, or pass `--accept pending-restart` to omit the final check.',
-    see: 'docs/maintenance.md',
-  },
-  WIRE_CHANGED: {
-    means:
-      'After switching to its new storage, a node presents a different identity, protocol or data format to its peers.',
-    help: 'Run `rollgate rollback CLUSTER`. Nodes that still use the old storage may be unable to communicate with the changed node.',
-    see: 'docs/change-storage.md',
-  },
-  MIGRATION_RESTART: {
-    means:
-      'The initial copy of a major upgrade must start over. The source cluster restarted or failed over three times during the copy, or a required replication slot no longer exists.',
-    help: "Check the source cluster's server log for restarts, failovers and dropped slots. After fixing the cause, run `rollgate retry CLUSTER` to restart the copy.",
-  },
-  CUT_REFUSED: {
-    means:
-      'rollgate could not take consistent snapshots of the source and target clusters within `timeouts.gate`. A long transaction holds a table lock, or replication is lagging.',
-    help: 'Terminate the blocking transaction or wait for replication to catch up, then run `rollgate retry CLUSTER`. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
-  },
-  CUT_LOST: {
-    means:
-      'A snapshot used to compare the source and target clusters was lost. The server restarted, or the `rollgate hold …` session that held the snapshot was terminated.',
-    help: 'Run `rollgate retry CLUSTER` to take new snapshots and repeat the comparison.',
-  },
-  FENCE_LATE: {
-    means:
-      'The cutover was canceled because writes could not be stopped and replicated within `cutover.maxWritePause`. A write transaction ran for too long, or replication lag was too high. The active cluster is still accepting writes.',
-    help: 'Run `rollgate retry CLUSTER` when write traffic is lower. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
-  },
-  PAUSE_TOO_LONG: {
-    means:
-      'The predicted or actual write pause of an in-place major upgrade exceeded `cutover.maxWritePause`, so the run rolls back.',
-    help: 'Raise the limit with `--max-write-pause`, or use a blue/green upgrade.',
-    see: 'docs/systems/postgres-in-place.md',
-  },
   PROBE_FAILED: {
     means:
       'No probe write was acknowledged within 30 seconds, or the probe journal is incomplete. rollgate cannot determine whether any writes were lost.',
@@ -428,4 +375,4 @@ export const runCodes = {
     means: 'An unexpected error occurred.',
     help: 'Check the cluster with `rollgate doctor -f FILE`. Please report the error as a bug, and include the full message and the worker log.',
   },
-} as const satisfies Readonly<Record<ErrorCode, CodeExplanation>>;
+} as const satisfies Codes;

@@ -1,8 +1,10 @@
 import type { z } from 'zod';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type { kinds } from '../spec-kinds.js';
-import type * as schemas from './spec.js';
+import type { kinds, runRequests } from '../kinds/documents.js';
 import type { RunSummary, TrainSummary } from './summary.js';
+import type { KindName } from '../kinds/states.js';
+import type { RunKinds } from '../kinds/registry.js';
+import type * as schemas from './spec.js';
 
 interface Document {
   readonly apiVersion: string;
@@ -39,37 +41,27 @@ type InputOf<K extends keyof typeof kinds> = WorkflowInput<
   AsWritten<Omit<z.input<(typeof kinds)[K]>, 'name'>>
 >;
 
-/** The inputs and results of rollgate's workflows. Each input is a {@link WorkflowInput} for one kind of document. */
-export interface Workflows {
-  /** Upgrades a cluster one node at a time. */
-  readonly rollingUpgrade: (input: InputOf<'RollingUpgrade'>) => Promise<RunSummary>;
-  /** Performs a blue/green major upgrade. */
-  readonly majorUpgrade: (input: InputOf<'StorageMigration'>) => Promise<RunSummary>;
-  /** Upgrades a cluster to a new major version on its existing hosts. */
-  readonly inPlaceUpgrade: (input: InputOf<'InPlaceUpgrade'>) => Promise<RunSummary>;
-  /** Changes the feature level of a cluster. */
-  readonly versionSwitch: (input: InputOf<'VersionSwitch'>) => Promise<RunSummary>;
-  /** Adds nodes or rebuilds replicas. */
-  readonly clusterGrowth: (input: InputOf<'ClusterGrowth'>) => Promise<RunSummary>;
-  /** Moves a cluster to new storage. */
-  readonly storageChange: (input: InputOf<'StorageChange'>) => Promise<RunSummary>;
-  /** Restarts the nodes or runs a maintenance task on them. */
-  readonly maintenance: (input: InputOf<'Maintenance'>) => Promise<RunSummary>;
-  /** Converts a standalone node to a cluster. */
-  readonly clusterFormation: (input: InputOf<'ClusterFormation'>) => Promise<RunSummary>;
-  /** Runs several upgrades of a cluster in sequence. */
+type RequestOf<K extends KindName> = K extends keyof typeof runRequests
+  ? z.input<(typeof runRequests)[K]['schema']> & RequestOptions
+  : InputOf<K & keyof typeof kinds>;
+
+type PublicTypes<Kind> = Kind extends { publicWorkflows: infer Types extends { run: string; plan: string } }
+  ? Types
+  : { run: Kind[keyof Kind & 'workflow'] & string; plan: Kind[keyof Kind & 'planWorkflow'] & string };
+
+type KindWorkflows<Role extends 'run' | 'plan', Result> = {
+  readonly [K in KindName as PublicTypes<RunKinds[K]>[Role]]: (input: RequestOf<K>) => Promise<Result>;
+};
+
+/**
+ * The inputs and results of rollgate's workflows. Each kind of run has a workflow that performs it, such as
+ * `rollingUpgrade`, and most have one that only plans it, such as `planRollingUpgrade`. Each input is a
+ * {@link WorkflowInput} for one kind of document.
+ */
+export interface Workflows extends KindWorkflows<'run', RunSummary>, KindWorkflows<'plan', Plan> {
+  /** Runs several operations on a cluster in sequence. */
   readonly pipeline: (input: InputOf<'Pipeline'>) => Promise<RunSummary>;
-  /** Takes a node out of service until the run receives `rejoin`. */
-  readonly nodeDrain: (input: z.input<typeof schemas.DrainRequest> & RequestOptions) => Promise<RunSummary>;
+  readonly planPipeline: (input: InputOf<'Pipeline'>) => Promise<PipelinePlan>;
   /** Upgrades many clusters in waves. */
   readonly releaseTrain: (input: InputOf<'ReleaseTrain'>) => Promise<TrainSummary>;
-  readonly planRollingUpgrade: (input: InputOf<'RollingUpgrade'>) => Promise<Plan>;
-  readonly planMajorUpgrade: (input: InputOf<'StorageMigration'>) => Promise<Plan>;
-  readonly planInPlaceUpgrade: (input: InputOf<'InPlaceUpgrade'>) => Promise<Plan>;
-  readonly planVersionSwitch: (input: InputOf<'VersionSwitch'>) => Promise<Plan>;
-  readonly planGrowth: (input: InputOf<'ClusterGrowth'>) => Promise<Plan>;
-  readonly planStorageChange: (input: InputOf<'StorageChange'>) => Promise<Plan>;
-  readonly planMaintenance: (input: InputOf<'Maintenance'>) => Promise<Plan>;
-  readonly planFormation: (input: InputOf<'ClusterFormation'>) => Promise<Plan>;
-  readonly planPipeline: (input: InputOf<'Pipeline'>) => Promise<PipelinePlan>;
 }

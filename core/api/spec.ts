@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Duration, Name, NodeName } from '../spec.js';
+import { Name } from '../spec.js';
 import { starterFields } from '../policy/spec.js';
 
 const Document = z.union([z.string(), z.looseObject({})]);
@@ -19,13 +19,4 @@ export const RequestOptions = z.object({
       'The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes.',
     ),
   ...starterFields,
-});
-
-export const DrainRequest = z.strictObject({
-  cluster: Name.describe('The name of the cluster.'),
-  node: NodeName.describe('The node to take out of service.'),
-  within: Duration.optional().describe(
-    'The time limit for in-flight requests to finish and replication lag to reach zero. Default: 30s.',
-  ),
-  accept: z.array(z.string()).optional().describe('The risks that you acknowledge.'),
 });

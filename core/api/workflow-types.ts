@@ -1,29 +1,18 @@
 import type { TrainControl } from '../train/controls.js';
 import type { Operation } from './launch.js';
 import type { Workflows } from './requests.js';
+import { allKinds } from '../kinds/registry.js';
 
-export const publicWorkflows: Readonly<Record<keyof Workflows, Operation>> = {
-  rollingUpgrade: 'RollingUpgrade',
-  majorUpgrade: 'StorageMigration',
-  inPlaceUpgrade: 'InPlaceUpgrade',
-  versionSwitch: 'VersionSwitch',
-  clusterGrowth: 'ClusterGrowth',
-  storageChange: 'StorageChange',
-  maintenance: 'Maintenance',
-  clusterFormation: 'ClusterFormation',
+export const publicWorkflows = {
+  ...Object.fromEntries(
+    allKinds.flatMap(({ name, workflow, planWorkflow = [], publicWorkflows: types }) =>
+      (types ? [types.run, types.plan] : [workflow, planWorkflow].flat()).map((type) => [type, name]),
+    ),
+  ),
   pipeline: 'Pipeline',
-  nodeDrain: 'NodeDrain',
-  releaseTrain: 'ReleaseTrain',
-  planRollingUpgrade: 'RollingUpgrade',
-  planMajorUpgrade: 'StorageMigration',
-  planInPlaceUpgrade: 'InPlaceUpgrade',
-  planVersionSwitch: 'VersionSwitch',
-  planGrowth: 'ClusterGrowth',
-  planStorageChange: 'StorageChange',
-  planMaintenance: 'Maintenance',
-  planFormation: 'ClusterFormation',
   planPipeline: 'Pipeline',
-};
+  releaseTrain: 'ReleaseTrain',
+} as Readonly<Record<keyof Workflows, Operation>>;
 
 /** `update` is omitted, because only rollgate's client can build its payload. */
 export const publicTrainControls = [

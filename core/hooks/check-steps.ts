@@ -1,10 +1,11 @@
 import { documentOf } from '../run/documents.js';
 import { isRollingBack } from '../run/pauses.js';
-import { migrationIn, type RunState } from '../run/state.js';
+import type { RunState } from '../run/state.js';
 import { checkSettings, configuredChecks } from './configured-checks.js';
 import type { CheckSpec } from './spec.js';
 import type { CheckPoint } from './state.js';
 import { hasEffect, isPreliminary, nodeCompletedBy } from '../plan/step-types.js';
+import { kindOf } from '../kinds/registry.js';
 
 /*
  * Derives the custom checks that are due from the steps and switchovers that a run has finished. Each execution of a
@@ -84,11 +85,8 @@ const afterSwitchovers = ({ switchovers }: RunState): Trigger[] =>
 /** A cutover that has been rolled back no longer needs its checks. */
 function afterCutover(state: RunState): Trigger[] {
   const cutover = state.steps.findLast((step) => hasEffect(step, 'cuts-over'));
-  const hasCutOver =
-    state.kind === 'InPlaceUpgrade'
-      ? state.inPlace.stage === 'opened'
-      : migrationIn(state)?.authority === 'destination';
-  if (!cutover || !hasCutOver) return [];
+
+  if (!cutover || !kindOf(state).cutover?.(state)) return [];
   return [{ id: cutover.id, when: 'after-switchover', text: 'after the cutover' }];
 }
 

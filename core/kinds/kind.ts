@@ -2,14 +2,39 @@ import type { Plan, PlanNode } from '../plan/plan.js';
 import type { RunState } from '../run/state.js';
 import type { RunFailure } from '../run/status.js';
 import type { ViewBlock, ViewLine } from '../run/view-block.js';
+import type { Fields } from '../api/shapes.js';
+import type { PreflightChecks } from '../run/changes.js';
+import type { SafetyDeclaration } from '../safety/rules.js';
+import type { DataProgress } from '../run/progress.js';
 
 /** Describes one kind of run. The kind's procedure is in `workflows/`. */
-export interface RunKind<S extends RunState> {
+export interface RunKind<S extends RunState = RunState> {
+  /** The name in stored states and grants. */
+  readonly name: S['kind'];
   /** The display name, such as `rolling upgrade`. */
   readonly title: string;
   readonly workflow: string;
+  /** The workflow that only makes the plan. */
+  readonly planWorkflow?: string;
+  /** The workflow types for outside callers, if they differ from the stored ones. */
+  readonly publicWorkflows?: { readonly run: string; readonly plan: string };
+  readonly planActivity: string;
   /** The key of the run's spec under which its settings are stored. */
-  readonly document: Exclude<keyof S['spec'], 'cluster'> & string;
+  readonly document: string;
+  /** The flag that selects a document of this kind by name. */
+  readonly option?: string;
+  /** The command that starts this kind, if `rollgate start` does not. */
+  readonly command?: string;
+  /** The document's own fields that workflow code relies on. Require only those that every release has sent. */
+  readonly shape: Fields;
+  /** The keys of the run's spec other than `cluster` and the document. */
+  readonly otherInput?: Fields;
+  /** The kind's own activities that change something. */
+  readonly changes?: PreflightChecks<Record<string, unknown>>;
+  /** Where the run applies each safety rule. */
+  readonly safety: SafetyDeclaration;
+  readonly ignoresWindows?: true;
+  readonly whyUnprobed?: string;
   /** Returns the target as the report stores it, such as a version, cluster or node. */
   target(spec: S['spec']): string;
   /** Formats the target for display. `levels` is the run's first feature level change. */
@@ -19,6 +44,8 @@ export interface RunKind<S extends RunState> {
    */
   start(spec: S['spec'], rollback?: boolean): RunMetadata;
   readonly plan: PlanLayout;
+  /** Replaces a symbolic target, such as `latest`, with the one that the operator reviewed. */
+  resolve?(spec: S['spec'], plan: Plan): S['spec'];
   /** Summarizes the current goal, such as `upgrade to 17.10`. */
   aim(state: S): string;
   /**
@@ -45,6 +72,18 @@ export interface RunKind<S extends RunState> {
   brief?(state: S): { readonly text: string; readonly data: Readonly<Record<string, unknown>> };
   /** Returns the failure to report if an acknowledged risk explains the lost writes. */
   acceptedLoss?(state: S): Pick<RunFailure, 'code' | 'message' | 'remedy'> | undefined;
+  /** Returns `undefined` unless a cutover has moved writes to the new version. `at` precedes the first write there. */
+  cutover?(state: S): { readonly at: string | undefined } | undefined;
+  /** Answers a rollback request after the run has ended. */
+  afterEnd?(state: S): {
+    readonly reason?: string;
+    readonly remedy: string;
+    readonly suggestsDowngrade?: true;
+  };
+  /** The consequence of `skip` that an operator must confirm at a prompt. */
+  readonly skipWarning?: string;
+  /** Applies the progress in an activity's heartbeat to a state that a client has read. */
+  withMeasuredProgress?(state: S, progress: readonly DataProgress[]): S;
   /** Describes this kind as a pipeline stage. If omitted, the kind cannot be a stage. */
   readonly stage?: StageDescriptor<S>;
 }
@@ -80,6 +119,8 @@ interface StageDescriptor<S extends RunState> {
    * the rollback of earlier stages have this method.
    */
   keeps?(plan: Plan): string | undefined;
+  /** Returns the version that the stage installs, whose artifacts the other stages then also check. */
+  installs?(spec: S['spec']): string;
   /** Returns the target for the table of stages. */
   to(spec: S['spec']): string;
   aim(to: string): string;
@@ -94,3 +135,12 @@ export const commonColumns: PlanLayout['columns'] = [
   ['node', (n) => n.id],
   ['group', (n) => n.group],
 ];
+
+/** The intersection of the members of a union. */
+export type Merged<Union> = (Union extends unknown ? (member: Union) => void : never) extends (
+  all: infer All,
+) => void
+  ? All
+  : never;
+
+export const merge = (parts: readonly (object | undefined)[]): unknown => Object.assign({}, ...parts);

@@ -1,6 +1,7 @@
 import type { PipelinePlan } from '../plan/plan.js';
-import type { StageSpec } from '../run/state.js';
-import type { ClusterGrowthSpec, ClusterSpec } from '../spec.js';
+import type { StageSpec } from './types.js';
+import type { ClusterGrowthSpec } from '../kinds/cluster-growth/spec.js';
+import type { ClusterSpec } from '../spec.js';
 
 export const growthsOf = ({ name }: ClusterSpec, stages: readonly StageSpec[]): ClusterGrowthSpec[] =>
   stages.flatMap((stage) => ('growth' in stage && stage.cluster.name === name ? stage.growth : []));

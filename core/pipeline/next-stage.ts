@@ -1,6 +1,7 @@
 import { kindNamed, kindOf } from '../kinds/registry.js';
 import { isRollingBack } from '../run/pauses.js';
-import type { RunState, UndoableRunState } from '../run/state.js';
+import type { RunState } from '../run/state.js';
+import type { StageRunState } from './types.js';
 import { outcomeOf } from '../run/status.js';
 import { capitalized } from '../format.js';
 import { chaptersOf, isOver, findChapterStage } from './chapter.js';
@@ -9,7 +10,7 @@ import type { PipelineState } from './state.js';
 type NextStage =
   | { readonly direction: 'forward'; readonly stage: number }
   /** `done` is the final state of the stage to roll back. */
-  | { readonly direction: 'back'; readonly stage: number; readonly done: UndoableRunState };
+  | { readonly direction: 'back'; readonly stage: number; readonly done: StageRunState };
 
 /**
  * Returns the action after a finished stage, or `undefined` if the pipeline is finished.
@@ -43,7 +44,7 @@ const leftNodeEmpty = ({ kind, leftUndone }: RunState): boolean =>
   kind === 'ClusterGrowth' && leftUndone.some(({ what }) => what !== 'report');
 
 /** A completed stage whose plan was not `possible` had nothing to do. */
-const isUndoable = (state: RunState): state is UndoableRunState =>
+const isUndoable = (state: RunState): state is StageRunState =>
   state.plan?.kind === 'possible' && kindOf(state).stage?.isUndoable(state.plan) === true;
 
 /**

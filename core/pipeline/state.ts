@@ -1,5 +1,6 @@
 import type { PipelinePlan } from '../plan/plan.js';
 import type { Outcome } from '../run/status.js';
+import type { KindName } from '../kinds/states.js';
 
 /** The progress of the pipeline that a run belongs to. */
 export interface PipelineState {
@@ -21,13 +22,7 @@ export interface PipelineState {
   /** The stages in execution order, with their targets and outcomes. */
   stages: {
     readonly name: string;
-    readonly kind:
-      | 'RollingUpgrade'
-      | 'VersionSwitch'
-      | 'StorageMigration'
-      | 'ClusterGrowth'
-      | 'StorageChange'
-      | 'Maintenance';
+    readonly kind: KindName;
     /** The target version, feature level or cluster, or a short description of the change. */
     readonly to: string;
     /** The ID used to name the stage's temporary objects and probe journals. */

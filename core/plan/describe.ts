@@ -1,8 +1,8 @@
 import type { PlanLayout } from '../kinds/kind.js';
-import { runKinds } from '../kinds/registry.js';
+import { runKinds, allKinds } from '../kinds/registry.js';
 import { aligned } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
-import type { PipelineSpec } from '../spec.js';
+import type { PipelineSpec } from '../pipeline/spec.js';
 import { stepName } from './step-name.js';
 
 interface DescribeOptions {
@@ -66,7 +66,7 @@ const verboseHint = (kind: Plan['kind'], verbose: boolean): string[] =>
     : [];
 
 const inferLayout = ({ nodes }: Plan): PlanLayout =>
-  Object.values(runKinds).find(({ plan }) => plan.matches?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
+  allKinds.find(({ plan }) => plan.matches?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
 
 const verdicts: Record<Plan['kind'], string> = {
   possible: 'ready to start',

@@ -7,6 +7,7 @@ import { withoutInconclusive } from './refusals.js';
 import { checkNotes } from '../hooks/configured-checks.js';
 import { planSafety } from '../safety/kinds.js';
 import type { RunState } from '../run/state.js';
+import { runKinds } from '../kinds/registry.js';
 
 /** Keys of a spec that do not affect the plan, or whose effect is hashed with the steps and risks. */
 const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes', 'notify'];
@@ -84,7 +85,7 @@ export function completePlan(
     system: input.cluster.system,
     observedAt: input.view.observedAt,
     ...(plan.kind === 'possible' && { clientImpact: clientImpactOf(input, plan.steps) }),
-    safety: planSafety(kind, input.change, input.safety),
+    safety: planSafety(runKinds[kind], input.change, input.safety),
     means: storedCapabilities(input.capabilities),
     pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,
   };

@@ -1,8 +1,17 @@
 import { isAcknowledged } from '../risks.js';
 import type { RiskName } from '../codes.js';
-import type { ClusterSpec, RollingUpgradeSpec, RunSettings } from '../spec.js';
-import type { ClusterView, GroupId, NodeId, Observed, Obstacle, StopSafety } from '../view.js';
-import { findNode, valueOf } from '../view.js';
+import type { ClusterSpec, RunSettings } from '../spec.js';
+import type { RollingUpgradeSpec } from '../kinds/rolling-upgrade/spec.js';
+import {
+  type ClusterView,
+  type GroupId,
+  type NodeId,
+  type Observed,
+  type Obstacle,
+  type StopSafety,
+  findNode,
+  valueOf,
+} from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 import { stopRiskOf } from '../gates/node-traits.js';

@@ -1,6 +1,7 @@
 import type { Code, RiskName } from '../codes.js';
 import type { GrowthPreflight } from '../ports/growth.js';
-import type { ClusterSpec, FormationStage } from '../spec.js';
+import type { ClusterSpec } from '../spec.js';
+import type { FormationStage } from '../kinds/cluster-formation/spec.js';
 import type { SpecialReplica, GroupId, NodeId, Observed } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { InPlacePlan } from '../kinds/in-place-upgrade/state.js';

@@ -1,6 +1,6 @@
 import { canonical } from '../plan/hash.js';
 import type { ControlInput } from '../run/control.js';
-import { documentOf, type RunSpec } from '../run/documents.js';
+import { documentOf, type RunSpec, clustersOf } from '../run/documents.js';
 
 /* The texts that clients sign and workers verify. docs/policy.md documents them, so they cannot change. */
 
@@ -24,8 +24,8 @@ export const startText = (requests: readonly string[], signedAt: string | undefi
 export function requestId(spec: RunSpec, digest: (text: string) => string): string {
   const request = {
     document: { ...documentOf(spec), name: undefined },
-    destination: 'destination' in spec ? spec.destination.name : undefined,
-    stages: 'formation' in spec ? spec.stages : undefined,
+    destination: clustersOf(spec)[1]?.name,
+    stages: 'stages' in spec ? spec.stages : undefined,
   };
   return `${spec.cluster.name}:${digest(JSON.stringify(canonical(request)))}`;
 }

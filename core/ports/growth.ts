@@ -1,4 +1,5 @@
-import type { ClusterGrowthSpec, ClusterSpec } from '../spec.js';
+import type { ClusterGrowthSpec } from '../kinds/cluster-growth/spec.js';
+import type { ClusterSpec } from '../spec.js';
 import type { NodeId, Obstacle } from '../view.js';
 import type { EffectContext } from './context.js';
 

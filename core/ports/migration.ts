@@ -17,7 +17,7 @@ import type {
   TableRange,
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
-import type { StorageMigrationSpec } from '../spec.js';
+import type { StorageMigrationSpec } from '../kinds/major-upgrade/spec.js';
 import type { OverrideRequest, NodeId, Observed, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';

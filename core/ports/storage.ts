@@ -1,5 +1,6 @@
 import type { Verdict } from '../gates/gate.js';
-import type { ClusterSpec, WantedStorage } from '../spec.js';
+import type { ClusterSpec } from '../spec.js';
+import type { WantedStorage } from '../kinds/storage-change/spec.js';
 import type { NodeId, Obstacle, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 import type { FollowUp } from './consumers.js';

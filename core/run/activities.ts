@@ -3,64 +3,20 @@ import type { SpecialReplicas } from '../special-replicas.js';
 import type { Gate, GateVerdict, OrchestratorGate } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
-import type { ForecastLimits, ReplicationForecast } from '../kinds/major-upgrade/forecast.js';
-import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
-import type {
-  Cut,
-  Direction,
-  ExportCut,
-  IndexCheck,
-  Mismatch,
-  CutoverResult,
-  Pair,
-  PassedValidation,
-  Side,
-  SideFence,
-  SourceRecovery,
-  TableHash,
-  TableRange,
-} from '../kinds/major-upgrade/migration.js';
-import type { Comparison } from '../kinds/major-upgrade/comparison.js';
-import type { TableGroup, TableListing } from '../kinds/major-upgrade/table-groups.js';
-import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type {
-  Backup,
-  Limits,
-  Member,
-  NodeChange,
-  SeedSnapshot,
-  StandaloneView,
-} from '../ports/data-system.js';
-import type { DataMode, ModeRecord } from '../ports/node/data.js';
+import type { Pair } from '../kinds/major-upgrade/migration.js';
+import type { Backup, Limits, Member, NodeChange } from '../ports/data-system.js';
 import type { ProbeLocation } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
-import type { StandbyStart } from '../ports/standby-start.js';
 import type { Calendar } from '../schedule/calendar.js';
-import type {
-  ClusterFormationSpec,
-  ClusterSpec,
-  FormationStage,
-  NodeDrainSpec,
-  RollingUpgradeSpec,
-  StorageMigrationSpec,
-  VersionSwitchSpec,
-} from '../spec.js';
+import type { ClusterSpec, RunSettings } from '../spec.js';
 import type { Move } from '../switchover/next-step.js';
 import type { OverrideRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
 import type { TemporaryChange, WriteLedger } from './ledger.js';
-import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
-import type { RunState, StageSpec, Stall } from './state.js';
+import type { RunState, Stall } from './state.js';
 import type { Takeover } from './takeover.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
-import type { MigrationFacet } from '../ports/migration.js';
-import type {
-  InPlaceChangingActivities,
-  InPlaceReadingActivities,
-} from '../kinds/in-place-upgrade/activities.js';
-import type { TaskChangingActivities, TaskReadingActivities } from '../kinds/maintenance/activities.js';
 import type { VersionSelection } from '../ports/node/template.js';
 import type { SafetyActivities } from '../safety/state.js';
-import type { BackupChangingActivities, BackupReadingActivities } from './backup-activities.js';
 
 /*
  * Activity names and the properties of their arguments and results are stored in workflow histories, so they
@@ -171,11 +127,8 @@ export interface ReconcileResult {
 
 export type TakeoverResult = ReconcileResult & Takeover;
 
-export type CutoverTakeover = Takeover &
-  (({ readonly node: NodeId } & RedirectResult) | { readonly failure: string });
-
 /** The activities of a backup worker. Each worker serves them on its own task queue. */
-export interface BackupWorkerActivities {
+export interface SwitchoverBackupActivities {
   /** Logs in to the hosts and proxies before a switchover, so that a takeover does not have to. */
   connectBackupWorker(input: Omit<ReconcileInput, 'move'>): Promise<void>;
   /**
@@ -183,11 +136,6 @@ export interface BackupWorkerActivities {
    * stops responding. Returns `undefined` if no takeover was needed.
    */
   standBy(input: ReconcileInput): Promise<TakeoverResult | undefined>;
-  /**
-   * Monitors the `fenceSide` activity that was just scheduled, and ends the write pause if its worker stops
-   * responding. Returns `undefined` if no takeover was needed.
-   */
-  standByCutover(input: PairTarget & { direction: Direction }): Promise<CutoverTakeover | undefined>;
 }
 
 export interface LockScope {
@@ -212,19 +160,14 @@ export type WatchedWriters =
   | { readonly kind: 'pass' }
   | { readonly kind: 'unwatched' };
 
-export interface ReadingActivities
-  extends
-    SafetyActivities<Target>,
-    NodeReadingActivities,
-    TaskReadingActivities,
-    InPlaceReadingActivities,
-    BackupReadingActivities {
+export interface SharedReadingActivities extends SafetyActivities<Target> {
   /** With `hosts`, the result includes blockers from hosts, proxies and dependent services. */
   observeCluster(input: Target & { readonly hosts?: true }): Promise<ClusterView>;
-  makePlan(input: Target & { upgrade: RollingUpgradeSpec }): Promise<Plan>;
-  makeDrainPlan(input: Target & { drain: NodeDrainSpec }): Promise<Plan>;
-  makeSwitchPlan(input: Target & { versionSwitch: VersionSwitchSpec }): Promise<Plan>;
-  makePipelinePlan(input: Target & { stages: readonly StageSpec[] }): Promise<PipelinePlan>;
+  /**
+   * The `rehearse…` activities repeat the preflight checks immediately before a step, and throw on a
+   * blocker.
+   */
+  rehearseRestart(input: RunTarget & AcceptedRisks & { node: NodeId; version: string }): Promise<void>;
   /**
    * Polls until every gate passes, a verdict changes, or `timeoutMs` elapses. All waits for gates use this
    * activity.
@@ -290,12 +233,7 @@ export interface ReadingActivities
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
   readSetting(input: Target & { request: OverrideRequest }): Promise<{ formerValue: string | undefined }>;
   readWriteLedger(input: Target & { place?: ProbeLocation }): Promise<WriteLedger>;
-  /** Observes the state from which a cluster formation is planned and its next stage is selected. */
-  inspectFormation(input: Target & { formation: ClusterFormationSpec } & RetryPeriod): Promise<FormationView>;
   observeMembers(input: Target & { joining: readonly NodeId[] } & RetryPeriod): Promise<MembersView>;
-  makeFormationPlan(
-    input: Target & { formation: ClusterFormationSpec; stages: readonly FormationStage[] },
-  ): Promise<Plan>;
   compareCopies(input: Target & { readonly without?: ClusterSpec['nodes'] }): Promise<GateVerdict>;
 }
 
@@ -303,12 +241,7 @@ export interface ReadingActivities
  * Each activity checks the state, acts only if necessary, and verifies the result. A test ensures that a
  * crash scenario covers every entry of {@link changingActivities}.
  */
-export interface ChangingActivities
-  extends
-    NodeChangingActivities,
-    TaskChangingActivities,
-    InPlaceChangingActivities,
-    BackupChangingActivities {
+export interface SharedChangingActivities {
   /** Locks the nodes against other runs, including runs that use a different cluster name. */
   holdData(input: Target & LockScope): Promise<readonly SkippedNode[] | undefined>;
   /**
@@ -320,7 +253,7 @@ export interface ChangingActivities
   dropScratch(input: Target): Promise<void>;
   /** `also` is the other cluster of a major upgrade, to which the probe fails over. */
   startProbe(
-    input: Target & { probe: RollingUpgradeSpec['probe']; also?: ClusterSpec; place?: ProbeLocation },
+    input: Target & { probe: RunSettings['probe']; also?: ClusterSpec; place?: ProbeLocation },
   ): Promise<ProbeLocation>;
   stopProbe(input: Target & { place?: ProbeLocation }): Promise<void>;
   proveReplication(
@@ -384,37 +317,12 @@ export interface ChangingActivities
   awaitLeader(
     input: Target & Limits & { group: GroupId; from?: NodeId },
   ): Promise<{ readonly node: NodeId; readonly epoch: number; readonly at: string }>;
-  /** Fails unless the current mode is `to` or is listed in `from`. */
-  writeMode(
-    input: Target & {
-      node: NodeId;
-      to: DataMode;
-      from: readonly DataMode[];
-      checkpoint: string;
-      resumeHint: string;
-    },
-  ): Promise<void>;
-  stopStandalone(input: Target & Limits & { seed: NodeId }): Promise<void>;
-  snapshotStandalone(input: Target & { seed: NodeId; version: string }): Promise<SeedSnapshot>;
-  restoreSeed(
-    input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot; token: string },
-  ): Promise<void>;
-  verifySeed(input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot }): Promise<GateVerdict>;
-  /** Swaps the restored data into place. `kept` is the location of the original data. */
-  finalizeSeed(input: Target & { seed: NodeId; version: string }): Promise<{ readonly kept: string }>;
-  /**
-   * Reverts a formation that was not finalized. With `start`, it starts the standalone node and waits for it
-   * to respond.
-   */
-  restoreStandalone(input: Target & Limits & { seed: NodeId; start: boolean }): Promise<void>;
   addLearner(input: Target & { node: NodeId }): Promise<void>;
   startMember(input: Target & { node: NodeId }): Promise<void>;
   promoteLearner(input: Target & { node: NodeId }): Promise<void>;
   removeMember(input: Target & Limits & { node: NodeId }): Promise<void>;
   startDowngrade(input: Target & { to: string }): Promise<void>;
   cancelDowngrade(input: Target): Promise<void>;
-  /** Raises or lowers the feature level by command, unless the level is already active. */
-  changeLevel(input: Target & { to: string }): Promise<void>;
   /** `name` must be a single word that is unique within the run. */
   saveBackup(input: Target & { name: string }): Promise<Backup>;
   writeReport(input: Target & { state: RunState }): Promise<{ directory: string }>;
@@ -430,253 +338,12 @@ export interface MembersView {
   readonly empty: Readonly<Record<NodeId, Observed<boolean>>>;
 }
 
-/** The observed state of a cluster formation. Values that could not be determined are reported as `unknown`. */
-export interface FormationView extends MembersView {
-  /**
-   * The contents of rollgate's state file, `<data directory>.rollgate-mode.json`, on the node being
-   * converted. An observed value of `undefined` means that the file does not exist, so the node is still
-   * standalone.
-   */
-  readonly mode: Observed<ModeRecord | undefined>;
-  /**
-   * The state of the standalone node. This field is present until that node becomes a member of the new
-   * cluster.
-   */
-  readonly standalone?: StandaloneView;
-}
-
-export type Activities = ReadingActivities &
-  ChangingActivities &
-  MigrationReadingActivities &
-  MigrationChangingActivities;
-
-export const changingActivities = Object.keys({
-  holdData: true,
-  releaseData: true,
-  createScratch: true,
-  dropScratch: true,
-  startProbe: true,
-  stopProbe: true,
-  proveReplication: true,
-  drainNode: true,
-  restoreNode: true,
-  borrowSetting: true,
-  giveBackSetting: true,
-  stopNode: true,
-  fetchArtifacts: true,
-  installArtifact: true,
-  startNode: true,
-  startRetention: true,
-  releaseRetention: true,
-  preparePrimaryRestart: true,
-  restartPrimary: true,
-  prepareSwitchover: true,
-  settlePrimary: true,
-  stopLeader: true,
-  awaitLeader: true,
-  writeMode: true,
-  stopStandalone: true,
-  snapshotStandalone: true,
-  restoreSeed: true,
-  verifySeed: true,
-  finalizeSeed: true,
-  restoreStandalone: true,
-  addLearner: true,
-  startMember: true,
-  promoteLearner: true,
-  removeMember: true,
-  startDowngrade: true,
-  cancelDowngrade: true,
-  changeLevel: true,
-  saveBackup: true,
-  writeReport: true,
-  clearNode: true,
-  fillNode: true,
-  advanceSeed: true,
-  revertSeed: true,
-  recordExpansion: true,
-  enrollNode: true,
-  restartMembers: true,
-  startJoiner: true,
-  admitNode: true,
-  withdrawNode: true,
-  noteProven: true,
-  vacateHost: true,
-  runTaskJob: true,
-  rebootHost: true,
-  reclaimHost: true,
-  exportStorage: true,
-  makeStorage: true,
-  compareStorage: true,
-  feedStorage: true,
-  cutOverStorage: true,
-  dropStorage: true,
-  installInPlace: true,
-  tryInPlace: true,
-  prepareInPlace: true,
-  cutOverInPlace: true,
-  reconcileInPlace: true,
-  restoreRedundancy: true,
-  refreshInPlace: true,
-  handOverBackups: true,
-  ensureBackup: true,
-  finalizeInPlace: true,
-  discardInPlace: true,
-} satisfies Record<keyof ChangingActivities, true>) as (keyof ChangingActivities)[];
-
-export interface PairTarget {
-  readonly pair: Pair;
+export interface RunTarget {
+  readonly cluster: ClusterSpec;
   readonly runId: string;
-  readonly identities?: Identities | undefined;
-  /** Set if the target cluster is built from a standby. Otherwise, rows are copied. */
-  readonly start?: 'standby';
 }
 
-export interface MigrationReadingActivities {
-  makeMigrationPlan(input: PairTarget & { migration: StorageMigrationSpec }): Promise<Plan>;
-  /**
-   * Returns as many tables as fit in a Temporal payload, starting at index `from`. `next` is the index of the
-   * first remaining table, if any. With `streams`, a long list is returned at once, with most tables in groups.
-   */
-  listTables(
-    input: PairTarget & {
-      side: Side;
-      direction?: Direction;
-      cut?: Cut;
-      from: number;
-      streams?: number;
-      onlyTables?: readonly string[];
-    },
-  ): Promise<TableListing & { readonly next?: number }>;
-  /** A retry resumes at the range that was interrupted. */
-  hashRanges(
-    input: PairTarget & { cut: Cut; side: Side; ranges: readonly TableRange[] },
-  ): Promise<readonly TableHash[]>;
-  /** Hashes and compares the tables of a group on both clusters. A retry resumes after the last complete table. */
-  compareTables(
-    input: PairTarget & { cut: Cut; direction?: Direction; tableGroup: TableGroup },
-  ): Promise<Comparison>;
-  /** Returns up to `limit` mismatched rows, or fewer if they would exceed `maxBytes`. */
-  locateMismatches(
-    input: PairTarget & { cut: Cut; table: string; limit: number; values: boolean; maxBytes?: number },
-  ): Promise<readonly Mismatch[]>;
-  compareDefinitions(input: PairTarget): Promise<GateVerdict>;
-  /** Returns the unacknowledged blockers for a cutover in this direction. */
-  findObstacles(
-    input: PairTarget & { direction: Direction; migration: StorageMigrationSpec },
-  ): Promise<readonly Obstacle[]>;
-  /**
-   * Waits until a commit on the sender has been blocked for `forMs`, and returns the reason as far as it is
-   * known.
-   */
-  awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
-  verifyTargetArchiving(
-    input: PairTarget & { readonly accept?: readonly string[] },
-  ): Promise<readonly FollowUp[] | undefined>;
-  /** Checks a fenced cluster for writes. Returns `null` if there is nothing to audit. */
-  auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
-  /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
-  watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
-  /**
-   * Returns the first forecast after `waitMs` whose kind differs from `known`, or any forecast after
-   * `timeoutMs`. Returns `null` if the system cannot measure its WAL.
-   */
-  watchReplication(
-    input: PairTarget & {
-      known: string | undefined;
-      waitMs: number;
-      timeoutMs: number;
-      limits: ForecastLimits;
-    },
-  ): Promise<ReplicationForecast | null>;
-  synchronousRequest(input: PairTarget & { direction: Direction }): Promise<OverrideRequest>;
-  observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
-  observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
+export interface AcceptedRisks {
+  /** The risks that the operator has acknowledged. See `enforceRisks`. */
+  readonly accept?: readonly string[] | undefined;
 }
-
-/**
- * The result of redirecting proxies to the writable cluster. `clients` is omitted if no proxy can be
- * redirected.
- */
-export interface RedirectResult {
-  /** `error` is set if the redirect failed. */
-  readonly clients?: { readonly error?: string };
-}
-
-/** Each activity checks the state, acts only if necessary, and verifies the result. */
-export interface MigrationChangingActivities {
-  /** A worker of release 0.1 ignores `databases`, and returns nothing. */
-  prepareMigration(
-    input: PairTarget & { readonly databases?: readonly string[] | undefined },
-  ): Promise<'prepared' | undefined>;
-  exportSource(input: PairTarget): Promise<ExportCut>;
-  createSchema(input: PairTarget): Promise<void>;
-  /** Copies either `ranges` or the tables of `tableGroup`. */
-  copyRanges(
-    input: PairTarget & { cut: ExportCut; ranges?: readonly TableRange[]; tableGroup?: TableGroup },
-  ): Promise<{ readonly rows: number; readonly bytes: number }>;
-  finishSchema(input: PairTarget): Promise<void>;
-  startStream(input: PairTarget & { direction: Direction; synchronous: boolean }): Promise<void>;
-  stopStream(input: PairTarget & { direction: Direction }): Promise<void>;
-  makeCut(input: PairTarget & Parameters<MigrationFacet['cut']>[1]): Promise<Cut>;
-  releaseCut(input: PairTarget & { name: string }): Promise<void>;
-  /**
-   * Locks clients out of the sending cluster, and returns proof that the other cluster has all its writes.
-   * With `validation`, it normally also does the work of `openSide`, which then only confirms the result.
-   */
-  fenceSide(
-    input: PairTarget & {
-      direction: Direction;
-      maxWritePauseMs: number;
-      timeoutMs: number;
-      validation?: PassedValidation;
-      accept?: readonly string[];
-    },
-  ): Promise<SideFence>;
-  unfenceSide(
-    input: PairTarget & { direction: Direction },
-  ): Promise<{ readonly node: NodeId } & RedirectResult>;
-  openSide(
-    input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
-  ): Promise<CutoverResult & RedirectResult>;
-  openSurvivor(input: PairTarget): Promise<SourceRecovery & RedirectResult>;
-  /** `without` names a lost source, and `compared` states that both clusters were just found equal. */
-  acceptMigration(
-    input: PairTarget & { without?: 'source'; compared?: boolean },
-  ): Promise<readonly FollowUp[] | undefined>;
-  /** Removes the upgrade's objects. `patienceMs` limits the wait for an unreachable cluster. */
-  discardMigration(input: PairTarget & { patienceMs: number }): Promise<readonly FollowUp[] | undefined>;
-
-  followSource(input: PairTarget & { maxRate?: number | undefined }): Promise<readonly NodeId[]>;
-  promoteStandby(input: PairTarget & { node: NodeId }): Promise<Position>;
-  upgradeStandby(input: PairTarget & { node: NodeId; jobs: number }): Promise<readonly string[]>;
-  startDestination(input: PairTarget & { node: NodeId }): Promise<void>;
-  checkIndexes(input: PairTarget & { of: 'keys' | 'others' }): Promise<IndexCheck>;
-  gatherStatistics(input: PairTarget): Promise<void>;
-  addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<string[]>;
-}
-
-export const changingMigrationActivities = Object.keys({
-  prepareMigration: true,
-  exportSource: true,
-  createSchema: true,
-  copyRanges: true,
-  finishSchema: true,
-  startStream: true,
-  stopStream: true,
-  makeCut: true,
-  releaseCut: true,
-  fenceSide: true,
-  unfenceSide: true,
-  openSide: true,
-  openSurvivor: true,
-  acceptMigration: true,
-  discardMigration: true,
-  followSource: true,
-  promoteStandby: true,
-  upgradeStandby: true,
-  startDestination: true,
-  checkIndexes: true,
-  gatherStatistics: true,
-  addReplicas: true,
-} satisfies Record<keyof MigrationChangingActivities, true>) as (keyof MigrationChangingActivities)[];

@@ -1,5 +1,7 @@
 import type { StoredBackup } from '../ports/backup-tool.js';
 import type { RunState } from './state.js';
+import { kindOf } from '../kinds/registry.js';
+import { describeBackup } from './wording.js';
 
 /** How the operator's backups cover the new version of a major upgrade. */
 export interface BackupCoverage {
@@ -11,26 +13,12 @@ export interface BackupCoverage {
 
 /** Returns `undefined` without a backup tool, and while the old version accepts the writes. */
 export function backupCoverage(state: RunState): BackupCoverage | undefined {
-  const cutover = state.plan?.hasBackupTool && cutoverOf(state);
+  const cutover = state.plan?.hasBackupTool && kindOf(state).cutover?.(state);
   if (!cutover) return undefined;
   const first = state.backupRequest?.known;
   const isCovered = first && cutover.at !== undefined && first.finishedAt <= cutover.at;
   return isCovered ? { first } : { first, uncovered: { from: cutover.at, until: first?.finishedAt } };
 }
-
-/** `at` precedes the first write on the new version. */
-function cutoverOf(state: RunState): { at: string | undefined } | undefined {
-  if (state.kind === 'StorageMigration' && state.migration.authority === 'destination')
-    return { at: state.migration.switches.findLast(({ direction }) => direction === 'forward')?.startedAt };
-  if (state.kind !== 'InPlaceUpgrade' || state.inPlace.stage !== 'opened') return undefined;
-  const { startedAt, endedAt } = state.steps.findLast(({ id }) => id === 'cutover') ?? {};
-  const { pausedMs } = state.inPlace;
-  if (endedAt === undefined || pausedMs === undefined) return { at: startedAt };
-  return { at: new Date(Date.parse(endedAt) - pausedMs).toISOString() };
-}
-
-export const describeBackup = ({ label, finishedAt }: StoredBackup): string =>
-  `${label === undefined ? 'A backup' : `Backup ${label}`} of the new version finished at ${finishedAt}`;
 
 export const describeCoverage = ({ first, uncovered }: BackupCoverage): string[] => [
   first ? describeBackup(first) : 'The new version has no verified backup',

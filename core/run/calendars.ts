@@ -1,6 +1,6 @@
 import { clusterOfRun } from '../pipeline/chapter.js';
 import { type Calendar, calendarOf, isAlwaysOpen, type RunCalendars } from '../schedule/calendar.js';
-import { documentOf } from './documents.js';
+import { documentOf, clustersOf } from './documents.js';
 import type { RunState } from './state.js';
 
 /**
@@ -19,6 +19,6 @@ export function effectiveCalendars(state: RunState): RunCalendars {
 /** A major upgrade affects the clients of both clusters, so the target's calendar applies too. */
 export function calendarsOf(state: RunState): Calendar[] {
   const { run, cluster } = effectiveCalendars(state);
-  const others = 'destination' in state.spec ? [calendarOf(state.spec.destination)] : [];
+  const others = clustersOf(state.spec).slice(1).map(calendarOf);
   return [run, cluster, ...others].filter((calendar) => !isAlwaysOpen(calendar));
 }

@@ -1,9 +1,6 @@
 import type { Takeover } from './takeover.js';
-import type { GroupMembership } from '../kinds/cluster-growth/membership.js';
 import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
-import type { FormationState } from '../kinds/cluster-formation/state.js';
-import type { MigrationState } from '../kinds/major-upgrade/state.js';
 import type { PipelineState } from '../pipeline/state.js';
 import type { Plan, StepId, SwitchKind } from '../plan/plan.js';
 import type { Backup } from '../ports/data-system.js';
@@ -12,29 +9,17 @@ import type { RunCalendars } from '../schedule/calendar.js';
 import type { GroupId, NodeId, Obstacle, Position, WaitingWriter } from '../view.js';
 import type { Compensation } from './compensation.js';
 import type { TemporaryChange, WriteLedger } from './ledger.js';
-import type {
-  DrainRunSpec,
-  FormationRunSpec,
-  GrowthRunSpec,
-  MigrationRunSpec,
-  InPlaceRunSpec,
-  StorageRunSpec,
-  MaintenanceRunSpec,
-  SwitchRunSpec,
-  UpgradeRunSpec,
-} from './specs.js';
 import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { HookState } from '../hooks/state.js';
 import type { PolicyState, Verification } from '../policy/state.js';
 import type { DataProgress } from './progress.js';
-import type { InPlaceState } from '../kinds/in-place-upgrade/state.js';
-import type { NodeWork } from '../kinds/maintenance/next-step.js';
-import type { TaskProgress } from '../kinds/maintenance/activities.js';
-import type { SeedProgress } from '../ports/seed.js';
+import type { TaskProgress } from '../kinds/maintenance/state.js';
 import type { VersionSelection } from '../ports/node/template.js';
 import type { StepType } from '../plan/step-types.js';
 import type { SafetyState } from '../safety/state.js';
+import type { ClusterSpec } from '../spec.js';
+import type { RunStates, KindName } from '../kinds/states.js';
 
 /*
  * The state is stored in workflow histories, so its properties cannot be renamed. All times are in ISO 8601
@@ -409,112 +394,16 @@ export interface RunRecord extends HookState, PolicyState, SafetyState {
   progressReports?: number;
 }
 
-export interface UpgradeRunState extends RunRecord {
-  readonly kind: 'RollingUpgrade';
-  readonly spec: UpgradeRunSpec;
-}
-
-export interface SwitchRunState extends RunRecord {
-  readonly kind: 'VersionSwitch';
-  readonly spec: SwitchRunSpec;
-}
-
-export interface FormationRunState extends RunRecord {
-  readonly kind: 'ClusterFormation';
-  readonly spec: FormationRunSpec;
-  readonly formation: FormationState;
-}
-
-export interface MigrationRunState extends RunRecord {
-  readonly kind: 'StorageMigration';
-  readonly spec: MigrationRunSpec;
-  readonly migration: MigrationState;
-}
-
-export interface DrainRunState extends RunRecord {
-  readonly kind: 'NodeDrain';
-  readonly spec: DrainRunSpec;
-}
-
-export interface GrowthRunState extends RunRecord {
-  readonly kind: 'ClusterGrowth';
-  readonly spec: GrowthRunSpec;
-  /** The current full members, to which gates apply. */
-  members: NodeId[];
-  /** The nodes that still have to join, in order. In a rollback, these nodes still have to be removed. */
-  open: NodeId[];
-  /**
-   * The nodes that an earlier run left partially joined and that this run has not removed. Unless this run
-   * starts to join them, it reports them in `leftUndone`.
-   */
-  inherited?: readonly NodeId[];
-  /** A joining node that may already vote or lead. The cluster may have no quorum until it has joined. */
-  enrolling?: NodeId;
-  /** The progress of converting the standalone server, and the checkpoints that this run reached. */
-  seed?: SeedProgress & { checkpoints: { readonly name: string; readonly at: string }[] };
-  /** The last observed leader, term and members of each consensus group. */
-  membership?: GroupMembership[];
-}
-
-export interface MaintenanceRunState extends RunRecord {
-  readonly kind: 'Maintenance';
-  readonly spec: MaintenanceRunSpec;
-  /** The nodes that still need the restart or task. */
-  remaining: NodeId[];
-  /** The nodes that were restarted ahead of the ordinary sequence. */
-  readonly restartedFirst: NodeId[];
-  /** The most recent work on a replica, and the stage at which a retry continues. */
-  current?: NodeWork & { stage: 'draining' | 'task' | 'starting' };
-}
-
-export interface StorageRunState extends RunRecord {
-  readonly kind: 'StorageChange';
-  readonly spec: StorageRunSpec;
-  /**
-   * The identity and protocol settings that each node presented to its peers before its change. If they
-   * differ afterward, the step fails with `WIRE_CHANGED`.
-   */
-  readonly wires: Record<NodeId, string>;
-  /** The nodes that are known to use the new storage and keep the old storage up to date. */
-  readonly changed: NodeId[];
-  /** The time at which finalization started to delete the old storage. */
-  acceptedAt?: string;
-}
-
-export interface InPlaceRunState extends RunRecord {
-  readonly kind: 'InPlaceUpgrade';
-  readonly spec: InPlaceRunSpec;
-  readonly inPlace: InPlaceState;
-}
-
 /** The complete state of a run, as one serializable object that is passed through continue-as-new. */
-export type RunState =
-  | UpgradeRunState
-  | SwitchRunState
-  | FormationRunState
-  | MigrationRunState
-  | DrainRunState
-  | GrowthRunState
-  | MaintenanceRunState
-  | InPlaceRunState
-  | StorageRunState;
+export type RunState = RunStates[KindName];
 
-export type StageRunState =
-  | UpgradeRunState
-  | SwitchRunState
-  | MigrationRunState
-  | GrowthRunState
-  | StorageRunState
-  | MaintenanceRunState;
-
-/** The state of a stage that can be rolled back after it has completed. */
-export type UndoableRunState = UpgradeRunState | SwitchRunState | GrowthRunState;
-
-/** The documents of one pipeline stage. Each stage is a run with its own plan and write verification. */
-export type StageSpec = StageRunState['spec'];
-
-export const migrationIn = (state: RunState): MigrationState | undefined =>
-  'migration' in state ? state.migration : undefined;
-
-export const formationIn = (state: RunState): FormationState | undefined =>
-  'formation' in state ? state.formation : undefined;
+export interface CommonInput<S extends RunState = RunState> {
+  readonly cluster: ClusterSpec;
+  /**
+   * The hash of the plan that the caller reviewed. If the run's plan differs, the run stops before any
+   * change.
+   */
+  readonly expectPlan?: string;
+  /** The state from which the run resumes after continue-as-new. */
+  readonly state?: S;
+}

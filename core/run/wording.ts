@@ -2,6 +2,7 @@ import type { NodeChange } from '../ports/data-system.js';
 import type { Verdict } from '../gates/gate.js';
 import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
+import type { StoredBackup } from '../ports/backup-tool.js';
 
 /** Completes "the run …". */
 export const outcomeTexts: Readonly<Record<Ending, string>> = {
@@ -56,3 +57,6 @@ export function describeLeftUndone(what: string): string {
 
 export const changeText = ({ node, text, isSentence }: NodeChange): string =>
   isSentence ? text : `${node} ${text}`;
+
+export const describeBackup = ({ label, finishedAt }: StoredBackup): string =>
+  `${label === undefined ? 'A backup' : `Backup ${label}`} of the new version finished at ${finishedAt}`;

@@ -1,6 +1,7 @@
 import { plural } from '../format.js';
 import type { PipelinePlan, Plan, Refusal } from '../plan/plan.js';
-import type { StorageMigrationSpec, WindowSpec } from '../spec.js';
+import type { StorageMigrationSpec } from '../kinds/major-upgrade/spec.js';
+import type { WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
 import { opennessAt, formatLocalTime } from './openings.js';
 

@@ -1,15 +1,8 @@
 import { z } from 'zod';
 import { MetricQuery, NotifyTarget, PrometheusUrl } from '../hooks/spec.js';
-import {
-  calendarFields,
-  Duration,
-  Labels,
-  MaintenanceSpec,
-  Name,
-  RollingUpgradeSpec,
-  VersionText,
-  WallDate,
-} from '../spec.js';
+import { calendarFields, Duration, Labels, Name, VersionText, WallDate } from '../spec.js';
+import { MaintenanceSpec } from '../kinds/maintenance/spec.js';
+import { RollingUpgradeSpec } from '../kinds/rolling-upgrade/spec.js';
 import { maxConcurrentRuns, parseConcurrency } from './concurrency.js';
 
 const Percentage = z.string().regex(/^([1-9]\d?|100)%$/, 'an integer, or a whole percentage from 1% to 100%');

@@ -1,6 +1,8 @@
 import type { Plan } from '../plan/plan.js';
-import type { MaintenanceRunSpec, UpgradeRunSpec } from '../run/specs.js';
-import type { ClusterSpec, RollingUpgradeSpec } from '../spec.js';
+import type { MaintenanceRunSpec } from '../kinds/maintenance/types.js';
+import type { UpgradeRunSpec } from '../kinds/rolling-upgrade/types.js';
+import type { ClusterSpec } from '../spec.js';
+import type { RollingUpgradeSpec } from '../kinds/rolling-upgrade/spec.js';
 import type { ReleaseTrainSpec } from './spec.js';
 import { trainTarget } from './operation.js';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { createRollgateClient, type RollgateClient } from '../../client/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { sleep } from '../../adapters/util/poll.js';
 import { post } from '../etcd/inspect.js';
 import { kubectl } from '../kubernetes/commands.js';

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunState } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { buildInvocation } from '../../adapters/shell/invocation.js';
 import { openShell } from '../../adapters/shell/shell.js';
 import { machineName, sshConfig } from '../machines/machine.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster } from '../etcd/cluster.js';
 import type { PlannedFault } from '../faults.js';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { ClusterFormationSpec, formationStages } from '../../core/spec.js';
+import { ClusterFormationSpec } from '../../core/kinds/cluster-formation/spec.js';
+import { formationStages } from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster } from '../etcd/cluster.js';
 import type { PlannedFault } from '../faults.js';

@@ -1,6 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type NodeId, RollingUpgradeSpec } from '../../core/index.js';
+import type { NodeId } from '../../core/index.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { onMachine } from '../machines/machine.js';
 import { queryColumn, createMachineCluster, unit } from '../machines/postgres-cluster.js';
 import { clusterDocument } from '../postgres/configuration.js';

@@ -1,6 +1,6 @@
 import type { RunHandle } from '../../client/index.js';
 import { type ClusterSpec, isOver, type RunState, valueOf } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { poll } from '../../adapters/util/poll.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { imageName, namespace } from '../kubernetes/commands.js';

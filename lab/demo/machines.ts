@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { loadSpecs } from '../../adapters/spec/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { inCheckout } from '../checkout.js';
 import { boot, cutPower, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
 import { createMachineCluster, machineOf, packageOf } from '../machines/postgres-cluster.js';

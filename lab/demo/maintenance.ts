@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { RunHandle } from '../../client/index.js';
-import { MaintenanceSpec } from '../../core/spec.js';
+import { MaintenanceSpec } from '../../core/kinds/maintenance/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { boot, isUp, machineName, onMachine } from '../machines/machine.js';
 import { bootIdOf, breakNextReboot, publishUpdates, withTasks } from '../machines/maintenance.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { StorageMigrationSpec } from '../../core/spec.js';
+import { StorageMigrationSpec } from '../../core/kinds/major-upgrade/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { makeMigrationSample } from '../scenario/migration.js';
 import { startShoppers } from '../postgres/shoppers.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { describeClientReport, startClients } from '../patroni/clients.js';
 import { createPatroniCluster } from '../patroni/cluster.js';
 import type { PlannedFault } from '../faults.js';

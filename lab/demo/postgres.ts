@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { withBrokenTarget } from '../postgres/binaries.js';
 import { createSampleCluster } from '../postgres/cluster.js';

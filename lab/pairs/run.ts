@@ -14,7 +14,7 @@ import {
   RollgateError,
   type RunState,
 } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { connectTemporal } from '../../adapters/temporal/connection.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';
 import type { Change, Pair } from './generate.js';

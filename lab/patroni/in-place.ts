@@ -1,4 +1,4 @@
-import { InPlaceUpgradeSpec } from '../../core/spec.js';
+import { InPlaceUpgradeSpec } from '../../core/kinds/in-place-upgrade/spec.js';
 import { sudoers } from '../../adapters/hosts/installed/access.js';
 import { majorSudoers } from '../../adapters/hosts/installed/major/commands.js';
 import { InstalledHostSettings } from '../../adapters/hosts/installed/settings.js';

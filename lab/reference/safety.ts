@@ -1,6 +1,4 @@
 import { capitalized } from '../../core/format.js';
-import { kindNamed } from '../../core/kinds/registry.js';
-import { rulesByKind } from '../../core/safety/kinds.js';
 import {
   type RuleSupport,
   type SafetyDeclaration,
@@ -10,6 +8,7 @@ import {
 import { createAdapters } from '../../adapters/registry/adapters.js';
 import { createSecretResolver } from '../../adapters/registry/secrets.js';
 import { builtInSystems } from '../../adapters/registry/systems.js';
+import { allKinds } from '../../core/kinds/registry.js';
 
 function cell(support: RuleSupport): string {
   if ('covers' in support) return capitalized(support.covers);
@@ -37,9 +36,7 @@ export function safetyTables(): string {
   const systems = Object.entries(builtInSystems).map(
     ([name, create]) => [`\`${name}\``, create(deps).safety.rules] as const,
   );
-  const kinds = Object.entries(rulesByKind).map(
-    ([kind, rules]) => [capitalized(kindNamed(kind)?.title ?? kind), rules] as const,
-  );
+  const kinds = allKinds.map(({ title, safety }) => [capitalized(title), safety] as const);
   return `# Coverage of the safety rules
 
 A run enforces a [safety rule](../guarantees.md#safety-rules) if both its system and its kind support that rule.

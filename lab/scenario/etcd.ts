@@ -1,10 +1,8 @@
-import {
-  ClusterFormationSpec,
-  ClusterGrowthSpec,
-  formationStages,
-  PipelineSpec,
-  RollingUpgradeSpec,
-} from '../../core/spec.js';
+import { ClusterFormationSpec } from '../../core/kinds/cluster-formation/spec.js';
+import { ClusterGrowthSpec } from '../../core/kinds/cluster-growth/spec.js';
+import { formationStages } from '../../core/spec.js';
+import { PipelineSpec } from '../../core/pipeline/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../etcd/cluster.js';
 import type { EtcdSampleCluster } from '../etcd/sample-cluster.js';

@@ -1,7 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { Client } from 'pg';
 import type { ClusterSpec } from '../../core/index.js';
-import { PipelineSpec, RollingUpgradeSpec, StorageMigrationSpec } from '../../core/spec.js';
+import { PipelineSpec } from '../../core/pipeline/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
+import { StorageMigrationSpec } from '../../core/kinds/major-upgrade/spec.js';
 import { samplePgDump } from '../postgres/binaries.js';
 import { createSamplePair, type SamplePair, type SamplePairOptions } from '../postgres/sample-pair.js';
 import { shop } from '../postgres/shop.js';

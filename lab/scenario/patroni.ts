@@ -1,4 +1,4 @@
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { type Clients, startClients } from '../patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster, type PatroniClusterOptions } from '../patroni/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';

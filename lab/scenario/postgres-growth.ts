@@ -1,4 +1,5 @@
-import { ClusterGrowthSpec, type ClusterSpec } from '../../core/spec.js';
+import { ClusterGrowthSpec } from '../../core/kinds/cluster-growth/spec.js';
+import type { ClusterSpec } from '../../core/spec.js';
 
 /** Returns a ClusterGrowth spec for tests, with a light write load. `fields` overrides the defaults. */
 export const sampleGrowth = ({ name }: ClusterSpec, fields: object): ClusterGrowthSpec =>

@@ -1,5 +1,6 @@
 import { Client } from 'pg';
-import { type ClusterSpec, MaintenanceSpec } from '../../core/spec.js';
+import type { ClusterSpec } from '../../core/spec.js';
+import { MaintenanceSpec } from '../../core/kinds/maintenance/spec.js';
 import { createSampleCluster, type SampleClusterOptions } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';

@@ -12,7 +12,7 @@ import {
   type NodeId,
   type RunState,
 } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { readJournal } from '../../adapters/hosts/local/journal.js';
 import { layoutOf } from '../../adapters/hosts/local/layout.js';
 import type { JournalLine } from '../../adapters/hosts/records/journal.js';

@@ -1,11 +1,9 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import {
-  ClusterGrowthSpec,
-  MaintenanceSpec,
-  RollingUpgradeSpec,
-  StorageChangeSpec,
-  VersionSwitchSpec,
-} from '../../core/spec.js';
+import { ClusterGrowthSpec } from '../../core/kinds/cluster-growth/spec.js';
+import { MaintenanceSpec } from '../../core/kinds/maintenance/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
+import { StorageChangeSpec } from '../../core/kinds/storage-change/spec.js';
+import { VersionSwitchSpec } from '../../core/kinds/version-switch/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createShelfCluster, optionalFeatures, type ShelfCluster } from '../shelf/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';

@@ -1,5 +1,5 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import type { PlannedFault } from '../faults.js';
 
 /** Returns a spec for upgrading Valkey to 9.1.0 under write load. `fields` overrides the defaults. */

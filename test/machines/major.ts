@@ -3,12 +3,12 @@ import type { RollgateClient } from '../../client/index.js';
 import {
   type ClusterSpec,
   currentFailure,
-  migrationIn,
   outcomeOf,
   type RunState,
   awaitedApproval,
 } from '../../core/index.js';
-import { StorageMigrationSpec } from '../../core/spec.js';
+import { migrationIn } from '../../core/kinds/major-upgrade/types.js';
+import { StorageMigrationSpec } from '../../core/kinds/major-upgrade/spec.js';
 import { type MajorPair, passwords } from '../../lab/machines/major-pair.js';
 import { runSql } from '../../lab/machines/majors.js';
 import { machineOf } from '../../lab/machines/postgres-cluster.js';

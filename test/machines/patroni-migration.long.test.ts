@@ -1,14 +1,8 @@
 import { Client } from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { combinedCluster } from '../../activities/kinds/major-upgrade/cutover-clients.js';
-import {
-  type ClusterSpec,
-  migrationIn,
-  nodeSpec,
-  outcomeOf,
-  type Router,
-  awaitedApproval,
-} from '../../core/index.js';
+import { type ClusterSpec, nodeSpec, outcomeOf, type Router, awaitedApproval } from '../../core/index.js';
+import { migrationIn } from '../../core/kinds/major-upgrade/types.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../adapters/registry/routers.js';
 import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';

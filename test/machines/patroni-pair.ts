@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { ClusterSpec } from '../../core/index.js';
-import { StorageMigrationSpec } from '../../core/spec.js';
+import { StorageMigrationSpec } from '../../core/kinds/major-upgrade/spec.js';
 import { machineAddress } from '../../lab/machines/machine.js';
 import { type Clients, lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { callPatroniApi, createPatroniCluster, type PatroniCluster } from '../../lab/patroni/cluster.js';

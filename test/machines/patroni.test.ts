@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { machineAddress, onMachine, sshConfig } from '../../lab/machines/machine.js';
 import { describeClientReport } from '../../lab/patroni/clients.js';
 import { untilCleanedUp, versionsOf } from '../../lab/patroni/cluster.js';

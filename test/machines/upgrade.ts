@@ -1,6 +1,6 @@
 import { eventLine } from '../../client/cli/run-lines.js';
 import type { RunState } from '../../core/index.js';
-import { RollingUpgradeSpec } from '../../core/spec.js';
+import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { prepareEtcd, prepareGoTool } from '../../lab/etcd/binaries.js';
 import { createEtcdMachines } from '../../lab/machines/etcd-cluster.js';
 import { createMachineCluster, type MachineCluster } from '../../lab/machines/postgres-cluster.js';

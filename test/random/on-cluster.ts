@@ -1,13 +1,9 @@
 import { chmod, readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Pool } from 'pg';
-import {
-  changingActivities,
-  changingMigrationActivities,
-  migrationIn,
-  outcomeOf,
-  type RunState,
-} from '../../core/index.js';
+import { changingActivities, changingMigrationActivities } from '../../client/former-core-names.js';
+import { migrationIn } from '../../core/kinds/major-upgrade/types.js';
+import { outcomeOf, type RunState } from '../../core/index.js';
 import { withOnly } from '../../core/with-only.js';
 import type { Link } from '../../lab/network-cut.js';
 import {

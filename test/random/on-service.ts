@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { changingActivities, nodeSpec } from '../../core/index.js';
+import { changingActivities } from '../../client/former-core-names.js';
+import { nodeSpec } from '../../core/index.js';
 import { sampleContext, until } from '../../lab/postgres/sample-cluster.js';
 import { runOn, sampleUpgrade, type ScenarioContext, type ScenarioSetup } from '../../lab/scenario/run.js';
 import { createAdapters } from '../../adapters/registry/adapters.js';

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { changingActivities, groupsIn, outcomeOf, type RunState } from '../../core/index.js';
+import { changingActivities } from '../../client/former-core-names.js';
+import { groupsIn, outcomeOf, type RunState } from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import type { ScenarioContext } from '../../lab/scenario/run.js';

@@ -1,12 +1,10 @@
 import { Client } from 'pg';
 import type { RollgateClient } from '../../client/index.js';
-import {
-  type ClusterSpec,
-  MaintenanceSpec,
-  StorageChangeSpec,
-  StorageMigrationSpec,
-} from '../../core/index.js';
-import { InPlaceUpgradeSpec } from '../../core/spec.js';
+import type { ClusterSpec } from '../../core/index.js';
+import { MaintenanceSpec } from '../../core/kinds/maintenance/spec.js';
+import { StorageChangeSpec } from '../../core/kinds/storage-change/spec.js';
+import { StorageMigrationSpec } from '../../core/kinds/major-upgrade/spec.js';
+import { InPlaceUpgradeSpec } from '../../core/kinds/in-place-upgrade/spec.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../lab/postgres/sample-cluster.js';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { outcomeOf, awaitedApproval, type RunState } from '../../core/index.js';
-import { InPlaceUpgradeSpec } from '../../core/spec.js';
+import { InPlaceUpgradeSpec } from '../../core/kinds/in-place-upgrade/spec.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
 import { dataOf, newDisk } from '../../lab/postgres/storage.js';
 import { prepareRelease } from '../../lab/released.js';

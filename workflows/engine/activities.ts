@@ -1,5 +1,5 @@
 import { ActivityCancellationType, type ActivityOptions, proxyActivities } from '@temporalio/workflow';
-import type { Activities } from '../../core/run/activities.js';
+import type { Activities } from '../../core/run/all-activities.js';
 import type { HookActivities } from '../../core/hooks/state.js';
 import type { PolicyActivities } from '../../core/policy/state.js';
 import { withAuthorization } from './authorization.js';

@@ -123,9 +123,8 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
 }
 
 function applyWritePauseLimit(run: Run, { maxWritePauseMs }: ControlInput): string {
-  const { state } = run;
-  if (typeof maxWritePauseMs !== 'number' || !('migration' in state)) return 'at once';
-  state.migration.maxWritePauseMs = maxWritePauseMs;
+  if (typeof maxWritePauseMs !== 'number' || !run.procedure.setWritePauseLimit) return 'at once';
+  run.procedure.setWritePauseLimit(run, maxWritePauseMs);
   addEvent(run, 'decision', `Changed cutover.maxWritePause to ${duration(maxWritePauseMs)}`);
   return `immediately, and allows write pauses of ${duration(maxWritePauseMs)}`;
 }

@@ -5,6 +5,7 @@ import type { Policy } from '../../core/policy/spec.js';
 import type { Authorization, PlanTokens, StarterClaim } from '../../core/policy/state.js';
 import type { RunState } from '../../core/run/state.js';
 import { currentState } from './current-state.js';
+import { clustersOf } from '../../core/run/documents.js';
 
 /* Passes the tokens that a worker with an inventory adds to a plan on to the later activities of the run. */
 
@@ -29,7 +30,7 @@ export function withAuthorization<T>(input: T): T {
 
 /** Returns the policies in the run's input, which the caller chose. Workers use those in their inventory. */
 export const declaredPolicies = ({ spec }: RunState): Policy[] =>
-  [spec.cluster, ...('destination' in spec ? [spec.destination] : [])].flatMap(({ policy }) => policy ?? []);
+  clustersOf(spec).flatMap(({ policy }) => policy ?? []);
 
 /** Moves the tokens from a plan into the state. Refuses the plan if the worker does not enforce a declared policy. */
 export function storeAuthorization(

@@ -1,6 +1,6 @@
 import { patched } from '@temporalio/workflow';
 import type { MajorTarget } from '../../core/run/backup-activities.js';
-import { describeBackup } from '../../core/run/backup-coverage.js';
+import { describeBackup } from '../../core/run/wording.js';
 import { act, actLong, callerWith } from './activities.js';
 import { Interrupted, now, toRunFailure } from './failure.js';
 import { addFollowUps, addUnverified } from './follow-ups.js';

@@ -5,7 +5,6 @@ import { checksOf, type CheckStep, nextCheck } from '../../core/hooks/check-step
 import { checkSettings } from '../../core/hooks/configured-checks.js';
 import type { CheckContext, CheckResult } from '../../core/hooks/state.js';
 import { outOfService } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { migrationIn } from '../../core/run/state.js';
 import { callerWith } from './activities.js';
 import { attempt, type StepResult } from './attempt.js';
 import { runCheckWorkflow } from './check-workflow.js';
@@ -13,6 +12,8 @@ import { failStep } from './failure.js';
 import { addEvent } from './record.js';
 import { interruptible, type Run } from './run.js';
 import { setFailure } from './status.js';
+import { clustersOf } from '../../core/run/documents.js';
+import { kindOf } from '../../core/kinds/registry.js';
 
 export type Iteration<R extends Run> = (run: R) => Promise<StepResult | 'complete'>;
 
@@ -39,7 +40,7 @@ export function withChecks<R extends Run>({ state }: R, iterate: Iteration<R>): 
 function isMidChange(run: Run): boolean {
   const { state, procedure } = run;
   // After a cutover, the source stays fenced until the upgrade is finalized, but the target accepts writes.
-  const hasCutOver = migrationIn(state)?.authority === 'destination';
+  const hasCutOver = clustersOf(state.spec).length > 1 && kindOf(state).cutover?.(state) !== undefined;
   // A step that continued as new during a wait must be entered again first.
   const isInStep = state.steps.length > 0 && state.steps.at(-1)?.result === undefined;
   return (

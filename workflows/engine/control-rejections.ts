@@ -63,7 +63,7 @@ function whyNotApplicable(
     case 'reject':
       return whyVerdictRejected(state, action, input, channel);
     case 'retry':
-      return whyCannotRetry(state, input);
+      return whyCannotRetry(run, input);
     case 'skip':
       return whyNotBlocked(state) ?? whyCannotSkip(run, input, channel);
     case 'rejoin':
@@ -91,9 +91,12 @@ const whyNotBlocked = (state: RunState): string | undefined =>
 
 const longestWritePauseMs = 3_600_000;
 
-function whyCannotRetry(state: RunState, { maxWritePauseMs: limit }: ControlInput): string | undefined {
+function whyCannotRetry(
+  { state, procedure }: Run,
+  { maxWritePauseMs: limit }: ControlInput,
+): string | undefined {
   if (limit == null) return whyNotBlocked(state);
-  if (!('migration' in state))
+  if (!procedure.setWritePauseLimit)
     return 'the write pause limit can be changed only in a blue/green major upgrade';
   return Number.isInteger(limit) && limit > 0 && limit <= longestWritePauseMs
     ? whyNotBlocked(state)

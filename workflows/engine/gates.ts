@@ -2,7 +2,8 @@ import type { Code } from '../../core/codes.js';
 import type { Gate, GateVerdict } from '../../core/gates/gate.js';
 import { sealedGroups } from '../../core/gates/node-traits.js';
 import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
-import type { Activities, GateWait } from '../../core/run/activities.js';
+import type { Activities } from '../../core/run/all-activities.js';
+import type { GateWait } from '../../core/run/activities.js';
 import { verdictTexts } from '../../core/run/wording.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import type { ClusterView, GroupId, NodeId } from '../../core/view.js';
@@ -82,7 +83,7 @@ export const buildGateInput = (
           ...gate,
           accepted: [...gate.accepted, ...expectedBlockers(run)],
           primaryStays: run.state.plan?.growth?.primaryStays,
-          ...(run.state.kind === 'Maintenance' && { appliesSettings: true as const }),
+          ...(run.procedure.appliesSettings && { appliesSettings: true as const }),
         }
       : gate,
   ),

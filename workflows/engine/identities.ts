@@ -16,8 +16,7 @@ import type { Run } from './run.js';
 
 export async function pinIdentities(run: Run, cluster: ClusterSpec): Promise<void> {
   if (!patched('identities-are-pinned')) return;
-  // A major upgrade does not need access to every host.
-  const input = { ...run.target, cluster, accessibleOnly: run.state.kind === 'StorageMigration' };
+  const input = { ...run.target, cluster, accessibleOnly: run.procedure.skipsInaccessibleHosts === true };
   store(run, await act('identifyNodes', `Record the identity of each node in ${cluster.name}`, input));
 }
 

@@ -43,8 +43,8 @@ async function readBaseline(
     unverified: unverifiedIn(state),
     accept: settings.accept,
     changes: state.plan?.safety?.changes ?? [],
-    onlyRestarts: state.kind === 'Maintenance' && state.spec.maintenance.task === undefined,
-    appliesEdits: state.kind === 'Maintenance' || isAcknowledged('pending-restart', settings.accept),
+    onlyRestarts: run.procedure.appliesSettings?.(run).onlyRestarts === true,
+    appliesEdits: !!run.procedure.appliesSettings || isAcknowledged('pending-restart', settings.accept),
   });
   addUnverified(run, unverified);
   return baseline;

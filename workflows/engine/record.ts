@@ -1,7 +1,6 @@
 import type { GateVerdict } from '../../core/gates/gate.js';
-import { compareVersions } from '../../core/plan/version-path.js';
 import type { NodeChange } from '../../core/ports/data-system.js';
-import type { NodeProgress, TimelineEvent } from '../../core/run/state.js';
+import type { NodeProgress, TimelineEvent, RunState } from '../../core/run/state.js';
 import { changeText, verdictTexts } from '../../core/run/wording.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
 import { failStep, toRunFailure, now } from './failure.js';
@@ -11,7 +10,6 @@ import { setWork } from './status.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
 import { nodeCompletedBy, typeOf } from '../../core/plan/step-types.js';
 import { currentFailure } from '../../core/run/status.js';
-import type { RunState } from '../../core/run/state.js';
 
 /* The lists in the run state are bounded, because the state must fit in a Temporal payload. */
 
@@ -102,30 +100,20 @@ export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['stat
   recordEvent(run, { kind: 'node', node, text: cause === undefined ? text : `${text}: ${cause}`, status });
 }
 
-const statusText = ({ state }: Run, node: NodeId, status: NodeProgress['status']): string =>
+const statusText = (run: Run, node: NodeId, status: NodeProgress['status']): string =>
   ({
-    pending:
-      state.kind === 'Maintenance'
-        ? `${node} is in service, and its maintenance is still pending`
-        : `Reset the status of ${node} to pending`,
+    pending: `Reset the status of ${node} to pending`,
     draining: `Draining ${node}`,
     drained: `Drained ${node}`,
-    upgrading: `${upgradeVerb(state, node)} ${node}`,
+    upgrading: `Setting up ${node}`,
     joining: `Adding ${node} to the cluster`,
     copying: `Copying the data on ${node} to the new storage`,
-    restarting: `${state.kind === 'Maintenance' && state.current?.kind === 'maintain' ? 'Maintaining' : 'Restarting'} ${node}`,
+    restarting: `Restarting ${node}`,
     rejoining: `Waiting for ${node} to catch up`,
     complete: `${node} is done`,
     failed: `The step failed on ${node}`,
+    ...run.procedure.nodeEvents?.(run, node),
   })[status];
-
-/** A node also has the status `upgrading` during a rollback, and while it is set up as a new member. */
-function upgradeVerb(state: Run['state'], node: NodeId): string {
-  if (state.kind !== 'RollingUpgrade' || state.spec.upgrade.strategy === 'by-membership') return 'Setting up';
-  if (state.direction === 'back') return 'Rolling back';
-  const isDowngrade = state.nodes.some((n) => n.id === node && compareVersions(n.to, n.from) < 0);
-  return isDowngrade ? 'Downgrading' : 'Upgrading';
-}
 
 export function recordView(run: Run, view: ClusterView): void {
   const { state } = run;

@@ -1,17 +1,16 @@
 import { CancellationScope, isCancellation, workflowInfo } from '@temporalio/workflow';
 import type { Code } from '../../core/codes.js';
-import { nameOfKind } from '../../core/kinds/registry.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { Target } from '../../core/run/activities.js';
 import type { KindCompensation } from '../../core/run/compensation.js';
 import { documentOf } from '../../core/run/documents.js';
-import type { CommonInput } from '../../core/run/input.js';
-import type { RunRecord, RunState } from '../../core/run/state.js';
+import type { CommonInput, RunRecord, RunState, NodeStatus } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import type { ClusterSpec, RunSettings } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { Interrupted, now } from './failure.js';
+import { kindOfSpec } from '../../core/kinds/registry.js';
 
 /*
  * A rollback or abort request stays in `run.interrupt` until the control loop applies it. Its effect on a
@@ -84,6 +83,14 @@ export interface Procedure<S extends RunState = RunState> {
   readonly reentersWaits?: true;
   /** Set if a later run can resume the work of an unfinished one. */
   readonly isResumable?: true;
+  /** Replaces the default events for changes of a node's status. */
+  nodeEvents?(run: Run<S>, node: NodeId): Partial<Record<NodeStatus, string>>;
+  /** Present if restarts are meant to apply pending settings. Returns whether they do nothing else. */
+  appliesSettings?(run: Run<S>): { readonly onlyRestarts: boolean };
+  /** Set if the run does not need access to every host. */
+  readonly skipsInaccessibleHosts?: true;
+  /** Present if a `retry` request can change the limit of the write pause. */
+  setWritePauseLimit?(run: Run<S>, ms: number): void;
 }
 
 /** The context of a run. Only `state` survives continue-as-new. */
@@ -164,7 +171,7 @@ export function newState<S extends RunState>(
   const info = workflowInfo();
   return {
     schemaVersion: 1,
-    kind: nameOfKind(spec),
+    kind: kindOfSpec(spec).name,
     run: {
       id: info.firstExecutionRunId,
       workflowId: info.workflowId,

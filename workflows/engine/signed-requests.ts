@@ -10,6 +10,7 @@ import { currentState } from './current-state.js';
 import { toRunFailure } from './failure.js';
 import type { Run } from './run.js';
 import type { RunCalendars } from '../../core/schedule/calendar.js';
+import { clusterInputOf } from '../../core/run/documents.js';
 
 /*
  * Verifies the signatures of control requests, so that a run keeps waiting after an invalid one. This code does not
@@ -71,9 +72,7 @@ async function verify(
   if (!state.plan || !authorization) return { rejection: 'the run has no plan yet; send the request again' };
   const id = `${action} ${JSON.stringify([request.step, request.signedAt])}`;
   if (usedSignatures.includes(id)) return { rejection: 'the signature has already been used' };
-  const { cluster } = spec;
-  const target =
-    'destination' in spec ? { pair: { source: cluster, destination: spec.destination } } : { cluster };
+  const target = clusterInputOf(spec);
   const input = { ...target, runId: state.run.id, action, payload: request };
   const verdict = await actBriefly('verifyRequest', `Verify the signature of "${action}"`, input).catch(
     (error: unknown) => ({ rejection: `could not verify the signature: ${toRunFailure(error).message}` }),

@@ -1,12 +1,19 @@
 import { CancellationScope, defineQuery, patched, setHandler, workflowInfo } from '@temporalio/workflow';
 import { launchMemoOf, type Operation } from '../../core/api/launch.js';
-import { internalInputs, isParsedInput, isRecord } from '../../core/api/parsed-input.js';
+import { isParsedInput } from '../../core/api/parsed-input.js';
+import { isRecord, type Shape } from '../../core/api/shapes.js';
 import { summarize, type Summary, summaryQuery } from '../../core/api/summary.js';
 import { workflowIdOf } from '../../core/run/control.js';
-import type { CommonInput } from '../../core/run/input.js';
+import type { CommonInput, RunState } from '../../core/run/state.js';
 import { currentState } from '../engine/current-state.js';
 import { codedFailure, launch, resolveRequest } from './launcher.js';
 import { reportProgress } from './report-progress.js';
+import type { KindName, RunStates } from '../../core/kinds/states.js';
+import { type KindLoop, executeRun, requestPlan } from '../engine/kind.js';
+import { specIn, type RunSpec } from '../../core/run/documents.js';
+import { runKinds, kindOfSpec } from '../../core/kinds/registry.js';
+import { createRun } from '../engine/run.js';
+import { workflowResult } from '../engine/outcome.js';
 
 /** Executions that earlier releases started always used their input directly. */
 const patch = 'requests-are-resolved';
@@ -54,12 +61,32 @@ export const planEntry =
 
 /** Creates a Temporal workflow that accepts only the input that rollgate's client builds. */
 export const internalEntry =
-  <Input, Result>(type: keyof typeof internalInputs, perform: (input: Input) => Promise<Result>) =>
+  <Input, Result>(isValid: Shape, perform: (input: Input) => Promise<Result>) =>
   async (input: Input): Promise<Result> => {
-    if (internalInputs[type](input) || !patched(patch)) return perform(input);
+    if (isValid(input) || !patched(patch)) return perform(input);
     throw codedFailure(
       'SPEC_INVALID',
-      `workflow ${type} accepts only the input that the rollgate client builds`,
+      `workflow ${workflowInfo().workflowType} accepts only the input that the rollgate client builds`,
       'Use the rollgate command or library, or one of the workflow types in docs/reference/workflows.md.',
     );
   };
+
+/** Creates the workflow of a kind of run. A pipeline finds the kind's loop in the `loop` property. */
+export function runWorkflow<K extends KindName>(name: K, loop: KindLoop<RunStates[K]>) {
+  const workflow = runEntry(name, async (input: CommonInput<RunStates[K]>): Promise<RunState> => {
+    const spec = specIn(runKinds[name], input);
+    const run = createRun(input.state ?? loop.initialState(spec), loop.procedure, (state) => ({
+      ...spec,
+      state,
+    }));
+    await executeRun(loop, run, input);
+    return workflowResult(run.state);
+  });
+  return Object.assign(workflow, { loop });
+}
+
+/** The request can resolve to a variant of the kind, as a MajorUpgrade document can. */
+export const planWorkflow = (name: KindName) =>
+  planEntry(name, (input: RunSpec) =>
+    requestPlan(specIn(kindOfSpec(input), input), { runId: workflowInfo().runId }),
+  );

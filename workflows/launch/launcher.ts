@@ -29,7 +29,8 @@ import {
   type WorkflowKey,
   type WorkflowStart,
 } from '../../core/api/launch.js';
-import { isParsedInput, isRecord } from '../../core/api/parsed-input.js';
+import { isParsedInput } from '../../core/api/parsed-input.js';
+import { isRecord } from '../../core/api/shapes.js';
 import { summarize, summaryQuery } from '../../core/api/summary.js';
 import { type ErrorCode, messageOf } from '../../core/errors.js';
 import { controlActions, type ControlReply, statusQuery } from '../../core/run/control.js';

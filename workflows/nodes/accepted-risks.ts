@@ -1,4 +1,4 @@
-import type { AcceptedRisks } from '../../core/run/node-activities.js';
+import type { AcceptedRisks } from '../../core/run/activities.js';
 import type { Run } from '../engine/run.js';
 
 /** Returns the input with which a repeated preflight check rejects new risks. No risk may block a rollback. */

@@ -6,14 +6,9 @@ import {
   proxyActivities,
 } from '@temporalio/workflow';
 import type { SideSwitch } from '../../core/kinds/major-upgrade/state.js';
-import type {
-  Activities,
-  ReconcileResult,
-  ReconcileInput,
-  BackupWorkerActivities,
-  CutoverTakeover,
-  TakeoverResult,
-} from '../../core/run/activities.js';
+import type { Activities, BackupWorkerActivities } from '../../core/run/all-activities.js';
+import type { ReconcileResult, ReconcileInput, TakeoverResult } from '../../core/run/activities.js';
+import type { CutoverTakeover } from '../../core/kinds/major-upgrade/activities.js';
 import { withMonitor } from '../engine/monitor.js';
 import { toRunFailure, now } from '../engine/failure.js';
 import { addEvent, notBefore } from '../engine/record.js';

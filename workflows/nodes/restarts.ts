@@ -3,7 +3,7 @@ import { whyUnreachable } from '../../core/gates/checks.js';
 import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
 import { choosesPrimary, switchoverRestartsPrimary } from '../../core/plan/capabilities.js';
-import type { UpgradeRunState } from '../../core/run/state.js';
+import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/types.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { attempt, type StepResult } from '../engine/attempt.js';

@@ -5,8 +5,10 @@ import { opennessAt } from '../../../core/schedule/openings.js';
 import type { GuardedCall } from '../guarded-call.js';
 import { type Grant, policiesOf, readGrant, requiresSignatures } from './grant.js';
 import { authorizePlan, plannedSpec, withStagePolicies } from './plans.js';
-import { type Requirements, ruleOf } from './rules.js';
+import type { Requirements } from './requirements.js';
+import { ruleOf, mayCall } from './rules.js';
 import { verifyRequest } from './signatures.js';
+import { kindNamed } from '../../../core/kinds/registry.js';
 
 /*
  * Enforces the policies of a worker's inventory without trusting workflow code. A plan activity returns a sealed
@@ -56,7 +58,7 @@ function requirePermission(call: GuardedCall, grant: Grant | undefined): void {
 }
 
 function findUnplanned(
-  { clusters, input }: GuardedCall,
+  { activity, clusters, input }: GuardedCall,
   grant: Grant,
   rule: Requirements,
 ): string | undefined {
@@ -65,7 +67,7 @@ function findUnplanned(
   if (cluster) return `cluster ${cluster.name}`;
   if (pair && [pair.source.name, pair.destination.name].join() !== grant.clusters.join())
     return `a major upgrade from ${pair.source.name} to ${pair.destination.name}`;
-  if (rule.kinds?.includes(grant.kind) === false) return 'this activity';
+  if (!mayCall(grant.kind, activity, rule)) return 'this activity';
   if (!pair && node !== undefined && !grant.nodes.some(({ id }) => id === node)) return `node ${node}`;
   const risk = accept.find((name) => !grant.risks.includes(name));
   return risk === undefined ? rule.unplanned : `the risk ${risk}`;
@@ -98,7 +100,7 @@ function requireOpenSchedule(
   approvedAt: number,
 ): void {
   // Maintenance windows never apply to a drain.
-  if (open === undefined || grant.kind === 'NodeDrain') return;
+  if (open === undefined || kindNamed(grant.kind)?.ignoresWindows) return;
   const now = Date.now();
   const since = open === 'recently' ? Math.max(approvedAt, now - overrunMs) : approvedAt;
   if ((grant.proceededAt ?? 0) >= since) return;

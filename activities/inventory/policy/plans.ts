@@ -1,5 +1,4 @@
-import { type Activities, documentOf, type Pair, type RunSpec } from '../../../core/index.js';
-import { nameOfKind } from '../../../core/kinds/registry.js';
+import { documentOf, type RunSpec } from '../../../core/index.js';
 import type { PipelinePlan, Plan, PlanStep } from '../../../core/plan/plan.js';
 import { refusedByPolicy } from '../../../core/policy/refusal.js';
 import type { ApprovalPoint, Policy } from '../../../core/policy/spec.js';
@@ -16,34 +15,17 @@ import {
 } from './grant.js';
 import { verifyStart } from './signatures.js';
 import { hasEffect } from '../../../core/plan/step-types.js';
-
-type Planner = Exclude<Extract<keyof Activities, `make${string}Plan` | 'makePlan'>, 'makePipelinePlan'>;
-
-const documentKeys: Readonly<Record<string, string>> = {
-  makePlan: 'upgrade',
-  makeDrainPlan: 'drain',
-  makeSwitchPlan: 'versionSwitch',
-  makeFormationPlan: 'formation',
-  makeGrowthPlan: 'growth',
-  makeStoragePlan: 'storageChange',
-  makeMaintenancePlan: 'maintenance',
-  makeMigrationPlan: 'migration',
-  makeInPlacePlan: 'inPlace',
-} satisfies Record<Planner, string>;
+import { allKinds, kindOfSpec } from '../../../core/kinds/registry.js';
+import { specIn, clustersOf } from '../../../core/run/documents.js';
+import { activitiesOf } from '../../kinds/registry.js';
 
 /** Returns the documents that an activity plans, if any. Other keys of the input must not influence the grant. */
 export function plannedSpec({ activity, input }: GuardedCall): RunSpec | undefined {
-  const key = documentKeys[activity];
-  if (key === undefined) return undefined;
-  const pair = key === 'migration' ? (input['pair'] as Pair) : undefined;
-  const clusters = pair
-    ? { cluster: pair.source, destination: pair.destination }
-    : { cluster: input['cluster'] };
-  return { ...clusters, stages: input['stages'], [key]: input[key] } as unknown as RunSpec;
+  const kind = allKinds.find(({ planActivity }) => planActivity === activity);
+  return kind && specIn(kind, input);
 }
 
-const clusterNames = (spec: RunSpec): string[] =>
-  'destination' in spec ? [spec.cluster.name, spec.destination.name] : [spec.cluster.name];
+const clusterNames = (spec: RunSpec): string[] => clustersOf(spec).map(({ name }) => name);
 
 const narrowTo = (call: GuardedCall, spec: RunSpec): GuardedCall => ({
   ...call,
@@ -134,23 +116,13 @@ export async function authorizePlan(
 
 const planFacts = (plan: Plan, spec: RunSpec): Omit<Grant, 'run' | 'cluster' | 'calendars' | 'gated'> => ({
   clusters: clusterNames(spec),
-  kind:
-    'upgrade' in spec && spec.upgrade.strategy === 'by-membership' ? 'MembershipUpgrade' : nameOfKind(spec),
+  kind: kindOfSpec(spec).name,
   planHash: plan.hash,
   plannedAt: Date.now(),
   isRefused: plan.kind === 'refused',
   firstStep: plan.steps[0]?.id,
   nodes: plan.nodes.map(({ id, role, from, to, joins }) => ({ id, role, from, to, joins })),
-  seed: 'growth' in spec ? spec.growth.seed : undefined,
   levels: plan.levels,
-  task:
-    'maintenance' in spec
-      ? {
-          name: spec.maintenance.task,
-          nodes: plan.steps.flatMap(({ action }) => ('node' in action ? action.node : [])),
-        }
-      : undefined,
-  inPlace:
-    'inPlace' in spec && plan.inPlace ? { document: spec.inPlace, layout: plan.inPlace.layout } : undefined,
   risks: documentOf(spec).accept,
+  ...activitiesOf(spec).grant?.(spec, plan),
 });

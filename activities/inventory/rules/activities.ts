@@ -2,103 +2,21 @@ import type { LaunchActivities } from '../../../core/api/launch.js';
 import type { HookActivities } from '../../../core/hooks/state.js';
 import type { PolicyActivities } from '../../../core/policy/state.js';
 import type { TrainActivities } from '../../../core/ports/train.js';
-import {
-  type Activities,
-  type BackupWorkerActivities,
-  changingActivities,
-  changingMigrationActivities,
-} from '../../../core/run/activities.js';
+import type { Activities, BackupWorkerActivities } from '../../../core/run/all-activities.js';
 import { inputRules } from './inputs.js';
 import { allOf, fields, inert, requireRecord, type Rule } from './rule.js';
 import { ownRunId, ownState, resumedProbe } from './run-values.js';
 import { trainAction } from './trains.js';
+import { allKinds } from '../../../core/kinds/registry.js';
 
-/*
- * Lists the activities that a worker with an inventory executes, with the rules that validate their untrusted input.
- * A missing activity or input key is a type error.
- */
+/* The rules with which a worker with an inventory validates untrusted input. A missing input key is a type error. */
 
 type RunActivities = Activities & BackupWorkerActivities & HookActivities & PolicyActivities;
 type AllActivities = RunActivities & TrainActivities & LaunchActivities;
 type Input<A extends keyof AllActivities> = Parameters<AllActivities[A]>[0];
 
 /** The activities that pin the definitions in their input. */
-export const planActivities = [
-  'makePlan',
-  'makeDrainPlan',
-  'makeSwitchPlan',
-  'makePipelinePlan',
-  'makeFormationPlan',
-  'makeGrowthPlan',
-  'makeStoragePlan',
-  'makeMaintenancePlan',
-  'makeMigrationPlan',
-  'makeInPlacePlan',
-] as const;
-
-const runActivities = [
-  ...planActivities,
-  ...changingActivities,
-  ...changingMigrationActivities,
-  'auditFence',
-  'awaitGates',
-  'awaitHostServices',
-  'awaitOrchestrator',
-  'awaitStall',
-  'checkInPlace',
-  'checkNodeFacts',
-  'checkReload',
-  'verifyNodeFacts',
-  'findDamage',
-  'compareCopies',
-  'compareDefinitions',
-  'compareTables',
-  'findAbandonedConsumers',
-  'inspectRestarts',
-  'verifySettingsApplied',
-  'findObstacles',
-  'findStalledConsumers',
-  'connectBackupWorker',
-  'findStandBys',
-  'hashRanges',
-  'identifyNodes',
-  'inspectFormation',
-  'listRepairs',
-  'listTables',
-  'locateMismatches',
-  'lookAtCalendars',
-  'observeBackups',
-  'observeCluster',
-  'observeMembers',
-  'observeSides',
-  'observeStorage',
-  'preflightTask',
-  'readRouting',
-  'readSetting',
-  'readWire',
-  'readWriteLedger',
-  'rehearseGrowth',
-  'rehearseRestart',
-  'rehearseStorage',
-  'runCheck',
-  'sendNotification',
-  'standBy',
-  'standByCutover',
-  'synchronousRequest',
-  'tryWrites',
-  'verifyArtifact',
-  'verifyInPlaceArchiving',
-  'listInPlaceTasks',
-  'verifyOldBackups',
-  'verifyRequest',
-  'verifyTargetArchiving',
-  'verifyTaskHost',
-  'watchFence',
-  'watchPrimaries',
-  'watchProbe',
-  'watchReplication',
-  'watchWriters',
-] as const;
+export const planActivities = ['makePipelinePlan', ...allKinds.map(({ planActivity }) => planActivity)];
 
 const runInput = fields<Input<keyof RunActivities>>(inputRules);
 const actionInput = fields<Input<'actForTrain'>>({
@@ -108,7 +26,7 @@ const actionInput = fields<Input<'actForTrain'>>({
   pack: inert,
 });
 
-const otherActivities: Record<Exclude<keyof AllActivities, (typeof runActivities)[number]>, Rule> = {
+const otherActivities: Record<Exclude<keyof AllActivities, keyof RunActivities>, Rule> = {
   // Resolution only parses the request. The guard checks the result.
   resolveRequest: fields<Input<'resolveRequest'>>({ operation: inert, request: inert }),
   // Any client in the namespace can send the same update.
@@ -133,7 +51,6 @@ const exceptions: Partial<Record<keyof RunActivities, Rule>> = {
   startProbe: allOf(runInput, resumedProbe),
 };
 
-export const activityRules: ReadonlyMap<string, Rule> = new Map([
-  ...runActivities.map((name) => [name, exceptions[name] ?? runInput] as const),
-  ...Object.entries(otherActivities),
-]);
+const specialRules = new Map(Object.entries({ ...exceptions, ...otherActivities }));
+
+export const inputRuleOf = (activity: string): Rule => specialRules.get(activity) ?? runInput;

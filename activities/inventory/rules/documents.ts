@@ -1,6 +1,5 @@
-import type { RunSpec, WantedStorage } from '../../../core/index.js';
+import type { RunSpec } from '../../../core/index.js';
 import type { Pair } from '../../../core/kinds/major-upgrade/migration.js';
-import { directoryEntry } from '../definitions.js';
 import {
   cluster,
   entry,
@@ -17,87 +16,41 @@ import {
   text,
   word,
 } from './rule.js';
+import type { RunSettings } from '../../../core/spec.js';
+import type { RunKind } from '../../../core/kinds/kind.js';
+import { kindActivities } from '../../kinds/registry.js';
+import { allKinds, type RunKinds } from '../../../core/kinds/registry.js';
+import type { KindName } from '../../../core/kinds/states.js';
 
-type DocumentKey = Exclude<KeysOf<RunSpec>, 'cluster' | 'destination' | 'stages'>;
-type DocumentIn<S> = S extends unknown ? S[DocumentKey & keyof S] : never;
-
-export const storage = fields<WantedStorage>({
-  async directory(value, path, scope) {
-    await text(value, path, scope);
-    await scope.admitEntry(directoryEntry(scope.clusters[0]?.name ?? '', value as string), path);
-  },
-  checksums: flag,
-  engine: word,
-});
-
-export const probe = fields<DocumentIn<RunSpec>['probe']>({
+export const probe = fields<RunSettings['probe']>({
   enabled: flag,
   writers: number,
   interval: number,
   timeout: number,
 });
 
-const words = nested(word);
-
-export const document = fields<DocumentIn<RunSpec>>({
+const sharedFields: Record<keyof RunSettings | 'cluster', Rule> = {
   checks: listOf(entry('check')),
   notify: listOf(entry('notification target')),
-  to: objectOr(storage, word),
   probe,
-
   name: label,
   cluster: word,
-  source: word,
-  destination: word,
-  node: word,
-  task: word,
-  seed: word,
-  leader: word,
-  version: word,
-  strategy: word,
-  method: word,
-  transferMode: word,
-  install: word,
   onFailure: word,
-
-  add: words,
-  rebuild: words,
-  expand: words,
-  remove: words,
-  nodes: words,
-  replacements: words,
-  switch: words,
-  copy: words,
-  validation: words,
-  cutover: words,
-  observe: words,
   timeouts: nested(number),
-
   poll: number,
   soak: number,
-  burnIn: number,
-  catchUp: number,
-  feedFor: number,
-  jobs: number,
-  learnerLag: number,
   maxLag: number,
-  maxRate: number,
   maxObservationAge: number,
-
-  approval: flag,
-  acceptance: flag,
-  approveFinalize: flag,
-  ifPending: flag,
-  switchBack: flag,
-  downgrade: flag,
-  restart: flag,
-  synchronous: flag,
-
   accept: listOf(text),
   approvals: inert,
   windows: inert,
   freezes: inert,
-});
+};
+
+export const documentRule = ({ name }: RunKind): Rule =>
+  fields({ ...sharedFields, ...kindActivities[name].document });
+
+const documentRules = Object.fromEntries(allKinds.map((kind) => [kind.document, documentRule(kind)]));
 
 /**
  * The clusters come first, because a document can use their checks and notification targets. Data directories and
@@ -109,13 +62,5 @@ export const runSpecRules: Readonly<Record<KeysOf<RunSpec> | 'pair', Rule>> = {
   destination: cluster,
   // The stages of a pipeline are runs, and those of a cluster formation are names.
   stages: listOf(objectOr((...args) => fields(runSpecRules)(...args), word)),
-  upgrade: document,
-  versionSwitch: document,
-  formation: document,
-  migration: document,
-  drain: document,
-  growth: document,
-  storageChange: document,
-  maintenance: document,
-  inPlace: document,
+  ...(documentRules as Record<RunKinds[KindName]['document'], Rule>),
 };

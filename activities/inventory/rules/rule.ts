@@ -1,4 +1,4 @@
-import { isRecord } from '../../../core/api/parsed-input.js';
+import { isRecord } from '../../../core/api/shapes.js';
 import type { Admission, ClusterUse } from '../admission.js';
 import type { Entry } from '../definitions.js';
 import type { GuardedCall } from '../guarded-call.js';
@@ -86,3 +86,6 @@ export const entry =
   (kind: Entry['kind']): Rule =>
   (value, path, scope) =>
     scope.admitEntry({ kind, value }, path);
+
+export const words = nested(word);
+export const labels = nested(label);

@@ -6,9 +6,10 @@ import { unpack } from '../../../adapters/temporal/train-payload.js';
 import { asJson, hasEntry } from '../definitions.js';
 import type { ReadInventory } from '../directory.js';
 import { unexpectedInput, unknownEntry } from '../rejections.js';
-import { document } from './documents.js';
 import { entry, listOf, type Rule, type Scope } from './rule.js';
 import { wordsOf } from '../../../core/train/operation.js';
+import { documentRule } from './documents.js';
+import { kindOfSpec } from '../../../core/kinds/registry.js';
 
 /*
  * A release train runs for weeks and pins nothing. Each definition is compared with the current inventory when the
@@ -18,7 +19,7 @@ import { wordsOf } from '../../../core/train/operation.js';
 async function admitRun(spec: TrainDocuments['spec'], cluster: unknown, scope: Scope): Promise<void> {
   await scope.admitCluster(cluster, 'pack', 'plan');
   const run = buildRunSpec(spec, cluster as ClusterSpec, false);
-  await document(asJson(documentOf(run)), `spec.${wordsOf(spec).noun}`, scope);
+  await documentRule(kindOfSpec(run))(asJson(documentOf(run)), `spec.${wordsOf(spec).noun}`, scope);
 }
 
 export async function admitTrain({ spec, packs }: TrainDocuments, scope: Scope): Promise<void> {

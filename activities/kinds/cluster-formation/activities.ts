@@ -1,8 +1,7 @@
+import type { ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
 import {
-  type ClusterFormationSpec,
   type ClusterSpec,
   type EffectContext,
-  type FormationView,
   type NodeHost,
   type NodeId,
   nodeSpec,
@@ -11,8 +10,8 @@ import {
   type StandaloneView,
   valueOf,
 } from '../../../core/index.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
 import { planFormation } from '../../../core/kinds/cluster-formation/plan.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
 import { type ActivityDependencies, changing, reading, requireFacet, pollInActivity } from '../../effect.js';
 import { pinArtifacts } from '../../pin-artifacts.js';
 import { observed } from '../../observed.js';
@@ -20,6 +19,8 @@ import { checkEmpty, observeMembers, sha256 } from '../../plan-facts.js';
 import { checkHost } from '../../preflight.js';
 import { systemForPlan } from '../../required-ports.js';
 import { inspectWithoutPrimary } from '../../safety/inspect.js';
+import type { FormationRunSpec } from '../../../core/kinds/cluster-formation/types.js';
+import type { Plan } from '../../../core/plan/plan.js';
 
 /*
  * Cluster formation converts a standalone node, the seed, into the first member of a cluster and then adds
@@ -38,48 +39,49 @@ import { inspectWithoutPrimary } from '../../safety/inspect.js';
  * `formation.expand` lists the nodes to add.
  */
 
-export function createFormationReading(deps: ActivityDependencies) {
-  return reading(deps, {
-    inspectFormation: (input, ctx) => inspect(deps, input, ctx),
-    observeMembers: (input, ctx) => observeMembers(deps, input.cluster, input.joining, ctx, input.patienceMs),
-    makeFormationPlan: async (input, ctx) => {
-      const { cluster, formation, stages } = input;
-      // The planner has a more specific failed check for nodes that run as services.
-      const serviceNode = cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig);
-      const system = systemForPlan(deps, cluster, serviceNode ? [] : ['data', 'copies']);
-      const artifact = cluster.artifacts[formation.version];
-      const [artifacts, hostObstacles] = await Promise.all([
-        Promise.all(
-          cluster.nodes.map((node) => deps.host(node).software.verify(formation.version, artifact, ctx)),
-        ),
-        Promise.all(cluster.nodes.map((node) => checkHost(deps, cluster, node, ctx))),
-      ]);
-      const pinned = pinArtifacts(cluster.artifacts, artifacts);
-      const view = await inspect(deps, input, ctx);
-      const { safety, blockers, notes } = await inspectWithoutPrimary(deps, cluster, ctx);
-      const plan = planFormation({
-        cluster: { ...cluster, artifacts: pinned.artifacts },
-        formation,
-        stages,
-        view,
-        artifacts: pinned.reports,
-        rehearsed: [...hostObstacles.flat(), ...blockers],
-        safety,
-        notes: [...(await manualStopNotes(deps, input, view, ctx)), ...notes],
-        serviceManagedNode: serviceNode?.id,
-        capabilities: {
-          formation: system.formation !== undefined && system.membership !== undefined,
-          switchover: system.switchover?.kind,
-          probe: system.probe !== undefined,
-          backup: system.backup !== undefined,
-        },
-        rules: system.versionRules,
-        observedAt: new Date().toISOString(),
-        digest: sha256,
-      });
-      return withCalendars({ ...plan, artifacts: pinned.artifacts }, [formation, cluster], Date.now());
+export const createFormationReading = (deps: ActivityDependencies) =>
+  reading(deps, { inspectFormation: (input, ctx) => inspect(deps, input, ctx) });
+
+export async function makeFormationPlan(
+  deps: ActivityDependencies,
+  input: FormationRunSpec,
+  ctx: EffectContext,
+): Promise<Plan> {
+  const { cluster, formation, stages } = input;
+  // The planner has a more specific failed check for nodes that run as services.
+  const serviceNode = cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig);
+  const system = systemForPlan(deps, cluster, serviceNode ? [] : ['data', 'copies']);
+  const artifact = cluster.artifacts[formation.version];
+  const [artifacts, hostObstacles] = await Promise.all([
+    Promise.all(
+      cluster.nodes.map((node) => deps.host(node).software.verify(formation.version, artifact, ctx)),
+    ),
+    Promise.all(cluster.nodes.map((node) => checkHost(deps, cluster, node, ctx))),
+  ]);
+  const pinned = pinArtifacts(cluster.artifacts, artifacts);
+  const view = await inspect(deps, input, ctx);
+  const { safety, blockers, notes } = await inspectWithoutPrimary(deps, cluster, ctx);
+  const plan = planFormation({
+    cluster: { ...cluster, artifacts: pinned.artifacts },
+    formation,
+    stages,
+    view,
+    artifacts: pinned.reports,
+    rehearsed: [...hostObstacles.flat(), ...blockers],
+    safety,
+    notes: [...(await manualStopNotes(deps, input, view, ctx)), ...notes],
+    serviceManagedNode: serviceNode?.id,
+    capabilities: {
+      formation: system.formation !== undefined && system.membership !== undefined,
+      switchover: system.switchover?.kind,
+      probe: system.probe !== undefined,
+      backup: system.backup !== undefined,
     },
+    rules: system.versionRules,
+    observedAt: new Date().toISOString(),
+    digest: sha256,
   });
+  return { ...plan, artifacts: pinned.artifacts };
 }
 
 async function manualStopNotes(
@@ -101,7 +103,6 @@ async function manualStopNotes(
 
 export function createFormationChanging(deps: ActivityDependencies) {
   const formation = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'formation');
-  const membership = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'membership');
 
   return changing(deps, {
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
@@ -164,12 +165,6 @@ export function createFormationChanging(deps: ActivityDependencies) {
       await host.lifecycle.start(deps.system(cluster).launch(cluster, seed), ctx);
       await awaitStandalone(() => formation(cluster).inspect(cluster, seed, ctx), seed, limits, ctx);
     },
-
-    addLearner: ({ cluster, node }, ctx) => membership(cluster).addLearner(cluster, node, ctx),
-    startMember: ({ cluster, node }, ctx) => membership(cluster).startMember(cluster, node, ctx),
-    promoteLearner: ({ cluster, node }, ctx) => membership(cluster).promoteLearner(cluster, node, ctx),
-    removeMember: ({ cluster, node, timeoutMs, pollMs }, ctx) =>
-      membership(cluster).removeMember(cluster, node, { timeoutMs, pollMs }, ctx),
   });
 }
 

@@ -7,13 +7,13 @@ import {
 } from '../../../core/kinds/cluster-growth/checkpoints.js';
 import { firstRunIdOf } from '../../../core/pipeline/chapter.js';
 import type { EffectContext } from '../../../core/ports/context.js';
-import type { JoiningNode, RunTarget } from '../../../core/run/node-activities.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
+import type { JoiningNode } from '../../../core/kinds/cluster-growth/activities.js';
+import type { RunTarget } from '../../../core/run/activities.js';
 import { nodeSpec } from '../../../core/spec.js';
 import { valueOf } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from '../../effect.js';
-import { makeGrowthPlan, readModes } from './plan.js';
+import { readModes } from './plan.js';
 import { verifyStartup } from '../../verify-startup.js';
 import { requireNoBlockers } from '../../preflight.js';
 import { enforceRisks } from '../../../core/plan/enforce-risks.js';
@@ -40,9 +40,6 @@ import { enforceRisks } from '../../../core/plan/enforce-risks.js';
  */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {
-    makeGrowthPlan: async (input, ctx) =>
-      withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
-
     // Repeats the preflight checks before each node.
     rehearseGrowth: async ({ cluster, wanted, accept }, ctx) => {
       const modes = Object.entries(await readModes(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));

@@ -5,7 +5,7 @@ import type { Plan } from '../../../core/plan/plan.js';
 import { versionOfPrimary } from '../../../core/plan/same-software.js';
 import type { EffectContext } from '../../../core/ports/context.js';
 import type { GrowthRequest } from '../../../core/ports/growth.js';
-import type { GrowthRunSpec } from '../../../core/run/specs.js';
+import type { GrowthRunSpec } from '../../../core/kinds/cluster-growth/types.js';
 import type { ClusterSpec } from '../../../core/spec.js';
 import { type NodeId, valueOf } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';

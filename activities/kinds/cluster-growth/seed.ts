@@ -7,7 +7,8 @@ import {
 } from '../../../core/kinds/cluster-growth/seed.js';
 import type { EffectContext } from '../../../core/ports/context.js';
 import type { ModeRecord } from '../../../core/ports/node/data.js';
-import type { AcceptedRisks, SeedTarget } from '../../../core/run/node-activities.js';
+import type { AcceptedRisks } from '../../../core/run/activities.js';
+import type { SeedTarget } from '../../../core/kinds/cluster-growth/activities.js';
 import { nodeSpec } from '../../../core/spec.js';
 import { type ActivityDependencies, changing, requireFacet } from '../../effect.js';
 import { requireNoBlockers } from '../../preflight.js';

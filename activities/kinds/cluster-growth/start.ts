@@ -5,7 +5,7 @@ import type { GrowthStart } from '../../../core/kinds/cluster-growth/start.js';
 import { seedCheckpoints, seedProgressOf } from '../../../core/kinds/cluster-growth/seed.js';
 import { series } from '../../../core/plan/version-path.js';
 import type { EffectContext } from '../../../core/ports/context.js';
-import type { GrowthRunSpec } from '../../../core/run/specs.js';
+import type { GrowthRunSpec } from '../../../core/kinds/cluster-growth/types.js';
 import { nodeSpec } from '../../../core/spec.js';
 import {
   type ClusterView,

@@ -1,11 +1,8 @@
 import { isAcknowledged } from '../../../core/risks.js';
 import { RollgateError } from '../../../core/errors.js';
-import { planInPlaceUpgrade } from '../../../core/kinds/in-place-upgrade/plan.js';
-import type { Plan } from '../../../core/plan/plan.js';
 import type { EffectContext } from '../../../core/ports/context.js';
 import type { InPlaceTarget } from '../../../core/kinds/in-place-upgrade/activities.js';
-import type { InPlaceRunSpec } from '../../../core/run/specs.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
+import type { InPlaceRunSpec } from '../../../core/kinds/in-place-upgrade/types.js';
 import type { Obstacle } from '../../../core/view.js';
 import type { ActivityDependencies } from '../../effect.js';
 import { gatherFacts } from '../../plan-facts.js';
@@ -14,6 +11,7 @@ import { systemForPlan } from '../../required-ports.js';
 import { checkRouting } from '../../routing-obstacles.js';
 import { facetOf, requestOf } from './job.js';
 import { backupToolOf, inPlaceHandover, inspectBackups, inspectHandover } from '../../backup-tool.js';
+import type { InPlacePlanInput } from '../../../core/kinds/in-place-upgrade/plan.js';
 
 const checkPause = (deps: ActivityDependencies, { cluster, inPlace }: InPlaceRunSpec, ctx: EffectContext) =>
   checkRouting(deps, cluster, ctx, false, inPlace.cutover.maxWritePause);
@@ -31,11 +29,11 @@ async function inspect(deps: ActivityDependencies, input: InPlaceRunSpec, ctx: E
   return { ...view, obstacles: [...view.obstacles, ...obstacles], notes: [...view.notes, ...notes] };
 }
 
-export async function makeInPlacePlan(
+export async function inspectInPlace(
   deps: ActivityDependencies,
   input: InPlaceRunSpec,
   ctx: EffectContext,
-): Promise<Plan> {
+): Promise<InPlacePlanInput> {
   const { cluster, inPlace } = input;
   const system = systemForPlan(deps, cluster);
   const request = requestOf(input);
@@ -46,15 +44,14 @@ export async function makeInPlacePlan(
     system.inPlace && inspect(deps, input, ctx),
     checkPause(deps, input, ctx),
   ]);
-  const plan = planInPlaceUpgrade({
+  return {
     facts,
     inPlace,
     inspection,
     upgraded: inspection?.layout && system.inPlace?.upgraded(request),
     hasBackupTool: backupToolOf(deps, cluster) !== undefined,
     pause: { isSupported: deps.router(cluster).hold !== undefined, obstacles },
-  });
-  return withCalendars(plan, [inPlace, cluster], Date.now());
+  };
 }
 
 /** Throws if a blocker or an unacknowledged risk has appeared since the plan, or if the primary has changed. */

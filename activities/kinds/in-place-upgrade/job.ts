@@ -1,6 +1,6 @@
 import type { InPlaceFacet, InPlaceJob, InPlaceRequest } from '../../../core/ports/in-place.js';
 import type { InPlaceTarget } from '../../../core/kinds/in-place-upgrade/activities.js';
-import type { InPlaceRunSpec } from '../../../core/run/specs.js';
+import type { InPlaceRunSpec } from '../../../core/kinds/in-place-upgrade/types.js';
 import { type ActivityDependencies, requireFacet } from '../../effect.js';
 
 export const facetOf = (deps: ActivityDependencies, { cluster }: InPlaceRunSpec): InPlaceFacet =>

@@ -1,7 +1,6 @@
 import { type ClusterSpec, type EffectContext, RollgateError, valueOf } from '../../../core/index.js';
-import { type MaintenancePlanInput, planMaintenance } from '../../../core/kinds/maintenance/plan.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
-import type { MaintenanceSpec } from '../../../core/spec.js';
+import type { MaintenancePlanInput } from '../../../core/kinds/maintenance/plan.js';
+import type { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
 import { type ActivityDependencies, pollInActivity, reading } from '../../effect.js';
 import { gatherFacts } from '../../plan-facts.js';
 import { systemForPlan } from '../../required-ports.js';
@@ -31,10 +30,6 @@ export async function inspectMaintenance(
 
 export const createMaintenanceActivities = (deps: ActivityDependencies) =>
   reading(deps, {
-    makeMaintenancePlan: async ({ cluster, maintenance }, ctx) => {
-      const plan = planMaintenance(await inspectMaintenance(deps, cluster, maintenance, ctx));
-      return withCalendars(plan, [maintenance, cluster], Date.now());
-    },
     inspectRestarts: async ({ cluster }, ctx) => deps.system(cluster).restarts?.inspect(cluster, ctx),
     // A cluster manager can take a few seconds to update a node's status after the restart.
     verifySettingsApplied: async ({ cluster, on: nodes, timeoutMs }, ctx) => {

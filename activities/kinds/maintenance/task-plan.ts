@@ -8,7 +8,8 @@ import {
   type Obstacle,
   RollgateError,
 } from '../../../core/index.js';
-import { type TaskPreflight, unknownTask } from '../../../core/kinds/maintenance/plan.js';
+import type { TaskPreflight } from '../../../core/kinds/maintenance/plan.js';
+import { unknownTask } from '../../../core/kinds/maintenance/state.js';
 import {
   assessSharedHost,
   dcsNames,

@@ -9,11 +9,7 @@ import {
 } from '../../../core/index.js';
 import { dcsObstacles, locateMembers, relatedServices } from '../../../core/kinds/maintenance/shared-host.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
-import type {
-  TaskChangingActivities,
-  TaskReadingActivities,
-  TaskTarget,
-} from '../../../core/kinds/maintenance/activities.js';
+import type { TaskTarget } from '../../../core/kinds/maintenance/activities.js';
 import { lockData } from '../../data-lock.js';
 import { type ActivityDependencies, changing, pollInActivity, reading } from '../../effect.js';
 import { awaitSafeToStop } from '../../node-safety.js';
@@ -23,9 +19,7 @@ import { awaitHost, awaitJob, describeOutput, NotYet, retryUntil } from './task-
 import { enforceRisks } from '../../../core/plan/enforce-risks.js';
 
 /** `workflows/kinds/maintenance/task.ts` has the order of these activities. */
-export const createTaskActivities = (
-  deps: ActivityDependencies,
-): TaskReadingActivities & TaskChangingActivities => ({
+export const createTaskActivities = (deps: ActivityDependencies) => ({
   ...reading(deps, {
     async preflightTask(input, ctx) {
       const { cluster, task, node } = input;

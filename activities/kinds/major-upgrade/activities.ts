@@ -4,26 +4,25 @@ import {
   type GateVerdict,
   type MigrationFacet,
   type Pair,
-  type PairTarget,
   RollgateError,
   type Verdict,
 } from '../../../core/index.js';
+import type { PairTarget } from '../../../core/kinds/major-upgrade/activities.js';
 import { limitMismatches, maxMismatchBytes } from '../../../core/kinds/major-upgrade/comparison.js';
 import { withoutAccepted } from '../../../core/kinds/major-upgrade/loss.js';
-import { planMigration } from '../../../core/kinds/major-upgrade/plan.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
 import { auditFence, watchFence } from './audit-fence.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, reading, requireFacet, toFailure } from '../../effect.js';
-import { inspectPair } from '../../plan-facts.js';
 import { checkRouting } from '../../routing-obstacles.js';
 import { combinedCluster, redirectClients } from './cutover-clients.js';
 import { fenceAndOpen, openSide, unfenceSide } from './cutover.js';
 import { watchReplication } from './watch-replication.js';
 import { compareTables, copyRanges, hashRanges, listTables } from './table-data.js';
 import { isAcknowledged } from '../../../core/risks.js';
-import { backupToolOf } from '../../backup-tool.js';
+import type { UnchangedChecks } from '../../not-after.js';
+import { valueOf } from '../../../core/view.js';
+import { senderOf } from '../../../core/kinds/major-upgrade/migration.js';
 
 /*
  * The activities of a major upgrade. See R-MIG in test/RULES.md.
@@ -56,18 +55,18 @@ const verdict = (
 /** Each of these sequences becomes a manual task in the run state. */
 const maxUncertainSequences = 100;
 
+const unchangedChecks: UnchangedChecks = {
+  // The cluster that a major upgrade is about to fence still accepts clients. `open` only reads that state.
+  fenceSide: async ({ system }, { pair, direction }, ctx) => {
+    const sides = await system(pair.source).migration?.open(pair, ctx);
+    return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
+  },
+  // Writes resume automatically after a cut, and the run releases its remaining resources.
+  makeCut: () => Promise.resolve(true),
+};
+
 export const createMigrationReading = (deps: ActivityDependencies) =>
   reading(deps, {
-    makeMigrationPlan: async ({ pair, migration }, ctx) =>
-      withCalendars(
-        {
-          ...planMigration({ ...(await inspectPair(deps, pair, ctx, migration)), migration }),
-          ...(backupToolOf(deps, pair.source, pair.destination) && { hasBackupTool: true as const }),
-        },
-        [migration, pair.source, pair.destination],
-        Date.now(),
-      ),
-
     listTables: (input, ctx) => listTables(facetOf(deps, input.pair), input, ctx),
     hashRanges: (input, ctx) => hashRanges(facetOf(deps, input.pair), input, ctx),
     compareTables: (input, ctx) => compareTables(facetOf(deps, input.pair), input, ctx),
@@ -129,65 +128,70 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 export const createMigrationChanging = (deps: ActivityDependencies) => {
   const facet = (pair: Pair): MigrationFacet => facetOf(deps, pair);
   return {
-    ...changing(deps, {
-      // Creates rollgate's bookkeeping objects and blocks DDL, which is not replicated.
-      prepareMigration: async (input, ctx) => {
-        await seedingOf(deps, input).prepare(input.pair, ctx, input.databases);
-        return 'prepared' as const;
-      },
-      // Takes the snapshot from which rows are copied, and retains all later changes.
-      exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
-      createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
-      finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
-      startStream: ({ pair, direction, synchronous }, ctx) =>
-        facet(pair).startStream(pair, direction, { synchronous }, ctx),
-      stopStream: ({ pair, direction }, ctx) => facet(pair).stopStream(pair, direction, ctx),
-      makeCut: ({ pair, ...options }, ctx) => cutBeforeDeadline(deps, facet(pair), pair, options, ctx),
-      releaseCut: (input, ctx) => facet(input.pair).releaseCut(input.pair, input, ctx),
-      fenceSide: (input, ctx) => fenceAndOpen(deps, facet(input.pair), input, ctx),
-      unfenceSide: (input, ctx) => unfenceSide(deps, facet(input.pair), input, ctx),
-      openSide: (input, ctx) => openSide(deps, facet(input.pair), input, ctx),
-      // Enables writes on the source after the target is permanently lost.
-      openSurvivor: async ({ pair }, ctx) => {
-        const { uncertain, ...survival } = await facet(pair).openSurvivor(pair, ctx);
-        return {
-          ...survival,
-          uncertain: uncertain.slice(0, maxUncertainSequences),
-          uncertainCount: uncertain.length,
-          ...(await redirectClients(deps, pair, survival.node, ctx)),
-        };
-      },
-      // `without` leaves out a lost source. `compared` states that both clusters were just found equal, so
-      // the source need not pass its audit.
-      acceptMigration: async (input, ctx) => {
-        const { pair, without, compared } = input;
-        await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
-        const tasks = without ? undefined : await facet(pair).followUps?.(pair, ctx);
-        const kept = await seedingOf(deps, input).listKept?.(pair, ctx);
-        return kept ? [...(tasks ?? []), ...kept] : tasks;
-      },
-      // Temporal retries an unreachable cluster until all attempts together have used `patienceMs`.
-      discardMigration: async (input, ctx) => {
-        const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
-        try {
-          await seedingOf(deps, input).discard(input.pair, ctx);
-          return await seedingOf(deps, input).listKept?.(input.pair, ctx);
-        } catch (error) {
-          const isUnreachable = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
-          const final = isUnreachable && performance.now() >= deadline;
-          throw final ? toFailure(error, deps.secrets, { final }) : error;
-        }
-      },
+    ...changing(
+      deps,
+      {
+        // Creates rollgate's bookkeeping objects and blocks DDL, which is not replicated.
+        prepareMigration: async (input, ctx) => {
+          await seedingOf(deps, input).prepare(input.pair, ctx, input.databases);
+          return 'prepared' as const;
+        },
+        // Takes the snapshot from which rows are copied, and retains all later changes.
+        exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
+        createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
+        finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
+        startStream: ({ pair, direction, synchronous }, ctx) =>
+          facet(pair).startStream(pair, direction, { synchronous }, ctx),
+        stopStream: ({ pair, direction }, ctx) => facet(pair).stopStream(pair, direction, ctx),
+        makeCut: ({ pair, ...options }, ctx) => cutBeforeDeadline(deps, facet(pair), pair, options, ctx),
+        releaseCut: (input, ctx) => facet(input.pair).releaseCut(input.pair, input, ctx),
+        fenceSide: (input, ctx) => fenceAndOpen(deps, facet(input.pair), input, ctx),
+        unfenceSide: (input, ctx) => unfenceSide(deps, facet(input.pair), input, ctx),
+        openSide: (input, ctx) => openSide(deps, facet(input.pair), input, ctx),
+        // Enables writes on the source after the target is permanently lost.
+        openSurvivor: async ({ pair }, ctx) => {
+          const { uncertain, ...survival } = await facet(pair).openSurvivor(pair, ctx);
+          return {
+            ...survival,
+            uncertain: uncertain.slice(0, maxUncertainSequences),
+            uncertainCount: uncertain.length,
+            ...(await redirectClients(deps, pair, survival.node, ctx)),
+          };
+        },
+        // `without` leaves out a lost source. `compared` states that both clusters were just found equal, so
+        // the source need not pass its audit.
+        acceptMigration: async (input, ctx) => {
+          const { pair, without, compared } = input;
+          await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
+          const tasks = without ? undefined : await facet(pair).followUps?.(pair, ctx);
+          const kept = await seedingOf(deps, input).listKept?.(pair, ctx);
+          return kept ? [...(tasks ?? []), ...kept] : tasks;
+        },
+        // Temporal retries an unreachable cluster until all attempts together have used `patienceMs`.
+        discardMigration: async (input, ctx) => {
+          const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
+          try {
+            await seedingOf(deps, input).discard(input.pair, ctx);
+            return await seedingOf(deps, input).listKept?.(input.pair, ctx);
+          } catch (error) {
+            const isUnreachable = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
+            const final = isUnreachable && performance.now() >= deadline;
+            throw final ? toFailure(error, deps.secrets, { final }) : error;
+          }
+        },
 
-      // The remaining activities seed the target from a standby, which this one creates.
-      followSource: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).follow(pair, { maxRate }, ctx),
-      promoteStandby: ({ pair, node }, ctx) => standbyOf(deps, pair).promote(pair, node, ctx),
-      upgradeStandby: ({ pair, node, jobs }, ctx) => standbyOf(deps, pair).upgrade(pair, node, { jobs }, ctx),
-      startDestination: ({ pair, node }, ctx) => standbyOf(deps, pair).start(pair, node, ctx),
-      checkIndexes: ({ pair, of }, ctx) => standbyOf(deps, pair).checkIndexes(pair, of, ctx),
-      gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
-      addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
-    }),
+        // The remaining activities seed the target from a standby, which this one creates.
+        followSource: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).follow(pair, { maxRate }, ctx),
+        promoteStandby: ({ pair, node }, ctx) => standbyOf(deps, pair).promote(pair, node, ctx),
+        upgradeStandby: ({ pair, node, jobs }, ctx) =>
+          standbyOf(deps, pair).upgrade(pair, node, { jobs }, ctx),
+        startDestination: ({ pair, node }, ctx) => standbyOf(deps, pair).start(pair, node, ctx),
+        checkIndexes: ({ pair, of }, ctx) => standbyOf(deps, pair).checkIndexes(pair, of, ctx),
+        gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
+        addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
+      },
+      unchangedChecks,
+    ),
     // Copies run concurrently, so they have no fencing token. A delayed attempt detects within its
     // transaction that the range is already copied.
     ...reading(deps, {

@@ -1,16 +1,15 @@
 import { Context } from '@temporalio/activity';
 import {
   type BackupWorkerActivities,
-  type CutoverTakeover,
   type EffectContext,
   messageOf,
   type MigrationFacet,
   type NodeId,
-  type RedirectResult,
   RollgateError,
   senderOf,
   valueOf,
 } from '../../../core/index.js';
+import type { CutoverTakeover, RedirectResult } from '../../../core/kinds/major-upgrade/activities.js';
 import { combinedCluster } from './cutover-clients.js';
 import { resumeOnReceiver, unfenceSide } from './cutover.js';
 import { type ActivityDependencies, effect, requireFacet, withToken } from '../../effect.js';

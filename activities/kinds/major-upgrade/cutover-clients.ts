@@ -2,16 +2,18 @@ import {
   type ClusterSpec,
   type Direction,
   type EffectContext,
-  type MigrationChangingActivities,
   type MigrationFacet,
   type NodeId,
   type Pair,
   senderOf,
-  type RedirectResult,
   type SideFence,
   RollgateError,
   valueOf,
 } from '../../../core/index.js';
+import type {
+  MigrationChangingActivities,
+  RedirectResult,
+} from '../../../core/kinds/major-upgrade/activities.js';
 import { isRoutingError } from '../../../core/switchover/failures.js';
 import { createClientControl } from '../../clients.js';
 import { type ActivityDependencies, pollInActivity, sleep, toFailure } from '../../effect.js';

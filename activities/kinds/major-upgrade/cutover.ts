@@ -2,15 +2,17 @@ import {
   type CutoverResult,
   type EffectContext,
   messageOf,
-  type MigrationChangingActivities,
   type MigrationFacet,
   receiverOf,
-  type RedirectResult,
   RollgateError,
   senderOf,
   type SideFence,
   valueOf,
 } from '../../../core/index.js';
+import type {
+  MigrationChangingActivities,
+  RedirectResult,
+} from '../../../core/kinds/major-upgrade/activities.js';
 import { fenceSide, redirectClients } from './cutover-clients.js';
 import type { ActivityDependencies } from '../../effect.js';
 

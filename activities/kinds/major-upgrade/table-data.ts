@@ -2,15 +2,17 @@ import {
   type Cut,
   type EffectContext,
   type MigrationFacet,
-  type MigrationChangingActivities,
-  type MigrationReadingActivities,
-  type PairTarget,
   RollgateError,
   type Side,
   type TableHash,
   type TableRange,
   type TableSize,
 } from '../../../core/index.js';
+import type {
+  MigrationChangingActivities,
+  MigrationReadingActivities,
+  PairTarget,
+} from '../../../core/kinds/major-upgrade/activities.js';
 import {
   compareHashes,
   type Comparison,

@@ -1,4 +1,5 @@
-import type { EffectContext, MigrationReadingActivities } from '../../../core/index.js';
+import type { EffectContext } from '../../../core/index.js';
+import type { MigrationReadingActivities } from '../../../core/kinds/major-upgrade/activities.js';
 import {
   forecastReplication,
   type ReplicationForecast,

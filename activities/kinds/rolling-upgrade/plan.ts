@@ -1,22 +1,26 @@
 import { Context } from '@temporalio/activity';
-import type { EffectContext, MembersView, Plan, ReadingActivities } from '../../../core/index.js';
-import { nodesOf, workflowTypes } from '../../../core/index.js';
-import { planNodeDrain } from '../../../core/kinds/node-drain/plan.js';
+import {
+  type EffectContext,
+  type MembersView,
+  type Plan,
+  nodesOf,
+  workflowTypes,
+} from '../../../core/index.js';
 import { planByMembership } from '../../../core/kinds/rolling-upgrade/by-membership.js';
 import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
-import { planVersionSwitch } from '../../../core/kinds/version-switch/plan.js';
 import { usesExternalUpdater } from '../../../core/plan/input.js';
 import { latestTarget } from '../../../core/plan/latest-release.js';
 import type { ActivityDependencies } from '../../effect.js';
 import { gatherFacts, observeMembers, inspectServices } from '../../plan-facts.js';
 import { systemForPlan } from '../../required-ports.js';
 import { resolveLatest } from './resolve-latest.js';
+import type { UpgradeRunSpec } from '../../../core/kinds/rolling-upgrade/types.js';
 
 /* A plan carries the artifacts that were verified, so that the run installs exactly what was checked. */
 
 export async function makePlan(
   deps: ActivityDependencies,
-  input: Parameters<ReadingActivities['makePlan']>[0],
+  input: UpgradeRunSpec,
   ctx: EffectContext,
 ): Promise<Plan> {
   const { cluster, upgrade } = input;
@@ -66,26 +70,4 @@ export async function makePlan(
     file: cluster,
   });
   return { ...plan, artifacts: facts.cluster.artifacts };
-}
-
-/** A drain installs nothing and saves no backup, so both checks are skipped. */
-export async function makeDrainPlan(
-  deps: ActivityDependencies,
-  { cluster, drain }: Parameters<ReadingActivities['makeDrainPlan']>[0],
-  ctx: EffectContext,
-): Promise<Plan> {
-  const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx)), drain });
-}
-
-export async function makeSwitchPlan(
-  deps: ActivityDependencies,
-  { cluster, versionSwitch }: Parameters<ReadingActivities['makeSwitchPlan']>[0],
-  ctx: EffectContext,
-): Promise<Plan> {
-  const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planVersionSwitch({
-    ...(await gatherFacts(deps, cluster, view, /* target versions */ [], ctx)),
-    versionSwitch,
-  });
 }

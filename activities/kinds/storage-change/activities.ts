@@ -1,15 +1,12 @@
-import { planStorageChange, type StoragePlanInput } from '../../../core/kinds/storage-change/plan.js';
+import type { StoragePlanInput } from '../../../core/kinds/storage-change/plan.js';
 import { changingNodes, type StorageViews } from '../../../core/kinds/storage-change/run.js';
 import type { EffectContext } from '../../../core/ports/context.js';
 import type { ChangingNode, StorageFacet } from '../../../core/ports/storage.js';
-import type { StorageRunSpec } from '../../../core/run/specs.js';
-import { withCalendars } from '../../../core/schedule/plan-schedule.js';
+import type { StorageRunSpec } from '../../../core/kinds/storage-change/types.js';
 import { type ClusterSpec, nodeSpec } from '../../../core/spec.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from '../../effect.js';
 import { observed } from '../../observed.js';
-import { gatherFacts } from '../../plan-facts.js';
 import { requireNoBlockers } from '../../preflight.js';
-import { systemForPlan } from '../../required-ports.js';
 import { enforceRisks } from '../../../core/plan/enforce-risks.js';
 
 /**
@@ -39,15 +36,6 @@ export function createStorageActivities(deps: ActivityDependencies) {
 
   return {
     ...reading(deps, {
-      makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
-        const system = systemForPlan(deps, cluster);
-        const [facts, storage] = await Promise.all([
-          gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx),
-          inspectStorageChange(deps, { cluster, storageChange }, ctx),
-        ]);
-        const plan = planStorageChange({ facts, storageChange, ...storage });
-        return withCalendars(plan, [storageChange, cluster], Date.now());
-      },
       // Repeats the plan's preflight checks before each node.
       rehearseStorage: ({ cluster, of, accept }, ctx) =>
         requireNoBlockers(

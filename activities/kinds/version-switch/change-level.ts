@@ -1,8 +1,17 @@
 import { whyUnreachable } from '../../../core/gates/checks.js';
 import { whyLevelUnsupported } from '../../../core/gates/levels.js';
-import type { ChangingActivities, CommandedSwitch, DataSystem, EffectContext } from '../../../core/index.js';
-import { nodesOf, RollgateError, valueOf } from '../../../core/index.js';
+import {
+  type CommandedSwitch,
+  type DataSystem,
+  type EffectContext,
+  nodesOf,
+  RollgateError,
+  valueOf,
+} from '../../../core/index.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
+import type { Activities } from '../../../core/run/all-activities.js';
+import type { UnchangedChecks } from '../../not-after.js';
+import { type ActivityDependencies, changing, requireVersionSwitch } from '../../effect.js';
 
 /**
  * Does nothing if the level is already `to`. The run's gates later verify that every node has applied the
@@ -11,7 +20,7 @@ import { compareVersions } from '../../../core/plan/version-path.js';
 export async function changeLevel(
   system: DataSystem,
   { raise, lower }: CommandedSwitch,
-  { cluster, to }: Parameters<ChangingActivities['changeLevel']>[0],
+  { cluster, to }: Parameters<Activities['changeLevel']>[0],
   ctx: EffectContext,
 ): Promise<void> {
   const view = await system.observe(cluster, ctx);
@@ -63,3 +72,22 @@ function throwIfUncertain(error: unknown, { spentMs = 0 }: EffectContext): void 
   const message = `${error.message} (an earlier request to change the feature level may still take effect)`;
   throw new RollgateError('SYSTEM_UNREACHABLE', message, error.remedy, { cause: error });
 }
+
+const unchangedChecks: UnchangedChecks = {
+  changeLevel: async ({ system }, { cluster, to }, ctx) =>
+    (await system(cluster).observe(cluster, ctx)).groups.every(
+      ({ featureLevel }) => ![undefined, to].includes(featureLevel && valueOf(featureLevel.active)),
+    ),
+};
+
+export const createSwitchActivities = (deps: ActivityDependencies) =>
+  changing(
+    deps,
+    {
+      changeLevel: (input, ctx) => {
+        const system = deps.system(input.cluster);
+        return changeLevel(system, requireVersionSwitch('by-command', system), input, ctx);
+      },
+    },
+    unchangedChecks,
+  );

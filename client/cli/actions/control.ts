@@ -19,6 +19,7 @@ import { acceptedText } from '../run-lines.js';
 import { confirmAndUpgrade } from '../../kinds/rolling-upgrade/actions.js';
 import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signControl } from '../../signing.js';
+import { kindOf } from '../../../core/kinds/registry.js';
 
 /**
  * Excludes the controls that have their own commands: `rejoin` waits for the node, and `reschedule` reads
@@ -43,10 +44,8 @@ export const sendControl =
     }
     const canPrompt = invocation.context.ask !== undefined && options.yes !== true;
     if (action === 'skip' && canPrompt) {
-      const isMajorUpgrade = (await handle.status()).kind === 'StorageMigration';
-      const question =
-        'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
-      if (isMajorUpgrade && !(await confirm(invocation, question))) {
+      const { skipWarning } = kindOf(await handle.status());
+      if (skipWarning !== undefined && !(await confirm(invocation, `${skipWarning} Continue?`))) {
         invocation.log('Canceled. Nothing was skipped.');
         return exitCodes.failed;
       }
@@ -60,7 +59,7 @@ export const sendControl =
       return buildDowngrade(ended);
     });
     // If the run had already finished, `reply` is the input of a downgrade instead of a response.
-    if ('upgrade' in reply) return confirmAndUpgrade(invocation, reply, options);
+    if ('cluster' in reply) return confirmAndUpgrade(invocation, reply, options);
     invocation.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
     return exitCodes.done;
   };

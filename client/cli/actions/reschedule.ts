@@ -1,7 +1,6 @@
 import { clusterOfRun, documentOf, RollgateError } from '../../../core/index.js';
 import { effectiveCalendars } from '../../../core/run/calendars.js';
-import { type Calendar, calendarOf } from '../../../core/schedule/calendar.js';
-import { documentKinds } from '../../../adapters/spec/document-kinds.js';
+import { calendarOf } from '../../../core/schedule/calendar.js';
 import { kindName } from '../../../adapters/spec/former-spellings.js';
 import { loadSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../cli.js';
@@ -10,6 +9,8 @@ import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
 import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signControl } from '../../signing.js';
+import { documentedKinds } from '../../../core/kinds/documents.js';
+import { documentsOf, runDocumentOf } from '../../../adapters/spec/specs.js';
 
 type RescheduleOptions = AuditOptions & PrintSignedOptions & { readonly file: readonly string[] };
 
@@ -33,9 +34,10 @@ export async function reschedule(
     throw new RollgateError('USAGE', message, 'Pass the cluster file with -f.');
   }
   // A drain is started from flags, so no file defines it.
-  const documents = state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].collection];
+  const kind = documentedKinds.find((candidate) => candidate === state.kind);
+  const documents = kind && documentsOf(specs, runDocumentOf(kind));
   const documentName = documentOf(state.spec).name;
-  const document = documents?.get(documentName) as Calendar | undefined;
+  const document = documents?.get(documentName);
   // A release train generates the documents of its runs and copies its own calendar into them.
   if (!document)
     invocation.log(

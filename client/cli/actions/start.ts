@@ -1,22 +1,10 @@
 import { RollgateError } from '../../../core/index.js';
-import { documentKinds } from '../../../adapters/spec/document-kinds.js';
 import {
   kindName,
   type MajorUpgradeSelection,
   selectedMajorUpgrade,
 } from '../../../adapters/spec/former-spellings.js';
-import {
-  type Specs,
-  checkGrowth,
-  checkMajorUpgrade,
-  checkPipeline,
-  checkStorageChange,
-  checkMaintenance,
-  checkSwitch,
-  checkTarget,
-  checkTrain,
-  loadSpecs,
-} from '../../../adapters/spec/index.js';
+import { type Specs, checkTrain, loadSpecs } from '../../../adapters/spec/index.js';
 import type { TrainSpecs } from '../../../adapters/spec/train-problems.js';
 import type { Invocation } from '../cli.js';
 import { launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
@@ -28,6 +16,10 @@ import { printSigned, type PrintSignedOptions } from '../print-signed.js';
 import { signStart } from '../../signing.js';
 import { planUpgrade, type UpgradeOptions } from '../../kinds/rolling-upgrade/actions.js';
 import { requireNoInPlaceFlags } from '../../kinds/in-place-upgrade/actions.js';
+import { type Requestable, startableKinds, selectors } from '../../../adapters/spec/selectors.js';
+import { selectorOption } from '../options.js';
+import { originalKinds } from '../../../core/kinds/registry.js';
+import { selectOperation, kindsByName } from '../../../adapters/spec/choose.js';
 
 export async function start(
   invocation: Invocation,
@@ -104,13 +96,6 @@ function onlyFile([file, ...others]: readonly string[]): string {
 
 interface DocumentSelection extends MajorUpgradeSelection {
   readonly file?: readonly string[];
-  readonly upgrade?: string;
-  readonly pipeline?: string;
-  readonly switch?: string;
-  readonly growth?: string;
-  readonly storageChange?: string;
-  readonly maintenance?: string;
-  readonly train?: string;
 }
 
 /**
@@ -123,46 +108,24 @@ async function selectInput(
   flags: DocumentSelection,
 ): Promise<Launchable | TrainSpecs> {
   const specs = await loadSpecs(files, invocation.plugins);
-  const majorUpgrade = selectedMajorUpgrade(flags);
-  if (flags.pipeline !== undefined) return checkPipeline(specs, flags.pipeline);
-  if (majorUpgrade !== undefined) return checkMajorUpgrade(specs, majorUpgrade);
-  if (flags.switch !== undefined) return checkSwitch(specs, flags.switch);
-  if (flags.upgrade !== undefined) return checkTarget(specs, flags.upgrade);
-  if (flags.growth !== undefined) return checkGrowth(specs, flags.growth);
-  if (flags.storageChange !== undefined) return checkStorageChange(specs, flags.storageChange);
-  if (flags.maintenance !== undefined) return checkMaintenance(specs, flags.maintenance);
-  if (flags.train !== undefined) return checkTrain(specs, flags.train);
-  if (specs.pipelines.size > 0 && specs.trains.size === 0) return checkPipeline(specs);
-  if (specs.growths.size + specs.storageChanges.size + specs.maintenances.size + specs.trains.size > 0)
-    requireSingleKind(specs);
-  if (specs.trains.size > 0) return checkTrain(specs);
-  if (specs.growths.size > 0) return checkGrowth(specs);
-  if (specs.storageChanges.size > 0) return checkStorageChange(specs);
-  if (specs.maintenances.size > 0) return checkMaintenance(specs);
-  // docs/reference/files.md guarantees that a MajorUpgrade takes precedence over a RollingUpgrade.
-  if (specs.migrations.size + specs.inPlaceUpgrades.size > 0) return checkMajorUpgrade(specs);
-  if (specs.switches.size === 0) return checkTarget(specs);
-  if (specs.upgrades.size === 0) return checkSwitch(specs);
-  throw new RollgateError(
-    'USAGE',
-    'the input files contain more than one operation: a RollingUpgrade and a VersionSwitch',
-    'Select one operation with --upgrade or --switch, or define a Pipeline that runs both as stages.',
-  );
+  const names: Record<string, unknown> = { ...flags, majorUpgrade: selectedMajorUpgrade(flags) };
+  const nameFor = (kind: Requestable) => names[selectorOption(kind).attributeName()] as string | undefined;
+  const precedence = ['Pipeline', ...originalKinds, ...startableKinds] as Requestable[];
+  const kind = precedence.find((candidate) => nameFor(candidate) !== undefined) ?? impliedKind(specs);
+  return kind === 'ReleaseTrain'
+    ? checkTrain(specs, nameFor(kind))
+    : selectOperation(specs, kind, nameFor(kind));
 }
 
-/**
- * Throws `USAGE` unless the files define exactly one kind of operation. ClusterFormation documents do not
- * count, because only `rollgate form` runs them.
- */
-function requireSingleKind(specs: Specs): void {
-  const present = Object.entries(documentKinds).filter(
-    ([, { collection }]) =>
-      collection !== 'clusters' && collection !== 'formations' && specs[collection].size > 0,
-  );
-  if (present.length === 1) return;
+function impliedKind(specs: Specs): Requestable {
+  if (specs.pipelines.size > 0 && specs.trains.size === 0) return 'Pipeline';
+  const present = startableKinds.filter((kind) => kindsByName(specs, kind).size > 0);
+  if (present.length <= 1) return present[0] ?? 'RollingUpgrade';
+  const isOriginal = present.every((kind) => originalKinds.some((original) => original === kind));
+  if (isOriginal && present.includes('StorageMigration')) return 'StorageMigration';
   throw new RollgateError(
     'USAGE',
-    `the input files contain more than one operation: ${present.map(([kind]) => `a ${kindName(kind)}`).join(' and ')}`,
-    `Select one operation with ${present.map(([, { option }]) => option).join(' or ')}.`,
+    `the input files contain more than one operation: ${present.map((kind) => `a ${kindName(kind)}`).join(' and ')}`,
+    `Select one operation with ${present.map((kind) => selectors[kind]).join(' or ')}${specs.trains.size === 0 ? ', or define a Pipeline that runs them as stages' : ''}.`,
   );
 }

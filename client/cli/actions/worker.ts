@@ -6,6 +6,9 @@ import { loadSpecs, parseSpecs, type Specs } from '../../../adapters/spec/index.
 import type { Paint, Invocation } from '../cli.js';
 import type { FileOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
+import { documentedKinds } from '../../../core/kinds/documents.js';
+import { runDocumentOf, documentsOf, clusterReferences } from '../../../adapters/spec/specs.js';
+import { runSettingsOf } from '../../../core/train/operation.js';
 
 interface WorkerFlags {
   readonly artifacts: string;
@@ -54,17 +57,18 @@ export async function runDoctor(
 }
 
 function acknowledgedRisks(specs: Specs, cluster: ClusterSpec): string[] {
-  const { upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, migrations, trains } =
-    specs;
-  const runs = [upgrades, switches, formations, growths, storageChanges, inPlaceUpgrades, specs.maintenances];
+  const runs = documentedKinds
+    .map(runDocumentOf)
+    .flatMap((kind) =>
+      [...documentsOf(specs, kind).values()].filter((run) =>
+        clusterReferences(kind, run).some(({ name }) => name === cluster.name),
+      ),
+    );
   return [
-    ...runs.flatMap((documents) =>
-      [...documents.values()].flatMap((run) => (run.cluster === cluster.name ? run.accept : [])),
+    ...runs.flatMap((run) => run.accept),
+    ...[...specs.trains.values()].flatMap((train) =>
+      isSelected(train, cluster) ? runSettingsOf(train).accept : [],
     ),
-    ...[...migrations.values()].flatMap((run) =>
-      [run.source, run.destination].includes(cluster.name) ? run.accept : [],
-    ),
-    ...[...trains.values()].flatMap((train) => (isSelected(train, cluster) ? train.upgrade.accept : [])),
   ];
 }
 

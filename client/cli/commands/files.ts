@@ -1,24 +1,9 @@
 import { Argument, Command, InvalidArgumentError } from 'commander';
-import type { Kind } from '../../../core/index.js';
 import type { Cli } from '../cli.js';
 import { schemaName, storedKind } from '../../../adapters/spec/former-spellings.js';
+import { requestableKinds } from '../../../adapters/spec/selectors.js';
 
-/** Repeats the keys of `kinds`, whose module loads Zod. The type check rejects a missing key. */
-const kinds: Readonly<Record<Kind, true>> = {
-  Cluster: true,
-  RollingUpgrade: true,
-  VersionSwitch: true,
-  ClusterFormation: true,
-  ClusterGrowth: true,
-  StorageChange: true,
-  Maintenance: true,
-  StorageMigration: true,
-  InPlaceUpgrade: true,
-  Pipeline: true,
-  ReleaseTrain: true,
-};
-
-const schemaNames = [...Object.keys(kinds).map(schemaName), 'adapter', 'workflows'];
+const schemaNames = ['Cluster', ...requestableKinds.map(schemaName), 'adapter', 'workflows'];
 
 /**
  * Accepts either name of a renamed document kind, and returns the internal (stored) name that keys the

@@ -2,13 +2,16 @@ import { Command } from 'commander';
 import type { Cli } from '../cli.js';
 import {
   addFollowOptions,
-  addMajorUpgradeOption,
   fileOption,
   planHashOption,
   addPlanOptions,
   printSignedOption,
+  selectorOption,
+  addSelectors,
 } from '../options.js';
 import { addUpgradeOptions, targetOption } from '../../kinds/rolling-upgrade/commands.js';
+import { startableKinds } from '../../../adapters/spec/selectors.js';
+import { kindName } from '../../../adapters/spec/former-spellings.js';
 
 export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(
@@ -24,17 +27,7 @@ export function planCommand(cli: Cli): Command {
   const command = new Command('plan').description(
     'Show the plan for a run or release train (dry run).\n\nWith a cluster file and --to, the plan is the one that "rollgate upgrade" would run. Otherwise, the files must define the operation. For a release train, --verbose lists every cluster.\n\nExit codes: 0 if the plan can run, 10 if there is nothing to do, 1 if the plan is refused.',
   );
-  const selectors = [
-    'upgrade',
-    'majorUpgrade',
-    'migration',
-    'switch',
-    'growth',
-    'storageChange',
-    'maintenance',
-    'pipeline',
-    'train',
-  ];
+  const selectors = ['migration', ...startableKinds.map((kind) => selectorOption(kind).attributeName())];
   command.addOption(targetOption().conflicts(selectors));
   return addDocumentOptions(addPlanOptions(addUpgradeOptions(command))).action(
     cli.action(async () => (await import('../actions/start.js')).plan),
@@ -42,19 +35,9 @@ export function planCommand(cli: Cli): Command {
 }
 
 const addDocumentOptions = (command: Command): Command =>
-  addMajorUpgradeOption(
+  addSelectors(
     command
       .argument('[file...]', 'Files or directories, as for --file')
-      .addOption(
-        fileOption(
-          'the Cluster documents and a RollingUpgrade, MajorUpgrade, VersionSwitch, ClusterGrowth, StorageChange, Maintenance, Pipeline or ReleaseTrain document',
-        ),
-      )
-      .option('--upgrade <name>', 'Select a RollingUpgrade document by name'),
-  )
-    .option('--switch <name>', 'Select a VersionSwitch document by name')
-    .option('--growth <name>', 'Select a ClusterGrowth document by name')
-    .option('--storage-change <name>', 'Select a StorageChange document by name')
-    .option('--maintenance <name>', 'Select a Maintenance document by name')
-    .option('--pipeline <name>', 'Select a Pipeline document by name')
-    .option('--train <name>', 'Select a ReleaseTrain document by name');
+      .addOption(fileOption(`the Cluster documents and one of ${startableKinds.map(kindName).join(', ')}`)),
+    startableKinds,
+  );

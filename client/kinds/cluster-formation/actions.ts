@@ -1,7 +1,6 @@
+import type { ClusterFormationSpec, FormationStage } from '../../../core/kinds/cluster-formation/spec.js';
 import {
-  type ClusterFormationSpec,
   type ClusterSpec,
-  type FormationStage,
   type RunState,
   formationStages,
   known,
@@ -11,7 +10,8 @@ import {
 import { activeRun } from '../../follow-run.js';
 import type { RollgateClient } from '../../rollgate-client.js';
 import { kindName } from '../../../adapters/spec/former-spellings.js';
-import { checkFormation, loadSpecs } from '../../../adapters/spec/index.js';
+import { checkFormation } from '../../shorthands.js';
+import { loadSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../../cli/cli.js';
 import { formationFrame, formationStatus, isConclusive, type ObservedRun } from './status.js';
 import { launch, type LaunchOptions, printPlan } from '../../cli/launch.js';

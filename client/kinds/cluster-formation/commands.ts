@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import type { FormationStage } from '../../../core/index.js';
+import type { FormationStage } from '../../../core/kinds/cluster-formation/spec.js';
 import { formationStages } from '../../../core/spec-constants.js';
-import type { Cli } from '../../cli/cli.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
 import {
   addFollowOptions,
   byOption,
@@ -12,7 +12,7 @@ import {
 } from '../../cli/options.js';
 import { addReportOptions } from '../../cli/commands/runs.js';
 
-export function formCommand(cli: Cli): Command {
+function formCommand(cli: Cli): Command {
   const form = new Command('form').description(
     'Convert a single etcd node to a cluster.\n\nThis operation is called cluster formation. You can run all stages together, or use individual stages to add and remove members.',
   );
@@ -94,3 +94,14 @@ function formationStatusCommand(cli: Cli): Command {
     )
     .action(cli.action(async () => (await import('./actions.js')).printFormationStatus));
 }
+
+export const formationCommands: KindCommands = {
+  group: 'Cluster maintenance:',
+  create: [formCommand],
+  examples: {
+    form: 'rollgate form plan -f cluster.yaml -f formation.yaml',
+    'form plan': 'rollgate form plan -f cluster.yaml -f formation.yaml',
+    'form run': 'rollgate form run -f cluster.yaml -f formation.yaml --wait',
+    'form status': 'rollgate form status -f cluster.yaml -f formation.yaml',
+  },
+};

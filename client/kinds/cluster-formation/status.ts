@@ -1,8 +1,7 @@
+import type { ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
 import {
-  type ClusterFormationSpec,
   type ClusterSpec,
   type DataMode,
-  type FormationView,
   known,
   type Member,
   type NodeId,
@@ -11,6 +10,7 @@ import {
   type RunState,
   unknown,
 } from '../../../core/index.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
 import { line, type ViewBlock, type ViewLine } from '../../../core/run/view-block.js';
 import { buildRunView } from '../../../core/run/view.js';
 import type { Paint } from '../../cli/cli.js';

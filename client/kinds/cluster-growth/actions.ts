@@ -1,8 +1,7 @@
-import { ClusterGrowthSpec, StorageChangeSpec } from '../../../core/spec.js';
-import { growthMistakes, storageMistakes } from '../../../adapters/spec/cross-checks.js';
 import type { Invocation } from '../../cli/cli.js';
 import { type ConfirmOptions, loadCluster, confirmAndLaunch } from '../../cli/launch.js';
 import { documentFromFlags, requireNodes } from '../../cli/document-from-flags.js';
+import { growthDocument } from '../../../core/kinds/cluster-growth/spec.js';
 
 interface GrowOptions extends ConfirmOptions {
   readonly seed?: string;
@@ -30,29 +29,6 @@ export async function grow(invocation: Invocation, file: string, options: GrowOp
     maxRate,
     restart,
   };
-  const growth = documentFromFlags(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
+  const growth = documentFromFlags(growthDocument, cluster, fields, options);
   return confirmAndLaunch(invocation, { cluster, growth }, 'Apply this plan?', options);
-}
-
-interface StorageOptions extends ConfirmOptions {
-  readonly directory?: string;
-  readonly checksums?: boolean;
-  readonly engine?: string;
-  readonly nodes?: readonly string[];
-  readonly feedFor?: string;
-}
-
-export async function changeStorage(
-  invocation: Invocation,
-  file: string,
-  options: StorageOptions,
-): Promise<number> {
-  const cluster = await loadCluster(invocation, file, 'StorageChange');
-  const { checksums, engine, nodes, feedFor } = options;
-  requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
-  // Remove the trailing slash that shell completion adds.
-  const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
-  const fields = { name: 'change-storage', to, nodes, feedFor };
-  const storageChange = documentFromFlags(StorageChangeSpec, storageMistakes, cluster, fields, options);
-  return confirmAndLaunch(invocation, { cluster, storageChange }, 'Start this storage change?', options);
 }

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import type { Cli } from '../../cli/cli.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
 import { addConfirmOptions } from '../../cli/options.js';
 
-export function growCommand(cli: Cli): Command {
+function growCommand(cli: Cli): Command {
   const command = new Command('grow')
     .description(
       'Add nodes to a running cluster, or rebuild replicas.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress.',
@@ -29,21 +29,8 @@ export function growCommand(cli: Cli): Command {
   );
 }
 
-export function changeStorageCommand(cli: Cli): Command {
-  const command = new Command('change-storage')
-    .description(
-      'Move a running cluster to new storage, node by node.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress.',
-    )
-    .argument('<file>', 'Cluster file')
-    .option('--directory <path>', 'New data directory on each host; {node} is replaced with the node ID')
-    .option('--checksums', 'Enable data checksums')
-    .option('--engine <name>', 'Storage engine of a custom service, as named by its adapter')
-    .option('--nodes <node...>', 'Nodes to change (default: all)')
-    .option(
-      '--feed-for <duration>',
-      'How long to replicate live writes to the new storage before comparing it with the old storage a second time (default: 1m)',
-    );
-  return addConfirmOptions(command).action(
-    cli.gracefulAction(async () => (await import('./actions.js')).changeStorage),
-  );
-}
+export const growthCommands: KindCommands = {
+  group: 'Cluster maintenance:',
+  create: [growCommand],
+  examples: { grow: 'rollgate grow cluster.yaml --add pg-2 pg-3' },
+};

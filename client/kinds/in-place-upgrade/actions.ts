@@ -1,14 +1,14 @@
 import { writeFile } from 'node:fs/promises';
 import { messageOf, RollgateError } from '../../../core/errors.js';
 import { changedCluster } from '../../../core/kinds/in-place-upgrade/cluster-changes.js';
-import type { InPlaceRunSpec } from '../../../core/run/specs.js';
-import { InPlaceUpgradeSpec } from '../../../core/spec.js';
+import type { InPlaceRunSpec } from '../../../core/kinds/in-place-upgrade/types.js';
 import { renderClusterFile } from '../../../activities/report/cluster-file.js';
 import type { Invocation } from '../../cli/cli.js';
 import { exitCodes } from '../../cli/print-error.js';
 import { documentFromFlags } from '../../cli/document-from-flags.js';
 import { confirmAndLaunch, type ConfirmOptions, loadCluster } from '../../cli/launch.js';
 import { shellQuote } from '../../cli/shell-quote.js';
+import { inPlaceDocument } from '../../../core/kinds/in-place-upgrade/spec.js';
 
 export interface InPlaceOptions extends ConfirmOptions {
   readonly to: string;
@@ -47,7 +47,7 @@ export async function loadInPlaceUpgrade(
   const cluster = await loadCluster(invocation, file, 'InPlaceUpgrade');
   const { to, method, transferMode, jobs, maxWritePause } = options;
   const fields = { name: 'upgrade', method, to, transferMode, jobs, cutover: { maxWritePause } };
-  return { cluster, inPlace: documentFromFlags(InPlaceUpgradeSpec, () => [], cluster, fields, options) };
+  return { cluster, inPlace: documentFromFlags(inPlaceDocument, cluster, fields, options) };
 }
 
 export async function upgradeInPlace(

@@ -1,5 +1,4 @@
-import { MaintenanceSpec } from '../../../core/spec.js';
-import { taskMistakes } from '../../../adapters/spec/cross-checks.js';
+import { type MaintenanceSpec, maintenanceDocument } from '../../../core/kinds/maintenance/spec.js';
 import type { Invocation } from '../../cli/cli.js';
 import { documentFromFlags, requireNodes } from '../../cli/document-from-flags.js';
 import { confirmAndLaunch, type ConfirmOptions, loadCluster } from '../../cli/launch.js';
@@ -13,12 +12,6 @@ export const maintain =
     const { task, ifPending, switchBack, nodes } = options;
     requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
     const fields = { name, task, ifPending, switchBack, nodes };
-    const maintenance = documentFromFlags(
-      MaintenanceSpec,
-      (document) => taskMistakes(document, cluster),
-      cluster,
-      fields,
-      options,
-    );
+    const maintenance = documentFromFlags(maintenanceDocument, cluster, fields, options);
     return confirmAndLaunch(invocation, { cluster, maintenance }, 'Apply this plan?', options);
   };

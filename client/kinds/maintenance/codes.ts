@@ -3,7 +3,7 @@ import type { Codes } from '../../codes/explanation.js';
 const failures = 'docs/maintenance-tasks.md#failures';
 const sharedHosts = 'docs/maintenance-tasks.md#other-services-on-the-host';
 
-export const taskErrorCodes = {
+export const taskCodes = {
   TASK_UNSUPPORTED: {
     means:
       'A host cannot run the maintenance task. For example, a package or executable is missing, or a reboot would stop the worker.',
@@ -33,9 +33,22 @@ export const taskErrorCodes = {
     help: 'Repair the host or the service, then retry the step. A host that has a new boot ID is not rebooted again.',
     see: failures,
   },
-} as const satisfies Codes;
-
-export const taskCodes = {
+  TASK_UNKNOWN: {
+    means: 'The Cluster document does not define the requested maintenance task.',
+    help: 'Define the task under `spec.tasks` in the Cluster document.',
+    see: 'docs/maintenance.md',
+  },
+  PENDING_UNSUPPORTED: {
+    means: 'The database or service does not report settings that await a restart.',
+    help: 'Omit `--if-pending` to restart all nodes, or select nodes with `--nodes`.',
+    see: 'docs/maintenance.md',
+  },
+  RESTART_PENDING: {
+    means:
+      'A node has settings that await a restart. Either the run does not include the node, or the settings were still pending after its restart.',
+    help: 'Run `rollgate restart FILE --if-pending`. If a restart never clears the pending state, check the setting, or pass `--accept pending-restart` to omit the final check.',
+    see: 'docs/maintenance.md',
+  },
   HOST_SHARED: {
     means:
       'Several nodes of the cluster share a host, so a reboot or package update would affect a node that is in service.',

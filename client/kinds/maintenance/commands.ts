@@ -1,11 +1,11 @@
 import { Command } from 'commander';
-import type { Cli } from '../../cli/cli.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
 import { addConfirmOptions } from '../../cli/options.js';
 
 const procedure =
   'Replicas come first, and the primary follows after a switchover. rollgate shows the plan, prompts for confirmation, starts the run and displays its progress.';
 
-export const restartCommand = (cli: Cli): Command =>
+const restartCommand = (cli: Cli): Command =>
   withMaintenanceAction(
     cli,
     new Command('restart')
@@ -13,7 +13,7 @@ export const restartCommand = (cli: Cli): Command =>
       .option('--if-pending', 'Restart only the nodes with settings that await a restart'),
   );
 
-export const maintainCommand = (cli: Cli): Command =>
+const maintainCommand = (cli: Cli): Command =>
   withMaintenanceAction(
     cli,
     new Command('maintain')
@@ -30,3 +30,12 @@ function withMaintenanceAction(cli: Cli, command: Command): Command {
     cli.gracefulAction(async () => (await import('./actions.js')).maintain(command.name())),
   );
 }
+
+export const maintenanceCommands: KindCommands = {
+  group: 'Cluster maintenance:',
+  create: [restartCommand, maintainCommand],
+  examples: {
+    restart: 'rollgate restart cluster.yaml --if-pending --switch-back',
+    maintain: 'rollgate maintain cluster.yaml --task patch',
+  },
+};

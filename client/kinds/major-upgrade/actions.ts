@@ -1,11 +1,13 @@
 import { describeValidation } from '../../../activities/report/migration-text.js';
 import { type MajorUpgradeSelection, selectedMajorUpgrade } from '../../../adapters/spec/former-spellings.js';
-import { checkMajorUpgrade, checkMigration, loadSpecs } from '../../../adapters/spec/index.js';
+import { checkMigration } from '../../shorthands.js';
+import { loadSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../../cli/cli.js';
 import { type ConfirmOptions, confirmAndLaunch } from '../../cli/launch.js';
 import { exitCodes } from '../../cli/print-error.js';
 import { kindOfSpec } from '../../../core/kinds/registry.js';
-import { documentOf } from '../../../core/run/documents.js';
+import { documentOf, type RunSpec } from '../../../core/run/documents.js';
+import { selectOperation } from '../../../adapters/spec/choose.js';
 
 export async function upgradeMajor(
   invocation: Invocation,
@@ -13,7 +15,7 @@ export async function upgradeMajor(
   options: ConfirmOptions & MajorUpgradeSelection,
 ): Promise<number> {
   const specs = await loadSpecs(files, invocation.plugins);
-  const input = checkMajorUpgrade(specs, selectedMajorUpgrade(options));
+  const input = selectOperation(specs, 'StorageMigration', selectedMajorUpgrade(options)) as RunSpec;
   const { accept, approvals } = documentOf(input);
   const document = {
     ...documentOf(input),

@@ -1,6 +1,38 @@
 import type { Codes } from '../../codes/explanation.js';
 
 export const majorUpgradeCodes = {
+  FENCE_BYPASSED: {
+    means:
+      'During a major upgrade, the fenced cluster accepted a write or its fence was removed. Such writes are not replicated, so rollgate refuses to cut over, finalize the upgrade, or empty the target cluster, because these actions could lose the writes.',
+    help: 'Point the client at the active cluster, copy the affected rows to that cluster, and run the SQL statement shown in the error. Then run `rollgate retry CLUSTER`.',
+    see: 'docs/systems/postgres-major-fenced-writes.md',
+  },
+  FENCE_UNVERIFIED: {
+    means:
+      'The major upgrade cannot be finalized because a required comparison of the two clusters did not pass. The comparison is required if you repaired rows that a client wrote to the fenced source cluster, or if the WAL needed to detect such writes is unavailable.',
+    help: 'Repair the rows that differ, then run `rollgate retry CLUSTER`. If the comparison cannot run because reverse replication is permanently broken, check the source data manually, then skip the comparison with the SQL statement in the documentation.',
+    see: 'docs/systems/postgres-major-fenced-writes.md',
+  },
+  MIGRATION_RESTART: {
+    means:
+      'The initial copy of a major upgrade must start over. The source cluster restarted or failed over three times during the copy, or a required replication slot no longer exists.',
+    help: "Check the source cluster's server log for restarts, failovers and dropped slots. After fixing the cause, run `rollgate retry CLUSTER` to restart the copy.",
+  },
+  CUT_REFUSED: {
+    means:
+      'rollgate could not take consistent snapshots of the source and target clusters within `timeouts.gate`. A long transaction holds a table lock, or replication is lagging.',
+    help: 'Terminate the blocking transaction or wait for replication to catch up, then run `rollgate retry CLUSTER`. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
+  },
+  CUT_LOST: {
+    means:
+      'A snapshot used to compare the source and target clusters was lost. The server restarted, or the `rollgate hold …` session that held the snapshot was terminated.',
+    help: 'Run `rollgate retry CLUSTER` to take new snapshots and repeat the comparison.',
+  },
+  FENCE_LATE: {
+    means:
+      'The cutover was canceled because writes could not be stopped and replicated within `cutover.maxWritePause`. A write transaction ran for too long, or replication lag was too high. The active cluster is still accepting writes.',
+    help: 'Run `rollgate retry CLUSTER` when write traffic is lower. If the error recurs, add `--max-write-pause DURATION` to allow a longer pause.',
+  },
   NO_MIGRATION: {
     means:
       'The source and target clusters run different database systems, or a system for which major upgrades are not supported.',

@@ -1,9 +1,9 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { formerCommands } from '../../../adapters/spec/former-spellings.js';
-import type { Cli } from '../../cli/cli.js';
-import { addMajorUpgradeOption, fileOption, addConfirmOptions } from '../../cli/options.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
+import { fileOption, addConfirmOptions, addSelectors } from '../../cli/options.js';
 
-export const majorCommand = (cli: Cli): Command =>
+const majorCommand = (cli: Cli): Command =>
   new Command('major')
     .description(
       'Upgrade PostgreSQL to a new major version (blue/green).\n\nrollgate replicates the source cluster to a target cluster on the new version, compares the data and cuts over. You can roll back until you finalize the upgrade. To generate the configuration, use "rollgate discover --major".',
@@ -13,7 +13,7 @@ export const majorCommand = (cli: Cli): Command =>
     .addCommand(discardCommand(cli));
 
 /** The same commands under the top-level names of earlier releases. */
-export const formerMajorCommands = (cli: Cli): Command[] => [
+const formerMajorCommands = (cli: Cli): Command[] => [
   majorCommand(cli).name(formerCommands.major),
   validateCommand(cli).name(formerCommands.majorValidate),
 ];
@@ -62,3 +62,17 @@ function parseSampleSize(text: string): number {
   if (Number.isInteger(n) && n >= 1 && n <= 1000) return n;
   throw new InvalidArgumentError('Expected an integer from 1 to 1000.');
 }
+
+const addMajorUpgradeOption = (command: Command): Command => addSelectors(command, ['StorageMigration']);
+
+export const migrationCommands: KindCommands = {
+  group: 'Upgrades:',
+  create: [majorCommand],
+  former: formerMajorCommands,
+  examples: {
+    major: 'rollgate major upgrade major.yaml',
+    'major upgrade': 'rollgate major upgrade major.yaml',
+    'major validate': 'rollgate major validate orders --sample 50',
+    'major discard': 'rollgate major discard -f major.yaml',
+  },
+};

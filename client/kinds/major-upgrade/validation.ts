@@ -1,4 +1,5 @@
-import { RollgateError, type RunState, type ValidationInput } from '../../../core/index.js';
+import { RollgateError, type RunState } from '../../../core/index.js';
+import type { ValidationInput } from '../../../core/kinds/major-upgrade/types.js';
 import { replicationDirection } from '../../../core/kinds/major-upgrade/phases.js';
 import { activeRun } from '../../follow-run.js';
 import type { RunHandle } from '../../run-handle.js';

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import type { Cli } from '../../cli/cli.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
 import { byOption, durationOption, fileOption, timeoutOption } from '../../cli/options.js';
 
-export function drainCommand(cli: Cli): Command {
+function drainCommand(cli: Cli): Command {
   return new Command('drain')
     .description(
       'Take a node out of service for maintenance.\n\nUse this command before you update or repair a node with your own tools. Afterward, run "rollgate rejoin".\n\nStop the node only if the exit code is 0. If the drain fails, the node stays in service.',
@@ -21,7 +21,7 @@ export function drainCommand(cli: Cli): Command {
     .action(cli.action(async () => (await import('./actions.js')).drain));
 }
 
-export function rejoinCommand(cli: Cli): Command {
+function rejoinCommand(cli: Cli): Command {
   return new Command('rejoin')
     .description(
       'Return a drained node to service.\n\nExit code 0 means that the node is back in service. If the node fails to rejoin, it stays drained and you can repeat the command.',
@@ -34,3 +34,9 @@ export function rejoinCommand(cli: Cli): Command {
     .addOption(timeoutOption())
     .action(cli.action(async () => (await import('./actions.js')).rejoin));
 }
+
+export const drainCommands: KindCommands = {
+  group: 'Cluster maintenance:',
+  create: [drainCommand, rejoinCommand],
+  examples: { drain: 'rollgate drain -f cluster.yaml pg-2', rejoin: 'rollgate rejoin orders pg-2' },
+};

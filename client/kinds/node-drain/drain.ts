@@ -1,10 +1,20 @@
-import type { ControlInput, NodeId, RunState } from '../../../core/index.js';
-import { drainedNode, currentFailure, isOver, outcomeOf, RollgateError } from '../../../core/index.js';
+import {
+  type ControlInput,
+  type NodeId,
+  type RunState,
+  drainedNode,
+  currentFailure,
+  isOver,
+  outcomeOf,
+  RollgateError,
+  type ClusterSpec,
+} from '../../../core/index.js';
 import { usesExternalUpdater } from '../../../core/plan/input.js';
 import { hasCode, isErrorCode } from '../../../adapters/temporal/errors.js';
 import { poll } from '../../../adapters/util/poll.js';
 import type { RunHandle, WaitOptions } from '../../run-handle.js';
-import type { StartDrainInput } from '../../../adapters/temporal/runs.js';
+import type { DrainRunSpec } from '../../../core/kinds/node-drain/types.js';
+import { drainRequest } from '../../../core/kinds/node-drain/spec.js';
 
 /*
  * A drain is a run that takes one node out of service and stays open until the caller returns the node. An
@@ -124,3 +134,34 @@ async function waitForState(
     `The run continues in the background. Repeat the command to keep waiting, or use: rollgate watch ${handle.cluster}`,
   );
 }
+
+/** The input for {@link RollgateClient.drain}. */
+export interface StartDrainInput {
+  /** The cluster that contains the node. */
+  readonly cluster: ClusterSpec;
+  /** The ID of the node to drain. */
+  readonly node: NodeId;
+  /**
+   * The time limit in milliseconds for in-flight requests to finish and replication lag to reach zero. If
+   * the limit is exceeded, the node returns to service. The default is 30 seconds.
+   */
+  readonly withinMs?: number;
+  /** The polling interval in milliseconds. The default is 100. */
+  readonly pollMs?: number;
+  /** The names of the risks that you acknowledge. */
+  readonly accept?: readonly string[];
+}
+
+export const drainSpec = ({
+  cluster,
+  node,
+  withinMs,
+  pollMs,
+  accept = [],
+}: StartDrainInput): DrainRunSpec => ({
+  cluster,
+  drain: drainRequest.toDocument(
+    { cluster: cluster.name, node, within: withinMs, accept: [...accept] },
+    pollMs,
+  ),
+});

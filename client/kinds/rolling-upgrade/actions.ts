@@ -2,11 +2,12 @@ import { type ClusterSpec, type Plan, RollgateError } from '../../../core/index.
 import { describePlan } from '../../../core/plan/describe.js';
 import { latestTarget } from '../../../core/plan/latest-release.js';
 import { stepName } from '../../../core/plan/step-name.js';
-import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
+import { VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../adapters/registry/settings.js';
 import type { StartInput } from '../../run-start.js';
 import type { Invocation } from '../../cli/cli.js';
-import { type ConfirmOptions, requestPlan, loadCluster, confirmAndLaunch } from '../../cli/launch.js';
+import { type ConfirmOptions, loadCluster, confirmAndLaunch } from '../../cli/launch.js';
 import { openRisks } from '../../cli/risks.js';
 import { shellQuote } from '../../cli/shell-quote.js';
 import {
@@ -74,7 +75,7 @@ export async function planUpgrade(
   options: UpgradeOptions,
 ): Promise<Plan> {
   const input = await (options.method ? loadInPlaceUpgrade : loadUpgrade)(invocation, file, options);
-  const plan = await requestPlan(invocation.client, input);
+  const plan = await invocation.client.planRun(input);
   invocation.data(plan, describePlan(plan, undefined, options));
   const risks = openRisks(plan, input);
   // On a terminal, the upgrade prompts for each risk.

@@ -1,9 +1,9 @@
 import { Command, Option } from 'commander';
-import type { Cli } from '../../cli/cli.js';
+import type { Cli, KindCommands } from '../../cli/cli.js';
 import { addInPlaceOptions } from '../in-place-upgrade/commands.js';
 import { addConfirmOptions } from '../../cli/options.js';
 
-export function upgradeCommand(cli: Cli): Command {
+function upgradeCommand(cli: Cli): Command {
   const command = new Command('upgrade')
     .description(
       'Upgrade a cluster one node at a time (rolling upgrade).\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. For a PostgreSQL major upgrade, add --method pg-upgrade (in place) or use "rollgate major upgrade" (blue/green).',
@@ -31,3 +31,9 @@ export const addUpgradeOptions = (command: Command): Command =>
       '--restart',
       'Restart every node again at the end, to verify that it starts from its on-disk state',
     );
+
+export const upgradeCommands: KindCommands = {
+  group: 'Upgrades:',
+  create: [upgradeCommand],
+  examples: { upgrade: 'rollgate upgrade cluster.yaml --to 17.10' },
+};

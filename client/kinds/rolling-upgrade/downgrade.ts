@@ -1,7 +1,7 @@
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { kindOf } from '../../../core/kinds/registry.js';
-import type { ClusterSpec, RollingUpgradeSpec } from '../../../core/spec.js';
-import { whyIrreversible } from '../../../core/kinds/in-place-upgrade/kind.js';
+import type { ClusterSpec } from '../../../core/spec.js';
+import type { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 
 /**
  * Builds the downgrade that rolls back a completed rolling upgrade. It uses the same settings and health
@@ -12,23 +12,13 @@ export function buildDowngrade(state: RunState): {
   readonly cluster: ClusterSpec;
   readonly upgrade: RollingUpgradeSpec;
 } {
-  if (state.kind === 'InPlaceUpgrade')
+  const { title, afterEnd } = kindOf(state);
+  const advice = afterEnd?.(state);
+  if (advice)
     throw cannotRollBack(
-      whyIrreversible(state) ??
-        'the latest run on this cluster (in-place major upgrade) has already finished',
-      'To recover an unfinished upgrade, start it again with the original cluster file. See docs/systems/postgres-in-place.md.',
+      advice.reason ?? `the latest run on this cluster (${title}) has already finished`,
+      `${advice.remedy}${advice.suggestsDowngrade ? ' To downgrade to an earlier version, run: rollgate upgrade FILE --to VERSION --downgrade' : ''}`,
     );
-  if (
-    state.kind === 'Maintenance' ||
-    state.kind === 'StorageChange' ||
-    state.kind === 'ClusterGrowth' ||
-    state.kind === 'StorageMigration'
-  ) {
-    throw cannotRollBack(
-      `the latest run on this cluster (${kindOf(state).title}) has already finished`,
-      `${finishedRunRemedies[state.kind]}${state.kind === 'StorageMigration' ? '' : ' To downgrade to an earlier version, run: rollgate upgrade FILE --to VERSION --downgrade'}`,
-    );
-  }
   if (
     state.kind !== 'RollingUpgrade' ||
     state.status.kind !== 'ended' ||
@@ -65,16 +55,6 @@ export function buildDowngrade(state: RunState): {
     upgrade: { ...upgrade, ...noSchedule, name: `back-to-${to}`, to, downgrade: true },
   };
 }
-
-const finishedRunRemedies = {
-  StorageMigration:
-    'A major upgrade can be rolled back only while its run is in progress. After finalization, the source cluster does not receive new writes. To clean up an upgrade that was not finalized, run "rollgate major discard".',
-  StorageChange:
-    'To undo a storage change that was not finalized, start it again and roll back the new run. To undo a finalized change, run "rollgate change-storage" with the previous storage settings.',
-  Maintenance:
-    'To undo a setting, restore its previous value and run "rollgate restart FILE --if-pending". A task cannot be undone.',
-  ClusterGrowth: "To remove nodes that were added, use the database's own administration tools.",
-};
 
 const cannotRollBack = (
   reason: string,

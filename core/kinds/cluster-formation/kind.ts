@@ -1,17 +1,32 @@
-import { workflowTypes } from '../../run/control.js';
-import type { FormationRunState } from '../../run/state.js';
+import { all, list, text } from '../../api/shapes.js';
+import type { FormationRunState } from './types.js';
 import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import type { FormationState } from './state.js';
 import { describeFormationRollback } from './undo.js';
+import { formationChanges } from './activities.js';
+import { sharedSteps } from '../../safety/kinds.js';
 
 const briefText = ({ mode, checkpoint }: FormationState): string =>
   `mode ${mode}, checkpoint ${checkpoint === '' ? 'none' : checkpoint}`;
 
-export const clusterFormation: RunKind<FormationRunState> = {
+export const clusterFormation = {
+  name: 'ClusterFormation',
   title: 'cluster formation',
-  workflow: workflowTypes.clusterFormation,
+  workflow: 'clusterFormation',
+  planWorkflow: 'planFormation',
+  planActivity: 'makeFormationPlan',
   document: 'formation',
+  option: '--formation',
+  shape: { ...all(text, 'seed', 'version'), ...all(list(text), 'expand', 'remove') },
+  otherInput: { stages: list(text) },
+  command: 'rollgate form',
+  changes: formationChanges,
+  safety: {
+    ...sharedSteps,
+    restart: { covers: 'the restart of the standalone node' },
+    proof: { covers: 'the hash of the restored data' },
+  },
   target: ({ formation }) => formation.version,
   start: ({ formation: { name, seed, version }, stages }, rollback) => ({
     target: `a cluster from ${seed}`,
@@ -43,4 +58,4 @@ export const clusterFormation: RunKind<FormationRunState> = {
     text: briefText(formation),
     data: { formation: { mode: formation.mode, checkpoint: formation.checkpoint, resumeHint } },
   }),
-};
+} as const satisfies RunKind<FormationRunState>;

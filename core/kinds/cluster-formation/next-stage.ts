@@ -1,6 +1,6 @@
-import type { FormationView } from '../../run/activities.js';
+import type { FormationView } from './activities.js';
 import { unreadableMemberList, votersOf } from '../../run/members.js';
-import type { ClusterFormationSpec, FormationStage } from '../../spec.js';
+import type { ClusterFormationSpec, FormationStage } from './spec.js';
 import { type NodeId, valueOf } from '../../view.js';
 
 /**

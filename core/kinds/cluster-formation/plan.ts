@@ -13,7 +13,8 @@ import { decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import type { Plan, PlanNode, PlanStep } from '../../plan/plan.js';
 import { type Draft, finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
 import { knownMembers, membersOf, votersOf } from '../../run/members.js';
-import type { ClusterSpec, FormationStage } from '../../spec.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { FormationStage } from './spec.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, formationRefusals } from './refusals.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
@@ -21,6 +22,7 @@ import type { StepType } from '../../plan/step-types.js';
 import { planSafety, nothingObserved } from '../../safety/kinds.js';
 import type { PlannedSafety } from '../../safety/state.js';
 import { acknowledgedRisks } from '../../plan/input.js';
+import { runKinds } from '../registry.js';
 
 export function planFormation(input: FormationPlanInput): Plan {
   const { cluster, formation, stages } = input;
@@ -43,7 +45,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     means: storedCapabilities(input.capabilities),
     notes: [...notesOf(input), ...checkNotes(cluster, formation, nodes)],
     clientImpact: clientImpactOf(input, allSteps),
-    safety: planSafety('ClusterFormation', formation, safetyOf(input)),
+    safety: planSafety(runKinds.ClusterFormation, formation, safetyOf(input)),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,
   };

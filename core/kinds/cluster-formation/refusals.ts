@@ -12,9 +12,10 @@ import {
 } from '../../plan/refusals.js';
 import { series } from '../../plan/version-path.js';
 import type { StandaloneView } from '../../ports/data-system.js';
-import type { FormationView } from '../../run/activities.js';
+import type { FormationView } from './activities.js';
 import { knownMembers, membersOf } from '../../run/members.js';
-import type { ClusterFormationSpec, ClusterSpec, FormationStage } from '../../spec.js';
+import type { ClusterFormationSpec, FormationStage } from './spec.js';
+import type { ClusterSpec } from '../../spec.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import type { PlannedSafety } from '../../safety/state.js';
 

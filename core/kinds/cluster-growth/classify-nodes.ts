@@ -1,6 +1,6 @@
 import type { GrowthRequest } from '../../ports/growth.js';
 import type { ModeRecord } from '../../ports/node/data.js';
-import type { GrowthRunSpec } from '../../run/specs.js';
+import type { GrowthRunSpec } from './types.js';
 import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
 import { isPartiallyJoined } from './checkpoints.js';
 

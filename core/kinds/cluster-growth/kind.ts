@@ -1,11 +1,13 @@
-import { workflowTypes } from '../../run/control.js';
-import type { GrowthRunState } from '../../run/state.js';
+import { all, list, number, text } from '../../api/shapes.js';
+import type { GrowthRunState } from './types.js';
 import { line, type ViewLine } from '../../run/view-block.js';
-import type { ClusterGrowthSpec } from '../../spec.js';
+import type { ClusterGrowthSpec } from './spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import { describeMembership } from './membership.js';
 import { describeExpansion } from './seed.js';
+import { growthChanges } from './activities.js';
+import { sharedSteps } from '../../safety/kinds.js';
 
 /** Summarizes the requested change, for example `rebuild pg-2, add pg-4 and pg-5`. */
 export const describeGrowth = ({ seed, rebuild, add }: ClusterGrowthSpec): string =>
@@ -13,10 +15,17 @@ export const describeGrowth = ({ seed, rebuild, add }: ClusterGrowthSpec): strin
     .flatMap(([action, ids]) => (ids.length > 0 ? [`${action} ${ids.join(' and ')}`] : []))
     .join(', ');
 
-export const clusterGrowth: RunKind<GrowthRunState> = {
+export const clusterGrowth = {
+  name: 'ClusterGrowth',
   title: 'cluster growth',
-  workflow: workflowTypes.clusterGrowth,
+  workflow: 'clusterGrowth',
+  planWorkflow: 'planGrowth',
+  planActivity: 'makeGrowthPlan',
   document: 'growth',
+  option: '--growth',
+  shape: { ...all(list(text), 'add', 'rebuild'), catchUp: number },
+  changes: growthChanges,
+  safety: { ...sharedSteps, proof: { covers: 'each rebuild' } },
   target: ({ growth }) => describeGrowth(growth),
   formatTarget: (target) => target,
   start: ({ growth }) => ({
@@ -88,7 +97,11 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
     to: ({ growth }) => describeGrowth(growth),
     aim: (to) => to,
   },
-};
+  afterEnd: () => ({
+    remedy: "To remove nodes that were added, use the database's own administration tools.",
+    suggestsDowngrade: true,
+  }),
+} as const satisfies RunKind<GrowthRunState>;
 
 /** Returns the joining node if it becomes the second voter of its group before it has data. */
 export function quorumDependsOn({ enrolling, plan, nodes, members }: GrowthRunState): string | undefined {

@@ -15,7 +15,8 @@ import { clientNotes, verificationRefusals, sameVersionInput } from '../../plan/
 import { withApprovals, type Draft, draftFinish, draftPrepare } from '../../plan/steps.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import type { GrowthPreflight, GrowthRequest } from '../../ports/growth.js';
-import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
+import type { ClusterGrowthSpec } from './spec.js';
+import type { ClusterSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { describeGrowth } from './kind.js';

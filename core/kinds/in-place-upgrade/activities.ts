@@ -1,9 +1,9 @@
-import type { Plan } from '../../plan/plan.js';
 import type { MovedSlot } from '../../slots.js';
 import type { FollowUp } from '../../ports/consumers.js';
 import type { InPlaceFacet, InPlaceLayout } from '../../ports/in-place.js';
-import type { InPlaceUpgradeSpec } from '../../spec.js';
-import type { RunTarget } from '../../run/node-activities.js';
+import type { InPlaceUpgradeSpec } from './spec.js';
+import type { RunTarget } from '../../run/activities.js';
+import { type PreflightChecks, inspects, undoes } from '../../run/changes.js';
 
 /** `cluster` is the definition before the upgrade. */
 export interface InPlaceTarget extends RunTarget {
@@ -12,7 +12,6 @@ export interface InPlaceTarget extends RunTarget {
 }
 
 export interface InPlaceReadingActivities {
-  makeInPlacePlan(input: Omit<InPlaceTarget, 'layout'>): Promise<Plan>;
   /** Repeats the checks of the plan, which may be days old at the cutover. */
   checkInPlace(input: InPlaceTarget): Promise<void>;
   verifyInPlaceArchiving(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
@@ -36,3 +35,15 @@ export interface InPlaceChangingActivities {
   finalizeInPlace(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
   discardInPlace(input: InPlaceTarget): Promise<readonly FollowUp[] | undefined>;
 }
+
+export const inPlaceChanges: PreflightChecks<InPlaceChangingActivities> = {
+  installInPlace: inspects,
+  tryInPlace: inspects,
+  prepareInPlace: inspects,
+  cutOverInPlace: inspects,
+  reconcileInPlace: undoes,
+  restoreRedundancy: inspects,
+  refreshInPlace: inspects,
+  finalizeInPlace: inspects,
+  discardInPlace: undoes,
+};

@@ -1,4 +1,5 @@
-import type { InPlaceRunState, RunState } from '../../run/state.js';
+import type { InPlaceRunState } from './types.js';
+import type { RunState } from '../../run/state.js';
 import type { ClusterSpec } from '../../spec.js';
 
 export const changedCluster = (state: RunState): ClusterSpec | undefined =>

@@ -1,11 +1,13 @@
+import { flag, number, object, text } from '../../api/shapes.js';
 import { duration, formatMs } from '../../format.js';
-import { describeBackup } from '../../run/backup-coverage.js';
-import { workflowTypes } from '../../run/control.js';
-import type { InPlaceRunState } from '../../run/state.js';
+import { describeBackup } from '../../run/wording.js';
+import type { InPlaceRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { clusterChanges } from './cluster-changes.js';
+import { inPlaceChanges } from './activities.js';
+import { noSwitchover } from '../../safety/kinds.js';
 
 export function whyIrreversible({ inPlace, spec, plan, steps }: InPlaceRunState): string | undefined {
   if (inPlace.stage !== 'opened') return undefined;
@@ -38,10 +40,23 @@ export const describeWritePause = ({ limitMs, predictedMs, measuredMs }: WritePa
 const pauseText = (state: InPlaceRunState): string =>
   `Write pause: ${describeWritePause(writePauseOf(state))}`;
 
-export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
+export const inPlaceUpgrade = {
+  name: 'InPlaceUpgrade',
   title: 'in-place major upgrade',
-  workflow: workflowTypes.inPlaceUpgrade,
+  workflow: 'inPlaceUpgrade',
+  planWorkflow: 'planInPlaceUpgrade',
+  planActivity: 'makeInPlacePlan',
   document: 'inPlace',
+  option: '--major-upgrade',
+  shape: { to: text, cutover: object({ approval: flag, maxWritePause: number }), approveFinalize: flag },
+  changes: inPlaceChanges,
+  safety: {
+    restart: { covers: 'the cutover, on all nodes except the spare' },
+    candidate: noSwitchover,
+    attempt: { covers: 'the cutover' },
+    health: { covers: 'the cutover, the finalization and the last step' },
+    proof: { covers: 'the cutover and the deletion of the old data' },
+  },
   target: ({ inPlace }) => inPlace.to,
   formatTarget: (target) => `in-place upgrade to ${target}`,
   start: ({ inPlace: { name, to } }) => ({
@@ -86,4 +101,15 @@ export const inPlaceUpgrade: RunKind<InPlaceRunState> = {
     const backup = state.backupRequest?.known;
     return `Approving permanently deletes the data of the previous version. ${backup ? describeBackup(backup) : 'Take a new base backup first'}.`;
   },
-};
+  afterEnd: (state) => ({
+    reason: whyIrreversible(state),
+    remedy:
+      'To recover an unfinished upgrade, start it again with the original cluster file. See docs/systems/postgres-in-place.md.',
+  }),
+  cutover({ inPlace: { stage, pausedMs }, steps }) {
+    if (stage !== 'opened') return undefined;
+    const { startedAt, endedAt } = steps.findLast(({ id }) => id === 'cutover') ?? {};
+    if (endedAt === undefined || pausedMs === undefined) return { at: startedAt };
+    return { at: new Date(Date.parse(endedAt) - pausedMs).toISOString() };
+  },
+} as const satisfies RunKind<InPlaceRunState>;

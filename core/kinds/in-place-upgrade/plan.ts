@@ -12,12 +12,13 @@ import {
 } from '../../plan/refusals.js';
 import { decidePlan } from '../../plan/verdict.js';
 import type { InPlaceLayout, InPlaceView } from '../../ports/in-place.js';
-import type { ClusterSpec, InPlaceUpgradeSpec } from '../../spec.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { InPlaceUpgradeSpec } from './spec.js';
 import { findNode, type NodeId, type Obstacle } from '../../view.js';
 import { isOfMajor } from './state.js';
 import { inPlaceSteps } from './steps.js';
 
-interface InPlacePlanInput {
+export interface InPlacePlanInput {
   readonly facts: PlanFacts;
   readonly inPlace: InPlaceUpgradeSpec;
   /** Undefined if the system does not support in-place upgrades. */

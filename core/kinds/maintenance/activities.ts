@@ -1,6 +1,9 @@
 import type { JobPart } from '../../ports/node/tasks.js';
 import type { ClusterSpec } from '../../spec.js';
 import type { NodeId } from '../../view.js';
+import type { RunTarget } from '../../run/activities.js';
+import type { PendingRestarts } from '../../ports/restart.js';
+import { type PreflightChecks, inspects } from '../../run/changes.js';
 
 /** Activities receive only the name of a task, and read its definition from the cluster. */
 export interface TaskTarget {
@@ -13,20 +16,11 @@ export interface TaskTarget {
   readonly timeoutMs: number;
 }
 
-/** The progress of a task on one node, from which a retry continues. */
-export interface TaskProgress {
-  /** The proxies and similar services that ran on the host before the task. */
-  readonly services: readonly string[];
-  readonly done: (JobPart | 'reboot')[];
-  /** The ID of the job that may be running. */
-  job?: string | undefined;
-  /** The IDs of the jobs that failed, possibly after they updated some packages. */
-  readonly failedJobs: string[];
-  /** The boot ID before the reboot. */
-  bootId?: string | undefined;
-}
-
 export interface TaskReadingActivities {
+  /** Returns `undefined` if the system cannot report pending restarts. */
+  inspectRestarts(input: RunTarget): Promise<PendingRestarts | undefined>;
+  /** Waits until none of the nodes in `on` has a pending restart. */
+  verifySettingsApplied(input: RunTarget & { on: readonly NodeId[]; timeoutMs: number }): Promise<void>;
   /** Repeats the plan's checks for one node, and returns `TaskProgress.services`. */
   preflightTask(input: TaskTarget): Promise<readonly string[]>;
   /**
@@ -54,3 +48,10 @@ export interface TaskChangingActivities {
   /** Stops the package update timers and drains the node again, because a reboot or an update can reset both. */
   reclaimHost(input: TaskTarget): Promise<void>;
 }
+
+export const taskChanges: PreflightChecks<TaskChangingActivities> = {
+  vacateHost: inspects,
+  runTaskJob: inspects,
+  rebootHost: inspects,
+  reclaimHost: inspects,
+};

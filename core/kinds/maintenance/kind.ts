@@ -1,18 +1,27 @@
-import { workflowTypes } from '../../run/control.js';
-import type { MaintenanceRunState } from '../../run/state.js';
-import type { MaintenanceSpec } from '../../spec.js';
+import { all, flag, list, optional, text } from '../../api/shapes.js';
+import type { MaintenanceRunState } from './types.js';
+import type { MaintenanceSpec } from './spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import { line } from '../../run/view-block.js';
+import { taskChanges } from './activities.js';
+import { sharedSteps, reversible } from '../../safety/kinds.js';
 
 /** Names the goal of the run, such as `rolling restart` or `task patch`. */
 export const describeMaintenance = ({ task }: Pick<MaintenanceSpec, 'task'>): string =>
   task === undefined ? 'rolling restart' : `task ${task}`;
 
-export const maintenance: RunKind<MaintenanceRunState> = {
+export const maintenance = {
+  name: 'Maintenance',
   title: 'maintenance',
-  workflow: workflowTypes.maintenance,
+  workflow: 'maintenance',
+  planWorkflow: 'planMaintenance',
+  planActivity: 'makeMaintenancePlan',
   document: 'maintenance',
+  option: '--maintenance',
+  shape: { task: optional(text), nodes: optional(list(text)), ...all(flag, 'ifPending', 'switchBack') },
+  changes: taskChanges,
+  safety: { ...sharedSteps, proof: reversible },
   target: (spec) => describeMaintenance(spec.maintenance),
   formatTarget: (target) => target,
   start: (spec) => ({
@@ -51,4 +60,9 @@ export const maintenance: RunKind<MaintenanceRunState> = {
     aim: (to) => to,
     undo: () => 'a rollback cancels this stage',
   },
-};
+  afterEnd: () => ({
+    remedy:
+      'To undo a setting, restore its previous value and run "rollgate restart FILE --if-pending". A task cannot be undone.',
+    suggestsDowngrade: true,
+  }),
+} as const satisfies RunKind<MaintenanceRunState>;

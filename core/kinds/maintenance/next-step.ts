@@ -1,5 +1,5 @@
 import { isSpecialReplica } from '../../gates/node-traits.js';
-import type { MaintenanceSpec } from '../../spec.js';
+import type { MaintenanceSpec } from './spec.js';
 import type { GroupView, NodeId, NodeView } from '../../view.js';
 import type { Capabilities } from '../../plan/capabilities.js';
 

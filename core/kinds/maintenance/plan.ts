@@ -24,7 +24,7 @@ import {
 } from '../../plan/steps.js';
 import { decidePlan, interruptedGroups } from '../../plan/verdict.js';
 import type { PendingRestarts } from '../../ports/restart.js';
-import type { MaintenanceSpec } from '../../spec.js';
+import type { MaintenanceSpec } from './spec.js';
 import { type GroupView, type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { primaryRestartGates } from './gates.js';
 import { describeMaintenance } from './kind.js';
@@ -32,6 +32,7 @@ import { isDoneByElection, maintenanceOrder, type NodeWork, stepIdOf, titleOf, w
 import { choosesPrimary } from '../../plan/capabilities.js';
 import { reportedVersion } from '../../gates/checks.js';
 import { afterRestart } from '../../safety/candidate.js';
+import { unknownTask } from './state.js';
 
 /** The result of the preflight checks of a task. `effects` describes its actions on each node. */
 export interface TaskPreflight {
@@ -182,14 +183,6 @@ function requestRefusals({
     });
   return refusals;
 }
-
-export const unknownTask = (
-  { name, tasks = {} }: PlanFacts['cluster'],
-  task: string,
-): Pick<Refusal, 'message' | 'remedy'> => ({
-  message: `cluster ${name} has no task named "${task}" (tasks: ${Object.keys(tasks).join(', ') || 'none'})`,
-  remedy: 'Define the task under spec.tasks in the Cluster document. See docs/maintenance-tasks.md.',
-});
 
 /** A primary's new settings can stop replication on a node that keeps its old ones, and the reverse. */
 function omittedNodeRefusals(

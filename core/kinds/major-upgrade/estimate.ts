@@ -1,6 +1,6 @@
 import { duration, formatBytes } from '../../format.js';
 import { formatEstimate } from '../../run/progress.js';
-import type { StorageMigrationSpec } from '../../spec.js';
+import type { StorageMigrationSpec } from './spec.js';
 import type { Observed } from '../../view.js';
 import type { MeasuredWork, Pair, UpgradeEstimate } from './migration.js';
 

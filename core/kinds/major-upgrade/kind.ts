@@ -1,5 +1,5 @@
-import { workflowTypes } from '../../run/control.js';
-import type { MigrationRunState } from '../../run/state.js';
+import { all, flag, number, object, optional, period, clusterShape } from '../../api/shapes.js';
+import type { MigrationRunState } from './types.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { acceptedLoss } from './loss.js';
 import { isRetiring, shouldDiscard } from './state.js';
@@ -7,11 +7,31 @@ import { explainApproval, describeMigrationRollback } from './undo.js';
 import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
 import { sideName } from './labels.js';
 import { currentFailure } from '../../run/status.js';
+import { migrationChanges } from './activities.js';
 
-export const storageMigration: RunKind<MigrationRunState> = {
+export const storageMigration = {
+  name: 'StorageMigration',
   title: 'major upgrade',
-  workflow: workflowTypes.storageMigration,
+  workflow: 'storageMigration',
+  planWorkflow: 'planMigration',
+  publicWorkflows: { run: 'majorUpgrade', plan: 'planMajorUpgrade' },
+  planActivity: 'makeMigrationPlan',
   document: 'migration',
+  option: '--major-upgrade',
+  shape: {
+    ...all(object({ streams: number }), 'copy', 'validation'),
+    cutover: object({ approval: flag, maxWritePause: number, window: optional(period) }),
+    observe: object({ for: number, ...all(flag, 'synchronousReverse', 'acceptance') }),
+  },
+  otherInput: { destination: clusterShape },
+  changes: migrationChanges,
+  safety: {
+    restart: { notApplicable: 'no restart of a node that serves clients' },
+    candidate: { covers: 'the settings, roles and schema of the target' },
+    attempt: { covers: 'each cutover' },
+    health: { covers: 'WAL archiving, before the cutover and the finalization' },
+    proof: { covers: "the finalization, and a rollback that deletes the target's data" },
+  },
   target: ({ migration }) => migration.destination,
   start: ({ migration, destination: { name } }) => ({
     // stored text: users filter on this value of the RollgateTarget search attribute.
@@ -61,4 +81,21 @@ export const storageMigration: RunKind<MigrationRunState> = {
         : undefined;
     },
   },
-};
+  afterEnd: () => ({
+    remedy:
+      'A major upgrade can be rolled back only while its run is in progress. After finalization, the source cluster does not receive new writes. To clean up an upgrade that was not finalized, run "rollgate major discard".',
+  }),
+  cutover: ({ migration: { authority, switches } }) =>
+    authority === 'destination'
+      ? { at: switches.findLast(({ direction }) => direction === 'forward')?.startedAt }
+      : undefined,
+  skipWarning: 'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target).',
+  // The only activities of a major upgrade that measure their own progress are base backups.
+  withMeasuredProgress(state, progress): MigrationRunState {
+    const backups = {
+      bytes: progress.reduce((sum, { done }) => sum + done, 0),
+      totalBytes: progress.reduce((sum, { done, total }) => sum + (total ?? done), 0),
+    };
+    return { ...state, migration: { ...state.migration, backups } };
+  },
+} as const satisfies RunKind<MigrationRunState>;

@@ -1,7 +1,7 @@
 import { isAcknowledged } from '../../risks.js';
 import type { RunState } from '../../run/state.js';
 import type { RunFailure } from '../../run/status.js';
-import type { StorageMigrationSpec } from '../../spec.js';
+import type { StorageMigrationSpec } from './spec.js';
 import type { Obstacle } from '../../view.js';
 import { receiverOf } from './migration.js';
 import { lostSide } from './state.js';

@@ -5,7 +5,8 @@ import { acknowledgedRisks, orAccept } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
 import { finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
-import type { ClusterSpec, StorageMigrationSpec } from '../../spec.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { StorageMigrationSpec } from './spec.js';
 import { duration, listed } from '../../format.js';
 import { known, type Observed, type Obstacle } from '../../view.js';
 import { estimateNotes, estimateUpgrade } from './estimate.js';
@@ -16,6 +17,7 @@ import { maxValidationAgeMs } from './undo.js';
 import { checkNotes } from '../../hooks/configured-checks.js';
 import { planSafety } from '../../safety/kinds.js';
 import { describeChangedTypes, restartWarning } from './changed-types.js';
+import { runKinds } from '../registry.js';
 
 export interface MigrationPlanInput {
   readonly pair: Pair;
@@ -70,7 +72,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
     ...(estimate && { estimate }),
     ...(changedTypes !== undefined && { changedTypes }),
     clientImpact: [...clientImpactOf(input), ...restartWarning(changedTypes)],
-    safety: planSafety('StorageMigration', migration),
+    safety: planSafety(runKinds.StorageMigration, migration),
     pointOfNoReturn: kind === 'possible' ? 'accept' : undefined,
     observedAt: input.observedAt,
   };

@@ -1,6 +1,6 @@
 import { gateNames, replicaGates, streamGates } from '../../gates/step-gates.js';
 import type { PlanStep } from '../../plan/plan.js';
-import type { StorageMigrationSpec } from '../../spec.js';
+import type { StorageMigrationSpec } from './spec.js';
 import { duration } from '../../format.js';
 import type { Pair } from './migration.js';
 

@@ -1,4 +1,4 @@
-import type { MigrationRunState } from '../../run/state.js';
+import type { MigrationRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { duration } from '../../format.js';
 import type { Validation } from './migration.js';

@@ -1,7 +1,7 @@
-import type { MigrationRunState } from '../../run/state.js';
+import type { MigrationRunState } from './types.js';
 import { type Takeover, takeoverText } from '../../run/takeover.js';
 import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
-import type { StorageMigrationSpec } from '../../spec.js';
+import type { StorageMigrationSpec } from './spec.js';
 import { counted } from '../../format.js';
 import { forecastText, needsAttention } from './forecast.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';

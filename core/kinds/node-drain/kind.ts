@@ -1,11 +1,23 @@
-import { workflowTypes } from '../../run/control.js';
-import type { DrainRunState } from '../../run/state.js';
+import { text } from '../../api/shapes.js';
+import type { DrainRunState } from './types.js';
 import { commonColumns, type RunKind } from '../kind.js';
+import { sharedSteps, reversible } from '../../safety/kinds.js';
 
-export const nodeDrain: RunKind<DrainRunState> = {
+export const nodeDrain = {
+  name: 'NodeDrain',
   title: 'node drain',
-  workflow: workflowTypes.nodeDrain,
+  workflow: 'nodeDrain',
+  planActivity: 'makeDrainPlan',
   document: 'drain',
+  shape: { node: text },
+  command: 'rollgate drain',
+  ignoresWindows: true,
+  whyUnprobed: 'a drain has no write probe',
+  safety: {
+    ...sharedSteps,
+    restart: { covers: 'the state before the drain' },
+    proof: reversible,
+  },
   target: ({ drain }) => drain.node,
   formatTarget: (node) => `drain of ${node}`,
   start: ({ drain: { node } }) => ({
@@ -20,4 +32,4 @@ export const nodeDrain: RunKind<DrainRunState> = {
   },
   aim: ({ spec }) => `drain of ${spec.drain.node}`,
   undo: () => undefined,
-};
+} as const satisfies RunKind<DrainRunState>;

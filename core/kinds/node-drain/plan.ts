@@ -1,7 +1,12 @@
 import { gateNames, rejoinGates, nodeUpgradeGates } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
-import type { PlanFacts, PlanInput } from '../../plan/input.js';
-import { applicableRisks, planNodes, withSwitchoverPreflight } from '../../plan/input.js';
+import {
+  type PlanFacts,
+  type PlanInput,
+  applicableRisks,
+  planNodes,
+  withSwitchoverPreflight,
+} from '../../plan/input.js';
 import { primarySoftwareRefusals } from '../../plan/node-refusals.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { membershipRefusals, stateRefusals } from '../../plan/preconditions.js';
@@ -17,7 +22,7 @@ import {
 } from '../../plan/steps.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
-import type { NodeDrainSpec } from '../../spec.js';
+import type { NodeDrainSpec } from './spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, type NodeId, valueOf } from '../../view.js';
 import { isSpecialReplica } from '../../gates/node-traits.js';

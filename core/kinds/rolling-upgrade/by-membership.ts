@@ -15,14 +15,23 @@ import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
-import { electionEffects, switchoverTitle, type Draft, routingEffects } from '../../plan/steps.js';
-import { withApprovals, draftFinish, plannedLevels, draftPrepare } from '../../plan/steps.js';
+import {
+  electionEffects,
+  switchoverTitle,
+  type Draft,
+  routingEffects,
+  withApprovals,
+  draftFinish,
+  plannedLevels,
+  draftPrepare,
+} from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
 import { membersOf } from '../../run/members.js';
-import type { ClusterSpec, RollingUpgradeSpec } from '../../spec.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { RollingUpgradeSpec } from './spec.js';
 import { findNode, type GroupId, type GroupView, type NodeId, nodesOf, valueOf } from '../../view.js';
 import { type Pair, type PairState, pairStates } from './next-replacement.js';
 import { initialLevelChange } from './next-step.js';

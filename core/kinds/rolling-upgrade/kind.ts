@@ -1,16 +1,24 @@
-import { workflowTypes } from '../../run/control.js';
-import type { UpgradeRunState } from '../../run/state.js';
+import { map, object, text, switchShape } from '../../api/shapes.js';
+import type { UpgradeRunState, UpgradeRunSpec } from './types.js';
 import { line } from '../../run/view-block.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { describeUpgradeRollback } from './undo.js';
+import { sharedSteps } from '../../safety/kinds.js';
+import { latestTarget } from '../../plan/latest-release.js';
 
 const goalOf = ({ to, downgrade }: UpgradeRunState['spec']['upgrade']): string =>
   `${downgrade ? 'downgrade' : 'upgrade'} to ${to}`;
 
-export const rollingUpgrade: RunKind<UpgradeRunState> = {
+export const rollingUpgrade = {
+  name: 'RollingUpgrade',
   title: 'rolling upgrade',
-  workflow: workflowTypes.rollingUpgrade,
+  workflow: 'rollingUpgrade',
+  planWorkflow: 'planRollingUpgrade',
+  planActivity: 'makePlan',
   document: 'upgrade',
+  option: '--upgrade',
+  shape: { to: text, replacements: map(text), switch: object(switchShape) },
+  safety: sharedSteps,
   target: ({ upgrade }) => upgrade.to,
   start: ({ upgrade }) => ({
     target: upgrade.to,
@@ -38,5 +46,14 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
     return notices.flatMap((text) => (text === undefined ? [] : line(text, 'attention')));
   },
   undo: describeUpgradeRollback,
-  stage: { isUndoable: () => true, to: ({ upgrade }) => upgrade.to, aim: (to) => to },
-};
+  resolve: (spec, { target }): UpgradeRunSpec =>
+    spec.upgrade.to === latestTarget
+      ? { ...spec, upgrade: { ...spec.upgrade, name: `to-${target}`, to: target } }
+      : spec,
+  stage: {
+    isUndoable: () => true,
+    installs: ({ upgrade }) => upgrade.to,
+    to: ({ upgrade }) => upgrade.to,
+    aim: (to) => to,
+  },
+} as const satisfies RunKind<UpgradeRunState>;

@@ -18,9 +18,10 @@ import { plannedLevels } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { knownBad, series } from '../../plan/version-path.js';
-import type { RollingUpgradeSpec } from '../../spec.js';
+import type { RollingUpgradeSpec } from './spec.js';
 import { findNode, nodesOf, valueOf } from '../../view.js';
 import { upgradeSteps } from './steps.js';
+import { type ObservedStage, projectCluster } from '../../pipeline/projection.js';
 
 export interface UpgradePlanInput extends PlanFacts {
   readonly upgrade: RollingUpgradeSpec;
@@ -240,3 +241,12 @@ function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
         : `UNKNOWN_ACCEPT: ${name} is acknowledged, but no risk with that name was found in this cluster`,
     );
 }
+
+export const upgradeStage = (upgrade: RollingUpgradeSpec, seen: PlanFacts): ObservedStage => ({
+  name: upgrade.name,
+  kind: 'RollingUpgrade',
+  planAfter: (before) => ({
+    plan: planRollingUpgrade({ ...projectCluster(before, seen), upgrade }),
+    after: { ...before, version: upgrade.to },
+  }),
+});

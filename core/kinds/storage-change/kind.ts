@@ -1,11 +1,13 @@
-import { workflowTypes } from '../../run/control.js';
-import type { StorageRunState } from '../../run/state.js';
+import { flag, isRecord, list, number, optional, text } from '../../api/shapes.js';
+import type { StorageRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
-import type { WantedStorage } from '../../spec.js';
+import type { WantedStorage } from './spec.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import type { OtherStorage } from './run.js';
+import { storageChanges } from './activities.js';
+import { sharedSteps } from '../../safety/kinds.js';
 
 /** Summarizes the target storage, for example `storage in /srv/fast with checksums`. */
 export const describeStorage = ({ engine, directory, checksums }: WantedStorage): string =>
@@ -21,10 +23,17 @@ export const storageComparisons = (
 ): string[] =>
   gates.flatMap(({ name, node = '', observed }) => (name === 'storage-equal' ? [`${node} ${observed}`] : []));
 
-export const storageChange: RunKind<StorageRunState> = {
+export const storageChange = {
+  name: 'StorageChange',
   title: 'storage change',
-  workflow: workflowTypes.storageChange,
+  workflow: 'storageChange',
+  planWorkflow: 'planStorageChange',
+  planActivity: 'makeStoragePlan',
   document: 'storageChange',
+  option: '--storage-change',
+  shape: { to: isRecord, nodes: optional(list(text)), feedFor: number, acceptance: flag },
+  changes: storageChanges,
+  safety: { ...sharedSteps, proof: { covers: 'the deletion of either storage' } },
   target: ({ storageChange: { to } }) => describeStorage(to),
   formatTarget: (target) => `move to ${target}`,
   start: ({ storageChange: { name, to } }) => ({
@@ -75,4 +84,9 @@ export const storageChange: RunKind<StorageRunState> = {
     aim: (to) => to,
     undo: ({ acceptedAt }) => (acceptedAt === undefined ? undefined : 'none'),
   },
-};
+  afterEnd: () => ({
+    remedy:
+      'To undo a storage change that was not finalized, start it again and roll back the new run. To undo a finalized change, run "rollgate change-storage" with the previous storage settings.',
+    suggestsDowngrade: true,
+  }),
+} as const satisfies RunKind<StorageRunState>;

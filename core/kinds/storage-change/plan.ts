@@ -23,7 +23,7 @@ import {
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { StoragePreflight } from '../../ports/storage.js';
-import type { StorageChangeSpec } from '../../spec.js';
+import type { StorageChangeSpec } from './spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, valueOf } from '../../view.js';
 import { describeStorage } from './kind.js';

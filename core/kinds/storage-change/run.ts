@@ -1,5 +1,5 @@
 import type { ChangingNode, StorageView } from '../../ports/storage.js';
-import type { StorageRunSpec } from '../../run/specs.js';
+import type { StorageRunSpec } from './types.js';
 import type { NodeId, Observed } from '../../view.js';
 
 /**

@@ -1,14 +1,28 @@
-import { workflowTypes } from '../../run/control.js';
-import type { SwitchRunState } from '../../run/state.js';
+import { text, switchShape } from '../../api/shapes.js';
+import type { SwitchRunState } from './types.js';
 import { commonColumns, type RunKind } from '../kind.js';
 import { describeSwitchRollback } from './undo.js';
+import { switchChanges } from './activities.js';
+import { sharedSteps, noSwitchover } from '../../safety/kinds.js';
 
 const levelText = (level: string): string => `feature level ${level}`;
 
-export const versionSwitch: RunKind<SwitchRunState> = {
+export const versionSwitch = {
+  name: 'VersionSwitch',
   title: 'version switch',
-  workflow: workflowTypes.versionSwitch,
+  workflow: 'versionSwitch',
+  planWorkflow: 'planVersionSwitch',
+  planActivity: 'makeSwitchPlan',
   document: 'versionSwitch',
+  option: '--switch',
+  shape: { to: text, ...switchShape },
+  changes: switchChanges,
+  safety: {
+    ...sharedSteps,
+    restart: { notApplicable: 'no restart' },
+    candidate: noSwitchover,
+    attempt: noSwitchover,
+  },
   target: ({ versionSwitch: { to } }) => levelText(to),
   formatTarget: (target, levels) => (levels ? levelText(`${levels.from} → ${levels.to}`) : target),
   start: ({ versionSwitch: { name, to } }) => ({
@@ -48,4 +62,4 @@ export const versionSwitch: RunKind<SwitchRunState> = {
     })),
   }),
   stage: { isUndoable: () => true, to: ({ versionSwitch: { to } }) => to, aim: levelText },
-};
+} as const satisfies RunKind<SwitchRunState>;

@@ -16,11 +16,12 @@ import { preconditionRefusals, upToDateRefusals } from '../../plan/preconditions
 import { withApprovals, cleanupEffects, type Draft, finishStep, draftPrepare } from '../../plan/steps.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
-import type { VersionSwitchSpec } from '../../spec.js';
+import type { VersionSwitchSpec } from './spec.js';
 import { duration } from '../../format.js';
 import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
 import { planNotes } from '../rolling-upgrade/plan.js';
 import { healthyAtLevelGates, levelCommandGates } from '../../gates/level-change-gates.js';
+import { type ObservedStage, projectCluster } from '../../pipeline/projection.js';
 
 export const commandStep = 'switch';
 
@@ -185,3 +186,12 @@ function differingRefusals(group: GroupView, from: string): Refusal[] {
 
 /** A version switch is one replicated command, and stops no node. */
 const stoppedNodes = [] as const;
+
+export const switchStage = (versionSwitch: VersionSwitchSpec, seen: PlanFacts): ObservedStage => ({
+  name: versionSwitch.name,
+  kind: 'VersionSwitch',
+  planAfter: (before) => ({
+    plan: planVersionSwitch({ ...projectCluster(before, seen), versionSwitch }),
+    after: { ...before, level: versionSwitch.to },
+  }),
+});

@@ -1,4 +1,4 @@
-import type { SwitchRunState } from '../../run/state.js';
+import type { SwitchRunState } from './types.js';
 
 /* The plan of a version switch has a point of no return only if the system cannot lower the level. */
 

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { migrationIn } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { startShoppers } from '../../postgres/shoppers.js';
 import { median } from '../figures.js';
 import { describeLoad, type CpuSample, measureCpu } from '../cpu-usage.js';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { migrationIn } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { faultFiles, firedFaults, type PlannedFault, startedCalls } from '../../faults.js';
 import { shop } from '../../postgres/shop.js';
 import { startShoppers } from '../../postgres/shoppers.js';

@@ -1,10 +1,11 @@
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import type { RunHandle } from '../../../client/index.js';
-import { migrationIn, RollgateError, type RunState } from '../../../core/index.js';
-import { StorageMigrationSpec } from '../../../core/spec.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { RollgateError, type RunState } from '../../../core/index.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import { probeLayout } from '../../../activities/probe/files.js';
 import { readJournal } from '../../../activities/probe/journal.js';
 import type { BenchPair, BenchStage } from './stage.js';

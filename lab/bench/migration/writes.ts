@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { escapeLiteral } from 'pg';
 import { formatBytes } from '../../../core/format.js';
-import { awaitedApproval, migrationIn } from '../../../core/index.js';
+import { awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { startRun } from './pauses.js';
 import { withPgbench } from './pgbench.js';
 import { type BenchPair, type BenchStage, onBenchStage, session } from './stage.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterSpec, type NodeId, type RunState } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { onMachine, sshConfig } from '../../machines/machine.js';
 import { type ClientReport, type LoadOptions, startClients } from '../../patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster, untilPatroniHealthy } from '../../patroni/cluster.js';

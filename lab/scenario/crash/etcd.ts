@@ -1,15 +1,16 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { chmod, cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ChangingActivities, type ClusterSpec, valueOf, awaitedApproval } from '../../../core/index.js';
+import { type ClusterSpec, valueOf, awaitedApproval } from '../../../core/index.js';
 import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
 import { inspectMembers } from '../../etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../etcd/sample-cluster.js';
 import { type EtcdScenario, runEtcdScenario } from '../etcd.js';
 import type { ScenarioContext, ScenarioResult } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import type { CheckedActivities } from '../../../core/run/all-activities.js';
 
-type Activity = keyof ChangingActivities;
+type Activity = keyof CheckedActivities;
 
 /** An etcd crash scenario (see `scenario.ts`) and its expected final state. */
 export interface EtcdCrash extends CrashExpectation {

@@ -1,4 +1,4 @@
-import { MaintenanceSpec } from '../../../core/spec.js';
+import { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
 import { onMachine } from '../../machines/machine.js';
 import { withTasks } from '../../machines/maintenance.js';
 import { createMachineCluster, type MachineCluster } from '../../machines/postgres-cluster.js';

@@ -1,5 +1,6 @@
 import { Client, type ClientConfig } from 'pg';
-import { awaitedApproval, migrationIn, type Outcome, type Side } from '../../../core/index.js';
+import { awaitedApproval, type Outcome, type Side } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { createLocalHost } from '../../../adapters/hosts/local/host.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../../postgres/sample-cluster.js';
 import { type MigrationSample, type MigrationScenario, runMigrationScenario } from '../migration.js';

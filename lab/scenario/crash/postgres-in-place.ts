@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Client } from '@temporalio/client';
 import type { RollgateClient, RunHandle } from '../../../client/index.js';
 import { awaitedApproval, type ClusterSpec } from '../../../core/index.js';
-import { InPlaceUpgradeSpec } from '../../../core/spec.js';
+import { InPlaceUpgradeSpec } from '../../../core/kinds/in-place-upgrade/spec.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { type SampleCluster, until } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';

@@ -1,7 +1,7 @@
 import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, awaitedApproval } from '../../../core/index.js';
-import { StorageChangeSpec } from '../../../core/spec.js';
+import { StorageChangeSpec } from '../../../core/kinds/storage-change/spec.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { checkPages, dataOf, findStorageLeftovers, newDisk } from '../../postgres/storage.js';

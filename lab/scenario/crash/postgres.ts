@@ -1,16 +1,12 @@
 import { Client } from 'pg';
-import {
-  awaitedApproval,
-  currentFailure,
-  type ChangingActivities,
-  type NodeId,
-} from '../../../core/index.js';
+import { awaitedApproval, currentFailure, type NodeId } from '../../../core/index.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
 import { runScenario, type Scenario, type ScenarioContext, type ScenarioResult } from '../run.js';
 import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import type { CheckedActivities } from '../../../core/run/all-activities.js';
 
-type Activity = keyof ChangingActivities;
+type Activity = keyof CheckedActivities;
 
 /** The worker is restarted several times during one switchover, which can take minutes on a busy host. */
 const timeouts = { switchover: '3m' };

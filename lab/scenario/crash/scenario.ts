@@ -1,8 +1,6 @@
 import {
-  type ChangingActivities,
   currentFailure,
   type GroupId,
-  type MigrationChangingActivities,
   type NodeId,
   type Outcome,
   outcomeOf,
@@ -10,6 +8,7 @@ import {
 } from '../../../core/index.js';
 import type { PlannedFault } from '../../faults.js';
 import type { Sample, ScenarioContext, ScenarioResult, ScenarioSteps } from '../run.js';
+import type { CheckedActivities } from '../../../core/run/all-activities.js';
 
 /*
  * A crash scenario runs rollgate on a real cluster while worker faults are injected, and verifies that the
@@ -18,7 +17,7 @@ import type { Sample, ScenarioContext, ScenarioResult, ScenarioSteps } from '../
 
 /** The points of a run at which faults are injected. */
 export interface FaultPoints {
-  readonly activities: readonly (keyof ChangingActivities | keyof MigrationChangingActivities)[];
+  readonly activities: readonly (keyof CheckedActivities)[];
   /** The original primary of the first switchover, and the steps that its `settlePrimary` activity takes. */
   readonly switchover?: { readonly from: NodeId; readonly steps: readonly SwitchoverStep['kind'][] };
   /** Activities that get another fault at their first call in a later replication group. */

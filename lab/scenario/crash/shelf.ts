@@ -1,13 +1,8 @@
-import {
-  type ChangingActivities,
-  groupsIn,
-  type NodeId,
-  type RunState,
-  awaitedApproval,
-} from '../../../core/index.js';
+import { groupsIn, type NodeId, type RunState, awaitedApproval } from '../../../core/index.js';
 import type { ShelfCluster } from '../../shelf/cluster.js';
 import { runShelfScenario, type ShelfScenario } from '../shelf.js';
 import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import type { CheckedActivities } from '../../../core/run/all-activities.js';
 
 /*
  * Crash scenarios (see `scenario.ts`) for upgrades, version switches and drains of shelf, the sample custom
@@ -23,7 +18,7 @@ interface ShelfCrash extends CrashExpectation {
   readonly members?: readonly NodeId[];
 }
 
-type Activity = keyof ChangingActivities;
+type Activity = keyof CheckedActivities;
 
 /** The setup and cleanup activities that upgrades and version switches share. */
 const commonActivities: readonly Activity[] = [

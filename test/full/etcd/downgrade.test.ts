@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { awaitedApproval, currentFailure, type NodeId, type RunState } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';

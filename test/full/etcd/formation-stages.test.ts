@@ -4,16 +4,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from '@temporalio/client';
 import { expect, it } from 'vitest';
 import type { RunHandle } from '../../../client/index.js';
+import { formationIn } from '../../../core/kinds/cluster-formation/types.js';
 import {
-  formationIn,
   formationStages,
   nodeSpec,
   outcomeOf,
   valueOf,
-  type FormationStage,
   type Plan,
   type RunState,
 } from '../../../core/index.js';
+import type { FormationStage } from '../../../core/kinds/cluster-formation/spec.js';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';

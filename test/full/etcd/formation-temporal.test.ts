@@ -9,7 +9,7 @@ import { startTemporal } from '../../../lab/temporal.js';
 import { connectTemporal, registerSearchAttributes } from '../../../adapters/temporal/connection.js';
 import { expectInitialData, withData } from '../../support/etcd/data.js';
 import { expectMembers, expectProof, startCounts } from '../../support/etcd/proof.js';
-import { formationIn } from '../../../core/index.js';
+import { formationIn } from '../../../core/kinds/cluster-formation/types.js';
 
 const three = ['etcd-1', 'etcd-2', 'etcd-3'];
 const downtimeMs = 20_000;

@@ -1,8 +1,8 @@
-import { outcomeOf, phaseOf } from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { outcomeOf, phaseOf } from '../../../core/run/status.js';
 import type { GateName, NodeId, Plan, RunState } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';

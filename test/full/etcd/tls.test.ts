@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { expectProof, startCounts } from '../../support/etcd/proof.js';
 import { type Tls, withClientTls } from '../../support/etcd/tls.js';

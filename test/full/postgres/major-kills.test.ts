@@ -2,14 +2,8 @@ import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import {
-  currentFailure,
-  messageOf,
-  migrationIn,
-  nodeSpec,
-  outcomeOf,
-  awaitedApproval,
-} from '../../../core/index.js';
+import { currentFailure, messageOf, nodeSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { killCopy, upgradeWorkDir } from '../../../lab/postgres/empty-destination.js';
 import { loseNode, type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
 import { startShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';

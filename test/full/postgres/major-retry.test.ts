@@ -1,7 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { currentFailure, migrationIn, nodeSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, nodeSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { upgradeWorkDir } from '../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';

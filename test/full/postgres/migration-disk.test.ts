@@ -2,7 +2,8 @@ import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { awaitedApproval, migrationIn, currentFailure, type Obstacle } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, type Obstacle } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import {
   type SampleCluster,
   sampleContext,
@@ -10,7 +11,7 @@ import {
   until,
 } from '../../../lab/postgres/sample-cluster.js';
 import { judgedMigration, type MigrationEnd } from '../../../lab/scenario/crash/migration.js';
-import { type MigrationSample, type MigrationScenario } from '../../../lab/scenario/migration.js';
+import type { MigrationSample, MigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
 import { makeSmallDisk, type SmallDisk } from '../../../lab/small-disk.js';
 import { createHosts } from '../../../adapters/registry/hosts.js';

@@ -1,10 +1,11 @@
-import { phaseOf } from '../../../core/run/status.js';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
-import { StorageMigrationSpec } from '../../../core/spec.js';
+import { phaseOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import {
   loseNode,
   type SampleCluster,

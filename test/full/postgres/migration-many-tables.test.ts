@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, type Side } from '../../../core/index.js';
+import { currentFailure, outcomeOf, type Side } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 

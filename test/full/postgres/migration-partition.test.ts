@@ -1,6 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, type Pair, type RunState, type Side } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import type { Pair, RunState, Side } from '../../../core/index.js';
 import { awaitedApproval } from '../../../core/run/status.js';
 import type { Link } from '../../../lab/network-cut.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';

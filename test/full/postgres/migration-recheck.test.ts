@@ -2,7 +2,8 @@ import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { awaitedApproval, currentFailure, migrationIn, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, outcomeOf } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { blockedBy } from '../../support/status.js';
 
 /** Runs statements on the first node as a superuser, in a session that is not rollgate's. */

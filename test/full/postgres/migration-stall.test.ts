@@ -1,6 +1,7 @@
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 

@@ -2,7 +2,8 @@ import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { awaitedApproval, outcomeOf, currentFailure, migrationIn } from '../../../core/index.js';
+import { awaitedApproval, outcomeOf, currentFailure } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { hiddenFromAudit, resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
 async function withClient<T>(sample: SampleCluster, body: (client: Client) => Promise<T>): Promise<T> {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { currentFailure, outcomeOf } from '../../../core/run/status.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { startDedicatedTemporal } from '../../support/dedicated-temporal.js';

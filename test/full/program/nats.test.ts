@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { createNatsCluster, type NatsCluster } from '../../../lab/nats/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { testAdapter } from '../../../worker/conformance/index.js';

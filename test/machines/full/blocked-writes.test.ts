@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { machineAddress, onMachine } from '../../../lab/machines/machine.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ClusterSpec, outcomeOf, type RunState } from '../../../core/index.js';
-import { ClusterGrowthSpec } from '../../../core/spec.js';
+import { ClusterGrowthSpec } from '../../../core/kinds/cluster-growth/spec.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { getAt, membersAt, putAt } from '../../../lab/etcd/inspect.js';
 import { createEtcdMachines } from '../../../lab/machines/etcd-cluster.js';

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { isOver, migrationIn, outcomeOf, type RunState } from '../../../core/index.js';
+import { isOver, outcomeOf, type RunState } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { retryUntilWorkerReady } from '../../../lab/demo/stage.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';

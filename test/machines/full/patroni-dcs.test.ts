@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { prepareEtcd } from '../../../lab/etcd/binaries.js';
 import { grantAccessScript, onMachine } from '../../../lab/machines/machine.js';
 import { startClients } from '../../../lab/patroni/clients.js';

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { failOverManually } from '../../../lab/patroni/faults.js';
 import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';

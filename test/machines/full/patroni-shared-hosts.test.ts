@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ClusterSpec, currentFailure, outcomeOf } from '../../../core/index.js';
-import { MaintenanceSpec } from '../../../core/spec.js';
+import { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
 import { boot, onMachine } from '../../../lab/machines/machine.js';
 import { bootIdOf, breakNextReboot, publishUpdates, withTasks } from '../../../lab/machines/maintenance.js';
 import { createPatroniCluster, untilCleanedUp } from '../../../lab/patroni/cluster.js';

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { combinedCluster } from '../../../activities/kinds/major-upgrade/cutover-clients.js';
-import { currentFailure, migrationIn, outcomeOf, type Pair, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, outcomeOf, type Pair, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ClusterSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
-import { StorageChangeSpec } from '../../../core/spec.js';
+import { StorageChangeSpec } from '../../../core/kinds/storage-change/spec.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { createMachineCluster, dataDir, unit } from '../../../lab/machines/postgres-cluster.js';
 import {

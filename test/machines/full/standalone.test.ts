@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { ClusterSpec, outcomeOf } from '../../../core/index.js';
-import { ClusterGrowthSpec } from '../../../core/spec.js';
+import { ClusterGrowthSpec } from '../../../core/kinds/cluster-growth/spec.js';
 import { sudoers } from '../../../adapters/hosts/installed/access.js';
 import { InstalledHostSettings } from '../../../adapters/hosts/installed/settings.js';
 import { inCheckout } from '../../../lab/checkout.js';

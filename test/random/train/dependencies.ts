@@ -1,5 +1,5 @@
 import type { TrainDeps } from '../../../activities/train/activities.js';
-import type { RunInput } from '../../../core/run/input.js';
+import type { RunInput } from '../../../core/kinds/rolling-upgrade/types.js';
 import type { Plan } from '../../../core/index.js';
 import { calendarOf } from '../../../core/schedule/calendar.js';
 import type { ClusterSpec } from '../../../core/spec.js';

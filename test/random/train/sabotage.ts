@@ -1,5 +1,5 @@
 import { act, type TrainDeps } from '../../../activities/train/activities.js';
-import type { RunInput } from '../../../core/run/input.js';
+import type { RunInput } from '../../../core/kinds/rolling-upgrade/types.js';
 import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';
 import { applyDecision, type Train } from '../../../core/train/state.js';

@@ -1,7 +1,8 @@
 import { writeFile, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { RollingUpgradeSpec, type ClusterSpec } from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
+import type { ClusterSpec } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { freePort } from '../../../lab/free-port.js';
 import { runStartOf, startRun } from '../../../adapters/temporal/runs.js';

@@ -7,7 +7,7 @@ import { apiVersion, type ClusterSpec, outcomeOf } from '../../../core/index.js'
 import { inCheckout } from '../../../lab/checkout.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { testAdapter } from '../../../worker/index.js';
 import { runLog } from '../../machines/upgrade.js';
 

@@ -1,6 +1,7 @@
 import { Client } from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, type Side, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, outcomeOf, type Side, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { startShoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { dropSlotWhenIdle } from '../../support/postgres/slots.js';

@@ -1,7 +1,8 @@
 import { escapeLiteral } from 'pg';
 import { expect, test } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, type RunState } from '../../../core/index.js';
-import { InPlaceUpgradeSpec } from '../../../core/spec.js';
+import { currentFailure, outcomeOf, type RunState } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { InPlaceUpgradeSpec } from '../../../core/kinds/in-place-upgrade/spec.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { newDisk } from '../../../lab/postgres/storage.js';

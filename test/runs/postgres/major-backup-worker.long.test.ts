@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { awaitedApproval, migrationIn, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval, outcomeOf } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import type { PlannedFault } from '../../../lab/faults.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { startShoppers } from '../../../lab/postgres/shoppers.js';

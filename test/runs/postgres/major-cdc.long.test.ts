@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { awaitedApproval, currentFailure, outcomeOf, type RunState } from '../../../core/index.js';
-import { InPlaceUpgradeSpec } from '../../../core/spec.js';
+import { InPlaceUpgradeSpec } from '../../../core/kinds/in-place-upgrade/spec.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { newDisk } from '../../../lab/postgres/storage.js';

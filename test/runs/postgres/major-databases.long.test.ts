@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type ClientConfig } from 'pg';
 import { expect, it } from 'vitest';
-import { awaitedApproval, currentFailure, messageOf, migrationIn, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, messageOf, outcomeOf } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import type { PlannedFault } from '../../../lab/faults.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';

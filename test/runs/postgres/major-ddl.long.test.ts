@@ -1,6 +1,7 @@
 import { Client, type ClientConfig } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
-import { awaitedApproval, currentFailure, migrationIn, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, outcomeOf } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { sqlState } from '../../../adapters/systems/postgres/server/query.js';
 import { sleepUnlessAborted } from '../../../adapters/util/poll.js';

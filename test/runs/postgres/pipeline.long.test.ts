@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { awaitedApproval, chaptersOf } from '../../../core/index.js';
-import * as spec from '../../../core/spec.js';
+import * as spec from '../../../client/core.js';
 import { withOnly } from '../../../core/with-only.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { withSpareNodes } from '../../../lab/postgres/spare-nodes.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { outcomeOf, awaitedApproval } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { runLog } from '../../machines/upgrade.js';
 import { createValkeyReplication } from '../../support/valkey-replication.js';

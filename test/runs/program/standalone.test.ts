@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { currentFailure, outcomeOf, phaseOf } from '../../../core/index.js';
-import { ClusterGrowthSpec } from '../../../core/spec.js';
+import { ClusterGrowthSpec } from '../../../core/kinds/cluster-growth/spec.js';
 import { fromStandalone, runShelfScenario } from '../../../lab/scenario/shelf.js';
 import { runLog } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';

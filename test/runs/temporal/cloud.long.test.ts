@@ -6,7 +6,7 @@ import { Connection } from '@temporalio/client';
 import { google } from '@temporalio/proto';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';

@@ -2,7 +2,7 @@ import { Client, Connection } from '@temporalio/client';
 import { expect, it } from 'vitest';
 import { createRollgateClient } from '../../../client/index.js';
 import { outcomeOf } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';

@@ -1,17 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { Client } from '@temporalio/client';
-import { type WorkerOptions } from '@temporalio/worker';
+import type { WorkerOptions } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { createActivities } from '../../../activities/index.js';
 import { createRollgateClient, type RunHandle, signControl, signStart } from '../../../client/index.js';
-import {
-  awaitedApproval,
-  type ClusterSpec,
-  type ControlInput,
-  type Plan,
-  RollingUpgradeSpec,
-} from '../../../core/index.js';
+import { awaitedApproval, type ClusterSpec, type ControlInput, type Plan } from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import type { PlanTokens } from '../../../core/policy/state.js';
 import { createCallerLookup } from '../../../activities/inventory/caller.js';
 import { guardActivities } from '../../../activities/inventory/guard.js';

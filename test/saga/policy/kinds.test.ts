@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { awaitedApproval, currentFailure, outcomeOf, phaseOf, type RunState } from '../../../core/index.js';
-import * as spec from '../../../core/spec.js';
+import * as spec from '../../../client/core.js';
 import { guardPolicy } from '../../../activities/inventory/policy/guard.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { MaintenanceSpec } from '../../../core/spec.js';
+import { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
 import { asJson } from '../../../activities/inventory/definitions.js';
 import { guardPolicy } from '../../../activities/inventory/policy/guard.js';
 import { ModelTasks } from '../../fakes/model-tasks.js';

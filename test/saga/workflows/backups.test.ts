@@ -9,7 +9,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { inPlaceUpgrade } from '../../../core/kinds/in-place-upgrade/kind.js';
-import type { InPlaceRunState } from '../../../core/run/state.js';
+import type { InPlaceRunState } from '../../../core/kinds/in-place-upgrade/types.js';
 import type { BackupToolFacet, StoredBackup } from '../../../core/ports/backup-tool.js';
 import { renderHtml } from '../../../activities/report/html/run.js';
 import { summarize } from '../../../activities/report/summarize.js';

@@ -1,6 +1,7 @@
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formationIn, formationStages, type RunState } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { formationIn } from '../../../core/kinds/cluster-formation/types.js';
+import { formationStages, type RunState } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 

@@ -7,31 +7,28 @@ import {
   type WorkflowHandleWithFirstExecutionRunId,
 } from '@temporalio/client';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { sendUpdate, stateAtEnd } from '../../../adapters/temporal/executions.js';
+import { sendUpdate, stateAtEnd, queryStatus } from '../../../adapters/temporal/executions.js';
 import type {
   Activities,
   ClusterSpec,
   ControlInput,
-  FormationStage,
   RunState,
   Side,
   StageSpec,
 } from '../../../core/index.js';
+import { type FormationStage, ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
 import { documentOf } from '../../../core/run/documents.js';
 import { currentFailure, phaseOf } from '../../../core/run/status.js';
-import {
-  ClusterFormationSpec,
-  ClusterGrowthSpec,
-  formationStages,
-  NodeDrainSpec,
-  PipelineSpec,
-  RollingUpgradeSpec,
-  InPlaceUpgradeSpec,
-  StorageChangeSpec,
-  MaintenanceSpec,
-  StorageMigrationSpec,
-  VersionSwitchSpec,
-} from '../../../core/spec.js';
+import { ClusterGrowthSpec } from '../../../core/kinds/cluster-growth/spec.js';
+import { formationStages } from '../../../core/spec.js';
+import { NodeDrainSpec } from '../../../core/kinds/node-drain/spec.js';
+import { PipelineSpec } from '../../../core/pipeline/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
+import { InPlaceUpgradeSpec } from '../../../core/kinds/in-place-upgrade/spec.js';
+import { StorageChangeSpec } from '../../../core/kinds/storage-change/spec.js';
+import { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
+import { VersionSwitchSpec } from '../../../core/kinds/version-switch/spec.js';
 import { startTemporal } from '../../../lab/temporal.js';
 import { registerSearchAttributes } from '../../../adapters/temporal/connection.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';
@@ -46,7 +43,6 @@ import {
 } from '../../support/temporal-worker.js';
 import { createHookActivities } from '../../../activities/hooks/activities.js';
 import { createSecretResolver } from '../../../adapters/registry/secrets.js';
-import { queryStatus } from '../../../adapters/temporal/executions.js';
 import { QuerySafeWorker } from '../../../worker/late-queries.js';
 
 /*

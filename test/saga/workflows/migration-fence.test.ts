@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { currentFailure, migrationIn, RollgateError, awaitedApproval } from '../../../core/index.js';
+import { currentFailure, RollgateError, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';
 import { approve, blocked, expectAccepted } from './migration-run.js';

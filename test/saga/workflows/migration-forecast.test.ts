@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { awaitedApproval, migrationIn } from '../../../core/index.js';
+import { awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { migrationDetails } from '../../../core/kinds/major-upgrade/view.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';

@@ -1,6 +1,7 @@
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, type MigrationRunState, type Obstacle, type RunState } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { migrationIn, type MigrationRunState } from '../../../core/kinds/major-upgrade/types.js';
+import type { Obstacle, RunState } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import {

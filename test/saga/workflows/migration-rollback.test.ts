@@ -1,6 +1,7 @@
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, RollgateError } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';

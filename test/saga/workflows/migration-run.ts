@@ -1,8 +1,9 @@
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { WorkflowUpdateFailedError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { expect } from 'vitest';
-import { migrationIn, type MigrationRunState, type RunState } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { migrationIn, type MigrationRunState } from '../../../core/kinds/major-upgrade/types.js';
+import type { RunState } from '../../../core/index.js';
 import type { MigrationModel } from '../../fakes/model-migration.js';
 import type { Harness, TestRun } from './harness.js';
 

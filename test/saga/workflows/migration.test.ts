@@ -1,7 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, RollgateError, type RunState } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { RollgateError, type RunState } from '../../../core/index.js';
 import { buildRunView } from '../../../core/run/view.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';

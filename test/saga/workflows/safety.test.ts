@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { awaitedApproval, outcomeOf } from '../../../core/index.js';
-import { rulesByKind } from '../../../core/safety/kinds.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { InPlaceModel } from '../../fakes/model-in-place.js';
 import { Model } from '../../fakes/model.js';
 import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import { drainedNode } from '../../../core/run/status.js';
+import { runKinds } from '../../../core/kinds/registry.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -21,7 +21,7 @@ function breakAt(model: Model, effect: string, fault: string): Set<string> {
     if (e === effect) faults.add(fault);
   };
   model.safety = {
-    rules: rulesByKind.RollingUpgrade,
+    rules: runKinds.RollingUpgrade.safety,
     howToChange: {},
     readNode: (_, node) =>
       Promise.resolve(

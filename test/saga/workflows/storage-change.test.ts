@@ -7,7 +7,7 @@ import {
   awaitedApproval,
 } from '../../../core/index.js';
 import { storageChange } from '../../../core/kinds/storage-change/kind.js';
-import type { StorageRunState } from '../../../core/run/state.js';
+import type { StorageRunState } from '../../../core/kinds/storage-change/types.js';
 import { summarize } from '../../../activities/report/summarize.js';
 import { renderText } from '../../../activities/report/text.js';
 import { storageAt } from '../../fakes/model-disks.js';

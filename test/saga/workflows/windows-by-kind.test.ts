@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, outcomeOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
+import { outcomeOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';

@@ -6,6 +6,9 @@ import {
   type RunState,
 } from '../../../core/index.js';
 import type { RollgateClient, RunHandle } from '../../../client/index.js';
+import { type RunSpec, specIn } from '../../../core/run/documents.js';
+import { kindOfSpec } from '../../../core/kinds/registry.js';
+import { kindShorthands } from '../../../client/shorthands.js';
 
 /* Fakes of the rollgate client and its run handles for CLI tests. */
 
@@ -59,29 +62,36 @@ export function fakeRun(
   };
 }
 
+const shorthands: Record<string, string> = {
+  RollingUpgrade: '',
+  VersionSwitch: 'Switch',
+  ClusterFormation: 'Formation',
+  ClusterGrowth: 'Growth',
+  StorageMigration: 'Migration',
+};
+
 /** Returns a client with the given methods. All others, except `workers` and `close`, fail. */
 export function fakeClient(methods: Partial<RollgateClient>): RollgateClient {
   const unexpected = (name: string) => (): Promise<never> =>
     Promise.reject(new Error(`the test did not expect ${name}`));
+  // A test can supply the shorthand of one kind, and so verify which kind the command selected.
+  const byKind = (verb: string) => (input: RunSpec) => {
+    const { name } = kindOfSpec(input);
+    const method = `${verb}${shorthands[name] ?? name}`;
+    const stub = (methods[method as keyof RollgateClient] ?? unexpected(method)) as (
+      ...args: unknown[]
+    ) => never;
+    return ['plan', 'planFormation'].includes(method)
+      ? stub(...Object.values(specIn(kindOfSpec(input), input)))
+      : stub(input);
+  };
   return {
-    plan: unexpected('plan'),
-    start: unexpected('start'),
-    planSwitch: unexpected('planSwitch'),
-    startSwitch: unexpected('startSwitch'),
-    planFormation: unexpected('planFormation'),
-    startFormation: unexpected('startFormation'),
-    planGrowth: unexpected('planGrowth'),
-    startGrowth: unexpected('startGrowth'),
-    planInPlaceUpgrade: unexpected('planInPlaceUpgrade'),
-    startInPlaceUpgrade: unexpected('startInPlaceUpgrade'),
-    planStorageChange: unexpected('planStorageChange'),
-    planMaintenance: unexpected('planMaintenance'),
-    startStorageChange: unexpected('startStorageChange'),
-    startMaintenance: unexpected('startMaintenance'),
+    ...kindShorthands(unexpected('a plan'), unexpected('a start')),
+    planRun: byKind('plan'),
+    startRun: byKind('start'),
     planPipeline: unexpected('planPipeline'),
     startPipeline: unexpected('startPipeline'),
-    planMigration: unexpected('planMigration'),
-    startMigration: unexpected('startMigration'),
+
     validate: unexpected('validate'),
     discardMigration: unexpected('discardMigration'),
     drain: unexpected('drain'),

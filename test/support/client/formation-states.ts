@@ -1,16 +1,16 @@
+import { ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
 import {
-  ClusterFormationSpec,
   ClusterSpec,
   type ClusterView,
-  type FormationRunState,
   formationStages,
   type FormationState,
-  type FormationView,
   known,
   type NodeView,
   type Plan,
   unknown,
 } from '../../../core/index.js';
+import type { FormationRunState } from '../../../core/kinds/cluster-formation/types.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
 import { running } from '../status.js';
 import { rolling } from './run-states.js';
 

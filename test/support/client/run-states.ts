@@ -1,10 +1,6 @@
-import {
-  ClusterSpec,
-  type Ending,
-  type Plan,
-  RollingUpgradeSpec,
-  type UpgradeRunState,
-} from '../../../core/index.js';
+import { ClusterSpec, type Ending, type Plan } from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
+import type { UpgradeRunState } from '../../../core/kinds/rolling-upgrade/types.js';
 import { awaitingApproval, withOutcome, running } from '../status.js';
 
 /* Fixtures for a rolling upgrade of the two-node cluster `orders`: its plan and run states. */

@@ -1,13 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RollgateClient, RunHandle } from '../../../client/index.js';
-import {
-  formationStages,
-  RollgateError,
-  type ClusterSpec,
-  type FormationStage,
-  type RunState,
-} from '../../../core/index.js';
-import { ClusterFormationSpec } from '../../../core/spec.js';
+import { formationStages, RollgateError, type ClusterSpec, type RunState } from '../../../core/index.js';
+import { type FormationStage, ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
 
 /* Helpers for starting and following additional runs on the cluster of an etcd scenario. */
 

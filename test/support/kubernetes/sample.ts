@@ -1,7 +1,7 @@
 import { expect, type TestContext } from 'vitest';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
 import { type ClusterSpec, isOver, outcomeOf, type RunState } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { execute, kubectl, namespace } from '../../../lab/kubernetes/commands.js';
 import { createEtcdSet, readMembers } from '../../../lab/kubernetes/etcd.js';
 import { deleteStatefulSet } from '../../../lab/kubernetes/statefulset.js';

@@ -1,11 +1,11 @@
-import { outcomeOf, phaseOf } from '../../../core/run/status.js';
 import { chmod, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { outcomeOf, phaseOf } from '../../../core/run/status.js';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
 import type { NodeId, RunState } from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import type { JournalLine } from '../../../adapters/hosts/records/journal.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';

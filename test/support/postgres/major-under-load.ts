@@ -1,11 +1,6 @@
 import { expect } from 'vitest';
-import {
-  currentFailure,
-  migrationIn,
-  outcomeOf,
-  type RunState,
-  awaitedApproval,
-} from '../../../core/index.js';
+import { currentFailure, outcomeOf, type RunState, awaitedApproval } from '../../../core/index.js';
+import { migrationIn } from '../../../core/kinds/major-upgrade/types.js';
 import { startShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { SamplePairOptions } from '../../../lab/postgres/sample-pair.js';

@@ -1,12 +1,10 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { formationStages, type RollgateClient, type RunHandle } from '../../../client/index.js';
-import {
-  MaintenanceSpec,
-  StorageChangeSpec,
-  ClusterFormationSpec,
-  StorageMigrationSpec,
-} from '../../../core/spec.js';
+import { MaintenanceSpec } from '../../../core/kinds/maintenance/spec.js';
+import { StorageChangeSpec } from '../../../core/kinds/storage-change/spec.js';
+import { ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import { startInPlace } from '../../../lab/scenario/crash/postgres-in-place.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';

@@ -5,11 +5,16 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { google } from '@temporalio/proto';
-import { type ActivityInterceptorsFactory } from '@temporalio/worker';
+import type { ActivityInterceptorsFactory } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
 import { createTrainActivities } from '../../../activities/train/activities.js';
-import { type ClusterSpec, RollingUpgradeSpec, searchAttributes } from '../../../core/index.js';
-import { withoutSearchAttributes, workflowIdOf } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  searchAttributes,
+  withoutSearchAttributes,
+  workflowIdOf,
+} from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import type { TrainRuns } from '../../../core/ports/train.js';
 import { type TrainAction, trainAttribute, trainIdOf, type TrainMessage } from '../../../core/train/state.js';
 import { inCheckout } from '../../../lab/checkout.js';

@@ -1,7 +1,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { ClusterSpec, NodeSpec, Plugin } from '../../../client/core.js';
+import type { ClusterSpec, NodeSpec } from '../../../core/spec.js';
+import type { Plugin } from '../../../client/core.js';
 import { toReleasedHost } from '../../../adapters/registry/released-host.js';
 import { modelHost } from '../../fakes/model-host.js';
 import { modelSystem } from '../../fakes/model-system.js';

@@ -1,9 +1,10 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { awaitGates } from '../../../activities/await-gates.js';
-import type { GateWait, ReadingActivities } from '../../../core/index.js';
+import type { GateWait } from '../../../core/index.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
+import type { Activities } from '../../../core/run/all-activities.js';
 
-type Input = Parameters<ReadingActivities['awaitGates']>[0];
+type Input = Parameters<Activities['awaitGates']>[0];
 
 const attemptMs = 150;
 const soakMs = 4 * attemptMs;

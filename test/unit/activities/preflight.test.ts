@@ -1,10 +1,6 @@
 import { expect, it } from 'vitest';
-import {
-  runPreflight,
-  type PreflightChecks,
-  requirePreflight,
-  withoutRedundant,
-} from '../../../activities/preflight.js';
+import { runPreflight, requirePreflight, withoutRedundant } from '../../../activities/preflight.js';
+import type { PreflightChecks } from '../../../core/run/changes.js';
 import { type ClusterSpec, type ClusterView, type EffectContext, notTried } from '../../../core/index.js';
 
 interface Added {

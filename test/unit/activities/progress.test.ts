@@ -77,7 +77,7 @@ it('keeps the released field migration.backups', async () => {
   const payloads = [defaultDataConverter.payloadConverter.toPayload({ dataProgress })];
   const pendingActivities = [{ activityType: { name: 'followSource' }, heartbeatDetails: { payloads } }];
   const run = await withLiveProgress(
-    { migration: {} } as never,
+    { kind: 'StorageMigration', migration: {} } as never,
     { raw: { pendingActivities } },
     defaultDataConverter,
   );

@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import type { ActivityDependencies } from '../../../activities/index.js';
 import { makeGrowthPlan } from '../../../activities/kinds/cluster-growth/plan.js';
 import { makePlan } from '../../../activities/kinds/rolling-upgrade/plan.js';
-import { ClusterGrowthSpec, ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
+import { ClusterGrowthSpec } from '../../../core/kinds/cluster-growth/spec.js';
+import { ClusterSpec } from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { createAdapters } from '../../../adapters/registry/adapters.js';
 import { loadPlugins, noPlugins } from '../../../adapters/registry/plugins.js';
 import { createSecretResolver } from '../../../adapters/registry/secrets.js';
@@ -33,9 +35,9 @@ test.each([
   ['program', 'exec', { ...adapter, runs: 'node' }],
 ])('R-PLAN-2: planning a %s upgrade rejects a host without %s', async (name, ports, settings) => {
   const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: 'c', to: '2.0.0' });
-  await expect(
-    makePlan(deps, { cluster: clusterOf(name, settings), upgrade, runId: 'r' }, ctx),
-  ).rejects.toMatchObject(lacks(ports));
+  await expect(makePlan(deps, { cluster: clusterOf(name, settings), upgrade }, ctx)).rejects.toMatchObject(
+    lacks(ports),
+  );
 });
 
 test('R-PLAN-2: cluster growth needs more ports than an upgrade of the same service', async () => {
@@ -70,7 +72,7 @@ test.each([
   const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: 'c', to: '2.0.0' });
   const planning = makePlan(
     { ...deps, host: adapters.host },
-    { cluster: clusterOf('program', adapter), upgrade, runId: 'r' },
+    { cluster: clusterOf('program', adapter), upgrade },
     ctx,
   );
   await expect(planning).rejects.toMatchObject({ code: 'PLUGIN_REFUSED', message });

@@ -1,25 +1,20 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { drainNode, rejoinNode } from '../../../client/kinds/node-drain/drain.js';
+import { drainNode, rejoinNode, drainSpec } from '../../../client/kinds/node-drain/drain.js';
 import type { StartDrainInput } from '../../../client/index.js';
-import { drainRun } from '../../../adapters/temporal/runs.js';
-import {
-  type DrainInput,
-  type DrainRunState,
-  type NodeStatus,
-  RollgateError,
-  type RunStatus,
-} from '../../../core/index.js';
+import type { DrainInput, DrainRunState } from '../../../core/kinds/node-drain/types.js';
+import { type NodeStatus, RollgateError, type RunStatus } from '../../../core/index.js';
 import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { cluster, rolling } from '../../support/client/run-states.js';
 import { specFile } from '../../support/client/spec-file.js';
 import { withOutcome, running } from '../../support/status.js';
+import { runStartOf } from '../../../adapters/temporal/runs.js';
 
 const { file, remove } = specFile();
 afterAll(remove);
 
 const node = 'pg-2';
-const { drain } = drainRun({ cluster, node }).input as DrainInput;
+const { drain } = runStartOf(drainSpec({ cluster, node })).input as DrainInput;
 const at = '2026-01-01T00:00:05.000Z';
 
 function state(
@@ -64,7 +59,7 @@ describe('R-ROLL-4: drain', () => {
   it('uses the upgrade defaults, but disables the write probe', () => {
     expect(drain).toMatchObject({ timeouts: { drain: 30_000, rejoin: 60_000 }, poll: 100 });
     expect(drain.probe.enabled).toBe(false);
-    const own = drainRun({ cluster, node, withinMs: 1500, pollMs: 20 }).input as DrainInput;
+    const own = runStartOf(drainSpec({ cluster, node, withinMs: 1500, pollMs: 20 })).input as DrainInput;
     expect(own.drain).toMatchObject({ timeouts: { drain: 1500 }, poll: 20 });
   });
 

@@ -1,5 +1,6 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { RollgateError, unknown, type FormationView } from '../../../core/index.js';
+import { RollgateError, unknown } from '../../../core/index.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
 import type { FormationStatus } from '../../../client/kinds/cluster-formation/status.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { formationFiles } from '../../support/client/formation-files.js';

@@ -1,12 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import {
-  formationStages,
-  RollgateError,
-  type FormationRunState,
-  type Ending,
-  type RunState,
-} from '../../../core/index.js';
+import { formationStages, RollgateError, type Ending, type RunState } from '../../../core/index.js';
+import type { FormationRunState } from '../../../core/kinds/cluster-formation/types.js';
 import type { RollgateClient, StartFormationInput } from '../../../client/index.js';
 import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { formationFiles } from '../../support/client/formation-files.js';

@@ -5,13 +5,9 @@ import type { FormationPlanInput } from '../../../core/kinds/cluster-formation/r
 import type { ArtifactReport, Plan } from '../../../core/plan/plan.js';
 import type { Member, StandaloneView } from '../../../core/ports/data-system.js';
 import type { DataMode, ModeRecord } from '../../../core/ports/node/data.js';
-import type { FormationView } from '../../../core/run/activities.js';
-import {
-  ClusterFormationSpec,
-  ClusterSpec,
-  type FormationStage,
-  formationStages,
-} from '../../../core/spec.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
+import { ClusterFormationSpec, type FormationStage } from '../../../core/kinds/cluster-formation/spec.js';
+import { ClusterSpec, formationStages } from '../../../core/spec.js';
 import { known, unknown } from '../../../core/view.js';
 import { unread, levelRules, node, observedAt, sampleView, sha256 } from './sample.js';
 

@@ -31,7 +31,8 @@ import {
   type SideSwitch,
 } from '../../../core/kinds/major-upgrade/state.js';
 import { scheduleCutover, untilOpen } from '../../../core/kinds/major-upgrade/undo.js';
-import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
+import { ClusterSpec } from '../../../core/spec.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 
 const at = '2026-03-01T12:00:00.000Z';
 const position = { offset: 7, text: '0/7' };

@@ -5,7 +5,8 @@ import {
   type UpgradePlanInput as PlanInput,
 } from '../../../core/kinds/rolling-upgrade/plan.js';
 import type { Plan } from '../../../core/plan/plan.js';
-import { NodeDrainSpec, type RollingUpgradeSpec } from '../../../core/spec.js';
+import { NodeDrainSpec } from '../../../core/kinds/node-drain/spec.js';
+import type { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { known } from '../../../core/view.js';
 import { sampleCluster, samplePlanInput, sampleUpgrade, sampleView } from './sample.js';
 

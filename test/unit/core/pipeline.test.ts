@@ -1,11 +1,15 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Pair } from '../../../core/kinds/major-upgrade/migration.js';
-import { planPipeline, type ObservedStage } from '../../../core/pipeline/plan.js';
+import { planPipeline } from '../../../core/pipeline/plan.js';
+import type { ObservedStage } from '../../../core/pipeline/projection.js';
 import { describePipelinePlan } from '../../../core/plan/describe.js';
-import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
+import { ClusterSpec } from '../../../core/spec.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import type { Obstacle } from '../../../core/view.js';
 import { observedAt, samplePlanInput, sampleUpgrade } from './sample.js';
+import { upgradeStage } from '../../../core/kinds/rolling-upgrade/plan.js';
+import { migrationStage } from '../../../core/kinds/major-upgrade/stage.js';
 
 const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
 
@@ -24,7 +28,7 @@ const input = (...versions: string[]) => {
 };
 
 const upgrades = (seen: ReturnType<typeof input>, ...targets: string[]): ObservedStage[] =>
-  targets.map((to) => ({ upgrade: sampleUpgrade({ name: `to-${to}`, to }), seen }));
+  targets.map((to) => upgradeStage(sampleUpgrade({ name: `to-${to}`, to }), seen));
 
 /** Returns a major upgrade stage from the sample cluster, which currently runs 17.5, to orders-18. */
 function migration(obstacles: readonly Obstacle[] = []): ObservedStage {
@@ -35,9 +39,9 @@ function migration(obstacles: readonly Obstacle[] = []): ObservedStage {
     nodes: [{ id: 'new-1', address: 'new-1.example:5432', host: { kind: 'model' } }],
   });
   const pair: Pair = { source, destination };
-  return {
-    migration: StorageMigrationSpec.parse({ name: 'to-18', source: 'orders', destination: 'orders-18' }),
-    seen: {
+  return migrationStage(
+    StorageMigrationSpec.parse({ name: 'to-18', source: 'orders', destination: 'orders-18' }),
+    {
       pair,
       view: {
         versions: { source: '17.5', destination: '18.4' },
@@ -52,7 +56,7 @@ function migration(obstacles: readonly Obstacle[] = []): ObservedStage {
       observedAt,
       digest,
     },
-  };
+  );
 }
 
 describe('R-SWITCH-5: planning a pipeline', () => {

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { UpgradePlanInput as PlanInput } from '../../../core/kinds/rolling-upgrade/plan.js';
 import type { ArtifactReport, VersionRules } from '../../../core/plan/plan.js';
-import { ClusterSpec, RollingUpgradeSpec } from '../../../core/spec.js';
+import { ClusterSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import {
   type ClusterView,
   type GroupView,

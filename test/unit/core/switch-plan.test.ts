@@ -1,10 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
-import { planVersionSwitch, type SwitchPlanInput } from '../../../core/kinds/version-switch/plan.js';
-import { planPipeline, type ObservedStage } from '../../../core/pipeline/plan.js';
+import { planRollingUpgrade, upgradeStage } from '../../../core/kinds/rolling-upgrade/plan.js';
+import {
+  planVersionSwitch,
+  type SwitchPlanInput,
+  switchStage,
+} from '../../../core/kinds/version-switch/plan.js';
+import { planPipeline } from '../../../core/pipeline/plan.js';
+import type { ObservedStage } from '../../../core/pipeline/projection.js';
 import { describePipelinePlan, describePlan } from '../../../core/plan/describe.js';
 import type { Plan, VersionRules } from '../../../core/plan/plan.js';
-import { VersionSwitchSpec } from '../../../core/spec.js';
+import { VersionSwitchSpec } from '../../../core/kinds/version-switch/spec.js';
 import { known, type NodeView, type Observed } from '../../../core/view.js';
 import { unread, ids, leveledPlanInput, levelRules, sampleUpgrade, sampleView, sha256 } from './sample.js';
 
@@ -193,9 +198,9 @@ describe('R-SWITCH-5: an expand, switch and contract pipeline', () => {
   const of = (cluster: Cluster): ObservedStage[] => {
     const found = baseInput(cluster);
     return [
-      { upgrade: sampleUpgrade({ name: 'expand', to: '1.1.0' }), seen: found },
-      { versionSwitch: switchTo('2'), seen: found },
-      { upgrade: sampleUpgrade({ name: 'contract', to: '1.2.0' }), seen: found },
+      upgradeStage(sampleUpgrade({ name: 'expand', to: '1.1.0' }), found),
+      switchStage(switchTo('2'), found),
+      upgradeStage(sampleUpgrade({ name: 'contract', to: '1.2.0' }), found),
     ];
   };
 

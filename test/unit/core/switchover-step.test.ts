@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { isInterrupted, nextSwitchoverStep, type NodeState } from '../../../client/former-core-names.js';
+import { isInterrupted, type NodeState } from '../../../core/switchover/next-step.js';
+import { nextSwitchoverStep } from '../../../client/former-core-names.js';
 
 const at = (offset: number) => ({ offset, text: String(offset) });
 const primary = (node: string, rest: object = {}): NodeState => ({

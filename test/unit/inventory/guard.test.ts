@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { TrainPorts } from '../../../core/ports/train.js';
-import { ClusterSpec, RollingUpgradeSpec } from '../../../core/spec.js';
+import { ClusterSpec } from '../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { ReleaseTrainSpec } from '../../../core/train/spec.js';
 import { withOnly } from '../../../core/with-only.js';
 import { type Definitions, directoryEntry } from '../../../activities/inventory/definitions.js';
@@ -65,7 +66,8 @@ it.each<[string, object]>([
 });
 
 it.each<[string, string, object]>([
-  ['newActivity', 'newActivity', {}],
+  ['newActivity', 'input.command', { command: 'x' }],
+  ['newActivity', 'address', { cluster: foreign }],
   ['stopNode', 'input.command', { command: 'x' }],
   ['stopNode', 'input.cluster', { cluster: null }],
   ['standBy', 'address', { cluster: foreign }],

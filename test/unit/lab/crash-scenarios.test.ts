@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changingActivities, changingMigrationActivities } from '../../../core/index.js';
+import { changingActivities, changingMigrationActivities } from '../../../client/former-core-names.js';
 import { crashScenarios, machineCrashScenarios } from '../../../lab/scenario/crash/index.js';
 
 it('R-SAGA-1: a crash scenario covers every mutating activity', () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import type { Host, PluginSystemDependencies } from '../../../client/core.js';
-import { fromReleasedHost, toReleasedHost } from '../../../adapters/registry/released-host.js';
+import { type Host, fromReleasedHost, toReleasedHost } from '../../../adapters/registry/released-host.js';
+import type { PluginSystemDependencies } from '../../../client/core.js';
 import { NodeSpec } from '../../../core/index.js';
 import { createAdapters } from '../../../adapters/registry/adapters.js';
 import { noPlugins } from '../../../adapters/registry/plugins.js';

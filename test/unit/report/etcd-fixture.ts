@@ -1,5 +1,6 @@
-import type { FormationRunState, FormationStage, RunState, SwitchRecord } from '../../../core/index.js';
-import { ClusterFormationSpec } from '../../../core/spec.js';
+import type { FormationRunState } from '../../../core/kinds/cluster-formation/types.js';
+import { type FormationStage, ClusterFormationSpec } from '../../../core/kinds/cluster-formation/spec.js';
+import type { RunState, SwitchRecord } from '../../../core/index.js';
 import { at, finishedRun } from './fixture.js';
 
 /*

@@ -1,12 +1,6 @@
-import type {
-  ClusterSpec,
-  GateVerdict,
-  NodeStatus,
-  ProbeBucket,
-  RunState,
-  UpgradeRunState,
-} from '../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../core/spec.js';
+import type { ClusterSpec, GateVerdict, NodeStatus, ProbeBucket, RunState } from '../../../core/index.js';
+import type { UpgradeRunState } from '../../../core/kinds/rolling-upgrade/types.js';
+import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { running } from '../../support/status.js';
 
 /* Run states of a rolling upgrade with fixed timestamps, for tests of reports and status output. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { MigrationRunState, WriteLedger } from '../../../core/index.js';
+import type { MigrationRunState } from '../../../core/kinds/major-upgrade/types.js';
+import type { WriteLedger } from '../../../core/index.js';
 import { acceptedLoss } from '../../../core/kinds/major-upgrade/loss.js';
 import { renderHtml } from '../../../activities/report/html/run.js';
 import { summarize } from '../../../activities/report/summarize.js';

@@ -1,7 +1,6 @@
 import type {
   ClusterSpec,
   HeldSnapshot,
-  MigrationRunState,
   MigrationState,
   Mismatch,
   RunState,
@@ -9,7 +8,8 @@ import type {
   TimelineEvent,
   Validation,
 } from '../../../core/index.js';
-import { StorageMigrationSpec } from '../../../core/spec.js';
+import type { MigrationRunState } from '../../../core/kinds/major-upgrade/types.js';
+import { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import { blocked, awaitingApproval, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { MigrationState, MigrationRunState, RunState, SideSwitch } from '../../../core/index.js';
+import type { MigrationState, RunState, SideSwitch } from '../../../core/index.js';
+import type { MigrationRunState } from '../../../core/kinds/major-upgrade/types.js';
 import { migrationDetails } from '../../../core/kinds/major-upgrade/view.js';
 import { renderHtml } from '../../../activities/report/html/run.js';
 import { activeClusterSpans } from '../../../activities/report/html/timeline/writes.js';

@@ -1,4 +1,5 @@
-import type { Gap, GroupLedger, UpgradeRunState } from '../../../core/index.js';
+import type { Gap, GroupLedger } from '../../../core/index.js';
+import type { UpgradeRunState } from '../../../core/kinds/rolling-upgrade/types.js';
 import { at, finishedRun } from './fixture.js';
 
 /* The run state of a rolling upgrade of a sharded cluster, for report tests. */

@@ -1,32 +1,23 @@
+import { workflowInfo } from '@temporalio/workflow';
 import { nextStage, type NextStage } from '../../../core/kinds/cluster-formation/next-stage.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
-import type { FormationView } from '../../../core/run/activities.js';
-import type { FormationInput } from '../../../core/run/input.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
 import { knownMembers, membersOf } from '../../../core/run/members.js';
-import type { FormationRunSpec } from '../../../core/run/specs.js';
-import type { FormationRunState, RunState } from '../../../core/run/state.js';
+import type { FormationRunSpec, FormationRunState } from '../../../core/kinds/cluster-formation/types.js';
 import type { ClusterSpec } from '../../../core/spec.js';
 import { valueOf } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import { act } from '../../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { failStep } from '../../engine/failure.js';
 import { finish } from '../../engine/finish.js';
 import { targetNodes, loop, memberTimeoutMs } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  initialProgress,
-  needsPrepare,
-  ensurePlan,
-  attemptPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { startRollback } from '../../engine/record.js';
-import { interruptible, newState, type Procedure, createRun } from '../../engine/run.js';
+import { interruptible, newState, type Procedure } from '../../engine/run.js';
 import { confirmSwitchover } from '../../nodes/switchover.js';
-import type { FormationRun } from './steps.js';
 import {
+  type FormationRun,
   expandCluster,
   initSeed,
   shrinkCluster,
@@ -36,6 +27,10 @@ import {
 } from './steps.js';
 import { stageTypes } from '../../../core/kinds/cluster-formation/plan.js';
 import { verifyJointRestart } from '../../engine/node-facts.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow, internalEntry } from '../../launch/entry.js';
+import { object, clusterShape } from '../../../core/api/shapes.js';
+import { runKinds } from '../../../core/kinds/registry.js';
 
 /*
  * The seed's mode determines the next stage:
@@ -46,26 +41,6 @@ import { verifyJointRestart } from '../../engine/node-facts.js';
  *   seeded      converted               serve                                   no
  *   cluster     in use by the member    expand, transfer-leader, remove-member  no
  */
-
-/**
- * Each iteration selects the next requested stage from the member list and the mode file. A rollback is
- * possible until the data is converted. See R-FORM in test/RULES.md.
- */
-export async function clusterFormation(input: FormationInput): Promise<RunState> {
-  const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
-  const run = createRun(input.state ?? initialState(spec), formationProcedure, (state) => ({
-    ...spec,
-    state,
-  }));
-  installControls(run);
-  if (input.rollback === true && run.state.direction === 'forward') rollBack(run);
-  const ending =
-    run.state.direction === 'forward'
-      ? await ensurePlan(run, () => planRun(run, input.expectPlan))
-      : undefined;
-  await finish(run, ending ?? (await loop(run, 'forming', iterate)));
-  return workflowResult(run.state);
-}
 
 /** The probe starts before the new members join, and must keep writing if the seed is removed. */
 function probeTarget({ state: { spec }, target }: FormationRun): { readonly cluster: ClusterSpec } {
@@ -85,9 +60,7 @@ function initialState(spec: FormationRunSpec): FormationRunState {
 }
 
 async function planRun(run: FormationRun, expectedHash: string | undefined): Promise<void> {
-  const { formation: spec, stages } = run.state.spec;
-  const summary = `Plan the formation of cluster ${spec.cluster} (${stages.join(', ')})`;
-  const result = await actToPlan('makeFormationPlan', summary, { ...run.target, formation: spec, stages });
+  const result = await requestPlan(run.state.spec, run.target);
   // Nodes that are already voters start as complete.
   run.state.nodes = result.nodes.map((n) => initialProgress(n, n.role === 'voter'));
   acceptPlan(run, result, expectedHash, 'form plan');
@@ -230,3 +203,26 @@ const formationProcedure: Procedure<FormationRunState> = {
   probeTarget,
   isResumable: true,
 };
+
+/**
+ * Each iteration selects the next requested stage from the member list and the mode file. A rollback is
+ * possible until the data is converted. See R-FORM in test/RULES.md.
+ */
+export const clusterFormation = runWorkflow('ClusterFormation', {
+  procedure: formationProcedure,
+  initialState,
+  plan: planRun,
+  execute: async (run) => finish(run, await loop(run, 'forming', iterate)),
+  startBackward: rollBack,
+});
+
+export const planFormation = planWorkflow('ClusterFormation');
+
+export const inspectFormation = internalEntry(
+  object({ cluster: clusterShape, formation: object(runKinds.ClusterFormation.shape) }),
+  (input: Omit<FormationRunSpec, 'stages'>) =>
+    act('inspectFormation', `Check the formation status of ${input.cluster.name}`, {
+      ...input,
+      runId: workflowInfo().runId,
+    }),
+);

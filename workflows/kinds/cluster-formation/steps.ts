@@ -1,9 +1,10 @@
 import { endGates, serveGates } from '../../../core/gates/step-gates.js';
 import { comparesCopies } from '../../../core/plan/capabilities.js';
 import type { DataMode } from '../../../core/ports/node/data.js';
-import type { FormationView, NotAfter } from '../../../core/run/activities.js';
+import type { FormationView } from '../../../core/kinds/cluster-formation/activities.js';
+import type { NotAfter } from '../../../core/run/activities.js';
 import { membersOf, votersOf } from '../../../core/run/members.js';
-import type { FormationRunState } from '../../../core/run/state.js';
+import type { FormationRunState } from '../../../core/kinds/cluster-formation/types.js';
 import type { NodeId } from '../../../core/view.js';
 import { act } from '../../engine/activities.js';
 import { now } from '../../engine/failure.js';

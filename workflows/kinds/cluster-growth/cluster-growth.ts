@@ -1,29 +1,20 @@
 import { patched } from '@temporalio/workflow';
 import { membershipOf } from '../../../core/kinds/cluster-growth/membership.js';
 import type { Plan } from '../../../core/plan/plan.js';
-import type { GrowthInput } from '../../../core/run/input.js';
-import type { GrowthRunState, RunState } from '../../../core/run/state.js';
+import type { GrowthRunState } from '../../../core/kinds/cluster-growth/types.js';
 import type { ClusterView, NodeId } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import { act } from '../../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../../engine/attempt.js';
 import { installControls } from '../../engine/controls.js';
 import { failStep } from '../../engine/failure.js';
 import { finish, verifyFinalState } from '../../engine/finish.js';
 import { addFollowUps } from '../../engine/follow-ups.js';
 import { targetNodes, loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  initialProgress,
-  needsPrepare,
-  ensurePlan,
-  attemptPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { progressOf, recordView, startRollback } from '../../engine/record.js';
-import { newState, type Procedure, createRun } from '../../engine/run.js';
+import { newState, type Procedure } from '../../engine/run.js';
 import { compensate, hasCompensation } from '../../engine/saga.js';
-import type { Stage } from '../../engine/stage.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import {
   recoverNode,
@@ -34,16 +25,18 @@ import {
 } from '../../nodes/restarts.js';
 import {
   whyReconcileFirst,
-  recoverTerminatedRun,
   reconcileAndObserve,
   nodesOutOfService,
   reconcileGroups,
+  planWithRecovery,
 } from '../../nodes/reconcile.js';
 import { prepareStageRollback } from '../../nodes/stage-rollback.js';
 import { type GrowthRun, isStepPending, resumeCommand } from './growth-run.js';
 import { joinMethod, joinNode, joinerId, removeJoiner, resumeJoin } from './join.js';
 import { isSeedDown, restoreSeedAtEnd, stepSeed } from './seed.js';
 import { verifyWritesInRollback } from '../../engine/proof.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 /*
  * The lists `state.members` and `state.open` determine the state of each node:
@@ -54,26 +47,6 @@ import { verifyWritesInRollback } from '../../engine/proof.js';
  *   yes         no       original (`joins: 'no'`) or joined  stays in the cluster
  *   no          no       -                                   removed, or never started
  */
-
-/**
- * Adds or rebuilds nodes one at a time, then restarts them (or every node, on request) as a test. A rollback
- * removes the added nodes, newest first. `state.open` lists the nodes that remain to be joined or, in a
- * rollback, removed.
- */
-export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
-  const { cluster, growth } = input;
-  const state = input.state ?? growthStage.initialState({ cluster, growth });
-  const run = createRun(state, growthProcedure, (next) => ({ cluster, growth, state: next }));
-  await runGrowth(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-async function runGrowth(run: GrowthRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const earlyEnding = await ensurePlan(run, () => planRun(run, expectedHash));
-  if (earlyEnding !== undefined) await finish(run, earlyEnding);
-  else await executeSteps(run);
-}
 
 /** Removes the nodes that a completed growth added, after a later pipeline stage has failed. */
 async function undoGrowth(run: GrowthRun): Promise<void> {
@@ -112,13 +85,8 @@ async function executeSteps(run: GrowthRun): Promise<void> {
 
 async function planRun(run: GrowthRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
-  const { cluster, growth } = state.spec;
   const makePlan = async (): Promise<Plan> => {
-    const result = await actToPlan('makeGrowthPlan', `Plan adding or rebuilding nodes in ${cluster.name}`, {
-      ...run.target,
-      cluster,
-      growth,
-    });
+    const result = await requestPlan(run.state.spec, run.target);
     state.members = result.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
     state.open = result.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
     state.inherited = result.growth?.begun;
@@ -126,11 +94,7 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
     targetNodes(run, state.members);
     return result;
   };
-  let result = await makePlan();
-  if (result.cutOff) {
-    await recoverTerminatedRun(run, result, result.cutOff);
-    result = await makePlan();
-  }
+  const result = await planWithRecovery(run, makePlan);
   const primaryStays = result.growth?.primaryStays === true;
   state.nodes = result.nodes.map((n) =>
     initialProgress(
@@ -336,9 +300,17 @@ const growthProcedure: Procedure<GrowthRunState> = {
   isResumable: true,
 };
 
-export const growthStage: Stage<GrowthRunState> = {
+/**
+ * Adds or rebuilds nodes one at a time, then restarts them (or every node, on request) as a test. A rollback
+ * removes the added nodes, newest first. `state.open` lists the nodes that remain to be joined or, in a
+ * rollback, removed.
+ */
+export const clusterGrowth = runWorkflow('ClusterGrowth', {
   procedure: growthProcedure,
   initialState: (spec) => ({ ...newState<GrowthRunState>(spec), members: [], open: [] }),
-  run: runGrowth,
+  plan: planRun,
+  execute: executeSteps,
   undo: undoGrowth,
-};
+});
+
+export const planGrowth = planWorkflow('ClusterGrowth');

@@ -1,4 +1,4 @@
-import type { GrowthRunState } from '../../../core/run/state.js';
+import type { GrowthRunState } from '../../../core/kinds/cluster-growth/types.js';
 import type { Run } from '../../engine/run.js';
 
 export type GrowthRun = Run<GrowthRunState>;

@@ -1,6 +1,7 @@
 import { growthGates } from '../../../core/gates/step-gates.js';
 import { quorumDependsOn } from '../../../core/kinds/cluster-growth/kind.js';
-import type { JoiningNode, RunTarget } from '../../../core/run/node-activities.js';
+import type { JoiningNode } from '../../../core/kinds/cluster-growth/activities.js';
+import type { RunTarget } from '../../../core/run/activities.js';
 import type { NodeId } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';
 import { act, actLong } from '../../engine/activities.js';

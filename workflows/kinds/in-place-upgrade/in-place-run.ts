@@ -2,7 +2,7 @@ import { inPlaceGates } from '../../../core/kinds/in-place-upgrade/steps.js';
 import type { InPlacePlan } from '../../../core/kinds/in-place-upgrade/state.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
 import type { InPlaceTarget } from '../../../core/kinds/in-place-upgrade/activities.js';
-import type { InPlaceRunState } from '../../../core/run/state.js';
+import type { InPlaceRunState } from '../../../core/kinds/in-place-upgrade/types.js';
 import type { ClusterView } from '../../../core/view.js';
 import { withOnly } from '../../../core/with-only.js';
 import { failInternal } from '../../engine/failure.js';

@@ -1,23 +1,18 @@
 import { whyIrreversible } from '../../../core/kinds/in-place-upgrade/kind.js';
-import type { InPlaceInput } from '../../../core/run/input.js';
-import type { InPlaceRunState, RunState } from '../../../core/run/state.js';
+import type { InPlaceRunState } from '../../../core/kinds/in-place-upgrade/types.js';
 import { currentFailure } from '../../../core/run/status.js';
-import { actToPlan } from '../../engine/activities.js';
 import { attempt, attemptFinish, type StepResult } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { finish } from '../../engine/finish.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
 import {
   acceptPlan,
   attemptPrepare,
   createScratch,
-  ensurePlan,
   initialProgress,
   needsPrepare,
 } from '../../engine/prepare.js';
 import { startRollback } from '../../engine/record.js';
-import { createRun, newState, type Procedure } from '../../engine/run.js';
+import { newState, type Procedure } from '../../engine/run.js';
 import { lockNodes } from '../../engine/safeguards.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import { cutOver, discard, reconcile } from './cutover.js';
@@ -36,6 +31,8 @@ import { inPlaceStepTypes } from '../../../core/kinds/in-place-upgrade/steps.js'
 import { verifyJointRestart } from '../../engine/node-facts.js';
 import { addUnverified } from '../../engine/follow-ups.js';
 import { hasBackupTool, verifyOldBackups } from '../../engine/backups.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 /*
  * `state.inPlace.stage` determines the next step, and what happens if that step fails:
@@ -50,26 +47,9 @@ import { hasBackupTool, verifyOldBackups } from '../../engine/backups.js';
  * left the upgrade unfinished.
  */
 
-export async function inPlaceUpgrade(input: InPlaceInput): Promise<RunState> {
-  const spec = { cluster: input.cluster, inPlace: input.inPlace };
-  const state: InPlaceRunState = input.state ?? {
-    ...newState<InPlaceRunState>(spec),
-    inPlace: { stage: 'unchanged' },
-  };
-  const run = createRun(state, procedure, (next) => ({ ...spec, state: next }));
-  retarget(run);
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, input.expectPlan));
-  await finish(run, ending ?? (await loop(run, 'migrating', iterate)));
-  return workflowResult(state);
-}
-
 async function planRun(run: InPlaceRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
-  const plan = await actToPlan('makeInPlacePlan', `Plan the in-place upgrade of ${state.run.cluster}`, {
-    ...run.target,
-    ...state.spec,
-  });
+  const plan = await requestPlan(run.state.spec, run.target);
   state.nodes = plan.nodes.map((n) => initialProgress(n, plan.kind === 'done'));
   acceptPlan(run, plan, expectedHash, 'plan');
   if (!plan.inPlace?.unfinished) return;
@@ -183,3 +163,15 @@ const procedure: Procedure<InPlaceRunState> = {
     if (lacksRedundancy(run)) await restoreRedundancy(run);
   },
 };
+
+export const inPlaceUpgrade = runWorkflow('InPlaceUpgrade', {
+  procedure,
+  initialState: (spec) => ({ ...newState<InPlaceRunState>(spec), inPlace: { stage: 'unchanged' } }),
+  plan: planRun,
+  execute: async (run) => {
+    retarget(run);
+    await finish(run, await loop(run, 'migrating', iterate));
+  },
+});
+
+export const planInPlaceUpgrade = planWorkflow('InPlaceUpgrade');

@@ -1,6 +1,6 @@
 import { whyUnreachable } from '../../../core/gates/checks.js';
 import type { NodeWork } from '../../../core/kinds/maintenance/next-step.js';
-import type { MaintenanceRunState } from '../../../core/run/state.js';
+import type { MaintenanceRunState } from '../../../core/kinds/maintenance/types.js';
 import { type ClusterView, findNode } from '../../../core/view.js';
 import { now } from '../../engine/failure.js';
 import { progressOf, setNodeStatus } from '../../engine/record.js';

@@ -8,28 +8,17 @@ import {
   workOn,
 } from '../../../core/kinds/maintenance/next-step.js';
 import type { Plan } from '../../../core/plan/plan.js';
-import type { MaintenanceInput } from '../../../core/run/input.js';
-import type { MaintenanceRunSpec } from '../../../core/run/specs.js';
-import type { MaintenanceRunState, RunState } from '../../../core/run/state.js';
+import type { MaintenanceRunState } from '../../../core/kinds/maintenance/types.js';
 import { markSpecialReplicas } from '../../../core/special-replicas.js';
 import type { ClusterView, NodeId } from '../../../core/view.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import { act } from '../../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { failStep } from '../../engine/failure.js';
 import { finish, verifyFinalState } from '../../engine/finish.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  attemptPrepare,
-  ensurePlan,
-  initialProgress,
-  needsPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, attemptPrepare, initialProgress, needsPrepare } from '../../engine/prepare.js';
 import { setNodeStatus, startRollback } from '../../engine/record.js';
-import { createRun, newState, type Procedure } from '../../engine/run.js';
-import type { Stage } from '../../engine/stage.js';
+import { newState, type Procedure } from '../../engine/run.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import {
   nodesOutOfService,
@@ -44,6 +33,8 @@ import { maintainNode, type MaintenanceRun, recordWork, resumeNode } from './mai
 import { restartPrimary } from './restart-primary.js';
 import { reportDrift } from '../../nodes/template.js';
 import { verifyRestart } from '../../engine/node-facts.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 /*
  * The workflow of `rollgate restart` and `rollgate maintain`. Each iteration observes the cluster and executes
@@ -57,34 +48,9 @@ import { verifyRestart } from '../../engine/node-facts.js';
  * A rollback cannot undo a restart or a task, so it only omits steps 2 and 3.
  */
 
-export async function maintenance(input: MaintenanceInput): Promise<RunState> {
-  const spec = { cluster: input.cluster, maintenance: input.maintenance };
-  const run = createRun(input.state ?? initialState(spec), procedure, (state) => ({ ...spec, state }));
-  await runMaintenance(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-const initialState = (spec: MaintenanceRunSpec): MaintenanceRunState => ({
-  ...newState<MaintenanceRunState>(spec),
-  remaining: [],
-  restartedFirst: [],
-});
-
-async function runMaintenance(run: MaintenanceRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  if (ending !== undefined) return finish(run, ending);
-  await withWriteMonitor(run, async () => finish(run, await loop(run, 'rolling', iterate)));
-}
-
 async function planRun(run: MaintenanceRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
-  const plan = await planWithRecovery(run, () =>
-    actToPlan('makeMaintenancePlan', `Plan the maintenance of ${state.run.cluster}`, {
-      ...run.target,
-      ...state.spec,
-    }),
-  );
+  const plan = await planWithRecovery(run, () => requestPlan(run.state.spec, run.target));
   state.remaining = plannedNodes(plan);
   state.nodes = plan.nodes.map((n) => ({
     ...initialProgress(n, plan.kind !== 'refused' && !state.remaining.includes(n.id)),
@@ -218,7 +184,19 @@ const procedure: Procedure<MaintenanceRunState> = {
   reconcile: (run) => reconcileGroups(run),
   restoreNodes,
   whyReconcileFirst,
+  nodeEvents: ({ state }, node) => ({
+    pending: `${node} is in service, and its maintenance is still pending`,
+    ...(state.current?.kind === 'maintain' && { restarting: `Maintaining ${node}` }),
+  }),
+  appliesSettings: ({ state }) => ({ onlyRestarts: state.spec.maintenance.task === undefined }),
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };
 
-export const maintenanceStage: Stage<MaintenanceRunState> = { procedure, initialState, run: runMaintenance };
+export const maintenance = runWorkflow('Maintenance', {
+  procedure,
+  initialState: (spec) => ({ ...newState<MaintenanceRunState>(spec), remaining: [], restartedFirst: [] }),
+  plan: planRun,
+  execute: (run) => withWriteMonitor(run, async () => finish(run, await loop(run, 'rolling', iterate))),
+});
+
+export const planMaintenance = planWorkflow('Maintenance');

@@ -1,12 +1,9 @@
 import { counted, formatMs, listed } from '../../../core/format.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 import type { JobPart } from '../../../core/ports/node/tasks.js';
-import type { MaintenanceRunState } from '../../../core/run/state.js';
-import type {
-  TaskProgress,
-  TaskReadingActivities,
-  TaskTarget,
-} from '../../../core/kinds/maintenance/activities.js';
+import type { MaintenanceRunState } from '../../../core/kinds/maintenance/types.js';
+import type { TaskProgress } from '../../../core/kinds/maintenance/state.js';
+import type { TaskReadingActivities, TaskTarget } from '../../../core/kinds/maintenance/activities.js';
 import type { NodeId } from '../../../core/view.js';
 import { act, actLong } from '../../engine/activities.js';
 import { failInternal, now, toRunFailure } from '../../engine/failure.js';

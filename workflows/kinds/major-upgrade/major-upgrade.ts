@@ -1,27 +1,22 @@
-import { patched } from '@temporalio/workflow';
+import { patched, CancellationScope } from '@temporalio/workflow';
 import { countCutovers } from '../../../core/kinds/major-upgrade/phases.js';
-import type { MigrationInput } from '../../../core/run/input.js';
-import type { MigrationRunState, RunState } from '../../../core/run/state.js';
 import { actLong, actToPlan } from '../../engine/activities.js';
 import { attempt, type StepResult, awaitStepApproval } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { failStep } from '../../engine/failure.js';
 import { finish } from '../../engine/finish.js';
 import { pinIdentities } from '../../engine/identities.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import { acceptPlan, initialProgress, createScratch, ensurePlan, startProbe } from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, createScratch, startProbe } from '../../engine/prepare.js';
 import { trackChange } from '../../engine/saga.js';
-import type { Stage } from '../../engine/stage.js';
 import { continueWithout } from './lost-cluster.js';
 import { whileAuditing } from './audit-fence.js';
 import { copyInitialData, compareExport, replicateChanges, exportSource } from './copy.js';
 import { whileForecasting } from './forecast.js';
 import { lockClusters } from './locks.js';
-import type { MigrationRun, Step } from './migration-run.js';
 import {
+  type MigrationRun,
+  type Step,
   bookkeepingEntry,
-  createMigrationRun,
   enterPhase,
   newMigration,
   numberedStep,
@@ -29,27 +24,17 @@ import {
 } from './migration-run.js';
 import { resolveCutover } from './move-writes.js';
 import { finalizeUpgrade, monitorTarget } from './observe.js';
-import { migrationProcedure } from './procedure.js';
+import { migrationProcedure, discardWithoutRun, validateWithoutRun } from './procedure.js';
 import { nextStandbyStep } from './standby-start.js';
 import { discardStep } from './undo.js';
 import { cutOver, validateBeforeCutover } from './cutover.js';
 import { discardUpgrade, failBack, finishFailback, validateFailback } from './rollback.js';
 import { type Situation, situationOf } from './situation.js';
 import { handOverBackups } from '../../engine/backups.js';
-
-/** See R-MIG in test/RULES.md. */
-export async function storageMigration(input: MigrationInput): Promise<RunState> {
-  const run = createMigrationRun(input, migrationProcedure);
-  await runMigration(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-async function runMigration(run: MigrationRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  const migrate = () => whileForecasting(run, () => loop(run, 'migrating', iterate));
-  await finish(run, ending ?? (await whileAuditing(run, migrate)));
-}
+import { runWorkflow, planWorkflow, internalEntry } from '../../launch/entry.js';
+import { launch } from '../../launch/launcher.js';
+import { type Shape, object, text } from '../../../core/api/shapes.js';
+import { isParsedInput } from '../../../core/api/parsed-input.js';
 
 async function planRun(run: MigrationRun, expectedHash: string | undefined): Promise<void> {
   const { spec, pair, pairInput } = migrationParts(run);
@@ -184,8 +169,27 @@ async function prepare(run: MigrationRun): Promise<void> {
   enterPhase(run, 'exporting');
 }
 
-export const migrationStage: Stage<MigrationRunState> = {
+/** See R-MIG in test/RULES.md. */
+export const storageMigration = runWorkflow('StorageMigration', {
   procedure: migrationProcedure,
   initialState: newMigration,
-  run: runMigration,
-};
+  plan: planRun,
+  execute: async (run) => {
+    const migrate = () => whileForecasting(run, () => loop(run, 'migrating', iterate));
+    await finish(run, await whileAuditing(run, migrate));
+  },
+});
+
+export const planMigration = planWorkflow('StorageMigration');
+
+export const planMajorUpgrade = planWorkflow('StorageMigration');
+
+/** This type is always a launcher, because clients recognize the run by the type `storageMigration`. */
+export const majorUpgrade = (input: unknown): Promise<unknown> =>
+  CancellationScope.nonCancellable(() => launch('StorageMigration', input));
+
+const isMigration: Shape = (input) => isParsedInput('StorageMigration', input);
+const isValidation: Shape = (input) => isMigration(input) && object({ name: text, direction: text })(input);
+
+export const discardMigration = internalEntry(isMigration, discardWithoutRun);
+export const validateMigration = internalEntry(isValidation, validateWithoutRun);

@@ -4,11 +4,14 @@ import { whyCannotEnterPhase } from '../../../core/kinds/major-upgrade/phases.js
 import type { MigrationPhase, MigrationState } from '../../../core/kinds/major-upgrade/state.js';
 import type { TableListing } from '../../../core/kinds/major-upgrade/table-groups.js';
 import { phaseDescriptions } from '../../../core/kinds/major-upgrade/labels.js';
-import type { Activities, PairTarget } from '../../../core/run/activities.js';
-import type { MigrationInput } from '../../../core/run/input.js';
-import type { MigrationRunSpec } from '../../../core/run/specs.js';
-import type { MigrationRunState } from '../../../core/run/state.js';
-import type { StorageMigrationSpec } from '../../../core/spec.js';
+import type { Activities } from '../../../core/run/all-activities.js';
+import type { PairTarget } from '../../../core/kinds/major-upgrade/activities.js';
+import type {
+  MigrationInput,
+  MigrationRunSpec,
+  MigrationRunState,
+} from '../../../core/kinds/major-upgrade/types.js';
+import type { StorageMigrationSpec } from '../../../core/kinds/major-upgrade/spec.js';
 import { replicationName } from '../../../core/format.js';
 import { actLong } from '../../engine/activities.js';
 import { failStep, now } from '../../engine/failure.js';

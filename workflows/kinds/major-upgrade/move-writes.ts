@@ -13,7 +13,9 @@ import {
 } from '../../../core/kinds/major-upgrade/migration.js';
 import { cutoverValidation } from '../../../core/kinds/major-upgrade/phases.js';
 import type { SideSwitch } from '../../../core/kinds/major-upgrade/state.js';
-import type { Activities, NotAfter, RedirectResult } from '../../../core/run/activities.js';
+import type { Activities } from '../../../core/run/all-activities.js';
+import type { NotAfter } from '../../../core/run/activities.js';
+import type { RedirectResult } from '../../../core/kinds/major-upgrade/activities.js';
 import { replicationName } from '../../../core/format.js';
 import { valueOf } from '../../../core/view.js';
 import { act, actLong, actPersistently } from '../../engine/activities.js';

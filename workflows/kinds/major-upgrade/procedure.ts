@@ -8,8 +8,11 @@ import {
   shouldDiscard,
   unreachableSide,
 } from '../../../core/kinds/major-upgrade/state.js';
-import type { MigrationInput, ValidationInput } from '../../../core/run/input.js';
-import type { MigrationRunState } from '../../../core/run/state.js';
+import type {
+  MigrationInput,
+  ValidationInput,
+  MigrationRunState,
+} from '../../../core/kinds/major-upgrade/types.js';
 import { currentFailure } from '../../../core/run/status.js';
 import type { Observed } from '../../../core/view.js';
 import { act, actLong } from '../../engine/activities.js';
@@ -91,6 +94,10 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
  * Where a hook returns no cluster, the engine uses the one on which the run was started, which is the source.
  */
 export const migrationProcedure: Procedure<MigrationRunState> = {
+  skipsInaccessibleHosts: true,
+  setWritePauseLimit({ state }, ms) {
+    state.migration.maxWritePauseMs = ms;
+  },
   rollBack(run, cause) {
     const { state } = migrationParts(run);
     // An operator's first rollback reverts the cutover, and a second discards the upgrade. An automatic
@@ -162,7 +169,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
  * Compares both clusters once, independently of any upgrade run, and releases the snapshots afterward.
  * Mismatches are returned as a result instead of an error.
  */
-export async function validateMigration(input: ValidationInput): Promise<Validation> {
+export async function validateWithoutRun(input: ValidationInput): Promise<Validation> {
   const run = createMigrationRun(input, migrationProcedure);
   let failure: unknown;
   try {
@@ -182,7 +189,7 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
  * finalization.
  * @returns Whether each cluster accepts clients afterward, and any kept files to review.
  */
-export async function discardMigration(
+export async function discardWithoutRun(
   input: MigrationInput,
 ): Promise<Readonly<Record<Side, Observed<boolean>> & { followUps?: readonly FollowUp[] }>> {
   const pairInput = pairTarget(input, workflowInfo().runId);

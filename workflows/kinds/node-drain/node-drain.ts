@@ -2,24 +2,15 @@ import { patched } from '@temporalio/workflow';
 import { markSpecialReplicas } from '../../../core/special-replicas.js';
 import { switchoverGates } from '../../../core/gates/step-gates.js';
 import { drainCandidates } from '../../../core/kinds/node-drain/plan.js';
-import type { DrainInput } from '../../../core/run/input.js';
-import type { DrainRunState, RunState } from '../../../core/run/state.js';
+import type { DrainRunState } from '../../../core/kinds/node-drain/types.js';
 import type { ClusterView } from '../../../core/view.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import { act } from '../../engine/activities.js';
 import { attempt, attemptObserve, type StepResult, attemptFinish } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { finish } from '../../engine/finish.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  initialProgress,
-  needsPrepare,
-  ensurePlan,
-  attemptPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { progressOf, recordView, startRollback } from '../../engine/record.js';
-import { newState, type Procedure, type Run, createRun } from '../../engine/run.js';
+import { newState, type Procedure, type Run } from '../../engine/run.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import {
   handOver,
@@ -36,32 +27,16 @@ import {
 import { sameVersionStep } from '../../nodes/restarts.js';
 import { reconcileGroups, planWithRecovery } from '../../nodes/reconcile.js';
 import { confirmSwitchover, switchOver } from '../../nodes/switchover.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow } from '../../launch/entry.js';
 
 /* Maintenance windows do not apply to a drain. */
 
 type DrainRun = Run<DrainRunState>;
 
-/**
- * Takes one node out of service for external maintenance, after a switchover if it is the primary. The run
- * stays open until a `rejoin` request returns the node to service. A failed drain is undone. After a failed
- * rejoin, the run reports the reason and keeps waiting.
- */
-export async function nodeDrain(input: DrainInput): Promise<RunState> {
-  const { cluster, drain } = input;
-  const state = input.state ?? newState<DrainRunState>({ cluster, drain });
-  const run = createRun(state, drainProcedure, (next) => ({ cluster, drain, state: next }));
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, input.expectPlan));
-  if (ending !== undefined) await finish(run, ending);
-  else await withWriteMonitor(run, async () => finish(run, await loop(run, 'draining', iterate)));
-  return workflowResult(run.state);
-}
-
 async function planRun(run: DrainRun, expectedHash: string | undefined): Promise<void> {
-  const { cluster, drain } = run.state.spec;
-  const result = await planWithRecovery(run, () =>
-    actToPlan('makeDrainPlan', `Plan draining ${drain.node} in ${cluster.name}`, { ...run.target, drain }),
-  );
+  const { drain } = run.state.spec;
+  const result = await planWithRecovery(run, () => requestPlan(run.state.spec, run.target));
   // All other nodes start as complete.
   run.state.nodes = result.nodes.map((n) => ({
     ...initialProgress(n, n.id !== drain.node),
@@ -152,3 +127,15 @@ const drainProcedure: Procedure<DrainRunState> = {
   gateRemedy: 'Fix the problem, then run the same command again.',
   isByCaller: () => true,
 };
+
+/**
+ * Takes one node out of service for external maintenance, after a switchover if it is the primary. The run
+ * stays open until a `rejoin` request returns the node to service. A failed drain is undone. After a failed
+ * rejoin, the run reports the reason and keeps waiting.
+ */
+export const nodeDrain = runWorkflow('NodeDrain', {
+  procedure: drainProcedure,
+  initialState: newState<DrainRunState>,
+  plan: planRun,
+  execute: (run) => withWriteMonitor(run, async () => finish(run, await loop(run, 'draining', iterate))),
+});

@@ -1,10 +1,13 @@
-import type { NextReplacement, Pair } from '../../../core/kinds/rolling-upgrade/next-replacement.js';
-import { nextReplacement } from '../../../core/kinds/rolling-upgrade/next-replacement.js';
+import {
+  type NextReplacement,
+  type Pair,
+  nextReplacement,
+} from '../../../core/kinds/rolling-upgrade/next-replacement.js';
 import { switchStepId } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
 import type { MembersView } from '../../../core/run/activities.js';
 import { membersOf } from '../../../core/run/members.js';
-import type { UpgradeRunState } from '../../../core/run/state.js';
+import type { UpgradeRunState } from '../../../core/kinds/rolling-upgrade/types.js';
 import type { Ending } from '../../../core/run/status.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../../core/view.js';
 import { act } from '../../engine/activities.js';

@@ -4,13 +4,13 @@ import { nextStep, type NextStep, switchStepId } from '../../../core/kinds/rolli
 import { clusterOfRun } from '../../../core/pipeline/chapter.js';
 import { usesExternalUpdater } from '../../../core/plan/input.js';
 import { isPastNoReturn } from '../../../core/kinds/rolling-upgrade/undo.js';
-import { changeVerb, isOfSeries } from '../../../core/plan/version-path.js';
+import { changeVerb, isOfSeries, compareVersions } from '../../../core/plan/version-path.js';
 import type { FollowUp } from '../../../core/ports/consumers.js';
-import type { RunInput } from '../../../core/run/input.js';
-import type { RunState, UpgradeRunState } from '../../../core/run/state.js';
+import type { RunState } from '../../../core/run/state.js';
+import type { UpgradeRunState } from '../../../core/kinds/rolling-upgrade/types.js';
 import { type Ending, currentFailure, type RunFailure } from '../../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../../core/view.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import { act } from '../../engine/activities.js';
 import {
   attempt,
   attemptApproval,
@@ -24,17 +24,9 @@ import { failStep, now } from '../../engine/failure.js';
 import { finish, verifyFinalState } from '../../engine/finish.js';
 import { addFollowUps } from '../../engine/follow-ups.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  initialProgress,
-  needsPrepare,
-  ensurePlan,
-  attemptPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { progressOf, startRollback } from '../../engine/record.js';
-import { newState, type Procedure, type Run, createRun } from '../../engine/run.js';
-import type { Stage } from '../../engine/stage.js';
+import { newState, type Procedure, type Run } from '../../engine/run.js';
 import { setFailure } from '../../engine/status.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import { reportNodesInMaintenance, upgradeExternally } from '../../nodes/external-maintenance.js';
@@ -72,23 +64,10 @@ import {
   verifyTemplates,
   withRestartMonitor,
 } from './recreated-nodes.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 type UpgradeRun = Run<UpgradeRunState>;
-
-export async function rollingUpgrade(input: RunInput): Promise<RunState> {
-  const { cluster, upgrade } = input;
-  const state = input.state ?? newState<UpgradeRunState>({ cluster, upgrade });
-  const run = createRun(state, upgradeProcedure, (next) => ({ cluster, upgrade, state: next }));
-  await runUpgrade(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-async function runUpgrade(run: UpgradeRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  if (ending !== undefined) return finish(run, ending);
-  await withWriteMonitor(run, async () => finish(run, await runStrategy(run)));
-}
 
 /** Rolls back a completed upgrade after a later pipeline stage has failed. */
 async function undoUpgrade(run: UpgradeRun): Promise<void> {
@@ -103,10 +82,7 @@ const runStrategy = (run: UpgradeRun): Promise<Ending> =>
   run.state.spec.upgrade.strategy === 'by-membership' ? rollByMembership(run) : rollInPlace(run);
 
 async function planRun(run: UpgradeRun, expectedHash: string | undefined): Promise<void> {
-  const { cluster, upgrade } = run.state.spec;
-  const result = await planWithRecovery(run, () =>
-    actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade }),
-  );
+  const result = await planWithRecovery(run, () => requestPlan(run.state.spec, run.target));
   run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
   acceptPlan(run, result, expectedHash, 'plan');
 }
@@ -249,6 +225,12 @@ function rollBack(run: Run): void {
  * a failover.
  */
 const upgradeProcedure: Procedure<UpgradeRunState> = {
+  nodeEvents({ state }, node) {
+    if (state.spec.upgrade.strategy === 'by-membership') return {};
+    if (state.direction === 'back') return { upgrading: `Rolling back ${node}` };
+    const isDowngrade = state.nodes.some((n) => n.id === node && compareVersions(n.to, n.from) < 0);
+    return { upgrading: `${isDowngrade ? 'Downgrading' : 'Upgrading'} ${node}` };
+  },
   rollBack,
   remainingWork,
   needsOperator: ({ state }) => isPastNoReturn(state),
@@ -282,9 +264,12 @@ function remainingWork({ state }: Run): FollowUp[] {
     }));
 }
 
-export const upgradeStage: Stage<UpgradeRunState> = {
+export const rollingUpgrade = runWorkflow('RollingUpgrade', {
   procedure: upgradeProcedure,
   initialState: newState<UpgradeRunState>,
-  run: runUpgrade,
+  plan: planRun,
+  execute: (run) => withWriteMonitor(run, async () => finish(run, await runStrategy(run))),
   undo: undoUpgrade,
-};
+});
+
+export const planRollingUpgrade = planWorkflow('RollingUpgrade');

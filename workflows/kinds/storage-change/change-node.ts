@@ -3,7 +3,7 @@ import { storageGates } from '../../../core/gates/step-gates.js';
 import type { PendingNode } from '../../../core/kinds/storage-change/next-node.js';
 import { changingNode, type OtherStorage } from '../../../core/kinds/storage-change/run.js';
 import type { WhichStorage } from '../../../core/ports/storage.js';
-import type { StorageRunState } from '../../../core/run/state.js';
+import type { StorageRunState } from '../../../core/kinds/storage-change/types.js';
 import type { ClusterView, NodeId, Position } from '../../../core/view.js';
 import { act, actLong } from '../../engine/activities.js';
 import { Deferred, now } from '../../engine/failure.js';

@@ -1,29 +1,19 @@
 import { type PendingNode, pendingStorageNodes } from '../../../core/kinds/storage-change/next-node.js';
 import { changingNodes, type StorageViews } from '../../../core/kinds/storage-change/run.js';
 import type { Plan } from '../../../core/plan/plan.js';
-import type { StorageInput } from '../../../core/run/input.js';
-import type { RunState, StorageRunState } from '../../../core/run/state.js';
-import { type Ending } from '../../../core/run/status.js';
+import type { StorageRunState } from '../../../core/kinds/storage-change/types.js';
+import type { Ending } from '../../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../../core/view.js';
-import { act, actLong, actToPlan } from '../../engine/activities.js';
+import { act, actLong } from '../../engine/activities.js';
 import { attempt, attemptFinish, attemptObserve, type StepResult } from '../../engine/attempt.js';
-import { installControls } from '../../engine/controls.js';
 import { failStep, now } from '../../engine/failure.js';
 import { finish, verifyFinalState } from '../../engine/finish.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import {
-  acceptPlan,
-  initialProgress,
-  needsPrepare,
-  ensurePlan,
-  attemptPrepare,
-} from '../../engine/prepare.js';
+import { acceptPlan, initialProgress, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { progressOf, setNodeStatus, startRollback, nodeOfFailedRestart } from '../../engine/record.js';
-import { newState, type Procedure, createRun } from '../../engine/run.js';
+import { newState, type Procedure } from '../../engine/run.js';
 import { lockNodes } from '../../engine/safeguards.js';
 import { forgetChange } from '../../engine/saga.js';
-import type { Stage } from '../../engine/stage.js';
 import { setFailure } from '../../engine/status.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import { rejoin } from '../../nodes/upgrade-node.js';
@@ -43,6 +33,8 @@ import {
   trackSecondCopy,
   type StorageRun,
 } from './change-node.js';
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 /*
  * The next step for a node follows from the storage that it uses (`serves`) and whether a second copy exists
@@ -59,32 +51,9 @@ import {
  * `isOldPartial`.
  */
 
-/**
- * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a
- * test. The old storage is kept up to date for a rollback until the finalize step (`accept`) removes it.
- */
-export async function storageChange(input: StorageInput): Promise<RunState> {
-  const spec = { cluster: input.cluster, storageChange: input.storageChange };
-  const state = input.state ?? storageStage.initialState(spec);
-  const run = createRun(state, storageProcedure, (next) => ({ ...spec, state: next }));
-  await runStorageChange(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-async function runStorageChange(run: StorageRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  if (ending !== undefined) await finish(run, ending);
-  else await withWriteMonitor(run, async () => finish(run, await changeAllNodes(run)));
-}
-
 async function planRun(run: StorageRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
-  const makePlan = (): Promise<Plan> =>
-    actToPlan('makeStoragePlan', `Plan the storage change for ${state.run.cluster}`, {
-      ...run.target,
-      ...state.spec,
-    });
+  const makePlan = (): Promise<Plan> => requestPlan(run.state.spec, run.target);
   let result = await makePlan();
   if (result.cutOff) {
     for (const node of result.storage?.halfway ?? []) {
@@ -285,8 +254,15 @@ const storageProcedure: Procedure<StorageRunState> = {
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };
 
-export const storageStage: Stage<StorageRunState> = {
+/**
+ * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a
+ * test. The old storage is kept up to date for a rollback until the finalize step (`accept`) removes it.
+ */
+export const storageChange = runWorkflow('StorageChange', {
   procedure: storageProcedure,
   initialState: (spec) => ({ ...newState<StorageRunState>(spec), wires: {}, changed: [] }),
-  run: runStorageChange,
-};
+  plan: planRun,
+  execute: (run) => withWriteMonitor(run, async () => finish(run, await changeAllNodes(run))),
+});
+
+export const planStorageChange = planWorkflow('StorageChange');

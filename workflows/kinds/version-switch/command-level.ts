@@ -1,7 +1,8 @@
 import type { Gate } from '../../../core/gates/gate.js';
 import { activeLevel, levelSince } from '../../../core/gates/levels.js';
 import type { NotAfter } from '../../../core/run/activities.js';
-import type { SwitchRecord, SwitchRunState } from '../../../core/run/state.js';
+import type { SwitchRecord } from '../../../core/run/state.js';
+import type { SwitchRunState } from '../../../core/kinds/version-switch/types.js';
 import type { ClusterView } from '../../../core/view.js';
 import { act, actPersistently } from '../../engine/activities.js';
 import { now, StepObsolete } from '../../engine/failure.js';
@@ -11,9 +12,15 @@ import { checkInterrupt, type Run } from '../../engine/run.js';
 import { compareCopies, ensureProbe, compareAndBackUp } from '../../engine/safeguards.js';
 import { pushUndo, forgetChange } from '../../engine/saga.js';
 import { startChange } from '../../engine/windows.js';
-import { burnIn, passPreconditions, recordLevelReached } from '../../nodes/levels.js';
+import {
+  burnIn,
+  passPreconditions,
+  recordLevelReached,
+  hasPassedPreconditions,
+  hasReachedAllNodes,
+  isInitiated,
+} from '../../nodes/levels.js';
 import { levelCommandGates } from '../../../core/gates/level-change-gates.js';
-import { hasPassedPreconditions, hasReachedAllNodes, isInitiated } from '../../nodes/levels.js';
 
 /*
  * Each replication group has a record in `state.switches` that survives retries. The undo action

@@ -1,10 +1,9 @@
 import { commandStep } from '../../../core/kinds/version-switch/plan.js';
 import { hasSwitched, whyIrreversible } from '../../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../../core/plan/plan.js';
-import type { SwitchInput } from '../../../core/run/input.js';
 import { groupsOf } from '../../../core/run/members.js';
-import type { RunState, SwitchRunState } from '../../../core/run/state.js';
-import { act, actToPlan } from '../../engine/activities.js';
+import type { SwitchRunState } from '../../../core/kinds/version-switch/types.js';
+import { act } from '../../engine/activities.js';
 import {
   attempt,
   attemptFinish,
@@ -17,12 +16,10 @@ import { failStep } from '../../engine/failure.js';
 import { finish } from '../../engine/finish.js';
 import { passGates } from '../../engine/gates.js';
 import { loop } from '../../engine/loop.js';
-import { workflowResult } from '../../engine/outcome.js';
-import { acceptPlan, needsPrepare, ensurePlan, attemptPrepare } from '../../engine/prepare.js';
+import { acceptPlan, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import { addEvent, recordView } from '../../engine/record.js';
-import { newState, type Procedure, createRun } from '../../engine/run.js';
+import { newState, type Procedure } from '../../engine/run.js';
 import { compareAtEnd } from '../../engine/safeguards.js';
-import type { Stage } from '../../engine/stage.js';
 import { setWork } from '../../engine/status.js';
 import {
   switchByCommand,
@@ -33,21 +30,8 @@ import {
 } from './command-level.js';
 import { prepareStageRollback } from '../../nodes/stage-rollback.js';
 import { healthyAtLevelGates } from '../../../core/gates/level-change-gates.js';
-
-/** A rollback runs the same loop with the previous level. See R-SWITCH in test/RULES.md. */
-export async function versionSwitch(input: SwitchInput): Promise<RunState> {
-  const { cluster, versionSwitch: spec } = input;
-  const state = input.state ?? newState<SwitchRunState>({ cluster, versionSwitch: spec });
-  const run = createRun(state, switchProcedure, (next) => ({ cluster, versionSwitch: spec, state: next }));
-  await runSwitch(run, input.expectPlan);
-  return workflowResult(run.state);
-}
-
-async function runSwitch(run: SwitchRun, expectedHash?: string): Promise<void> {
-  installControls(run);
-  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
-  await finish(run, ending ?? (await loop(run, 'switching', iterate)));
-}
+import { requestPlan } from '../../engine/kind.js';
+import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 /** Rolls back a completed version switch after a later pipeline stage has failed. */
 async function undoSwitch(run: SwitchRun): Promise<void> {
@@ -59,9 +43,8 @@ async function undoSwitch(run: SwitchRun): Promise<void> {
 }
 
 async function planRun(run: SwitchRun, expectedHash: string | undefined): Promise<void> {
-  const { cluster, versionSwitch: spec } = run.state.spec;
-  const summary = `Plan the switch of ${cluster.name} to feature level ${spec.to}`;
-  const result = await actToPlan('makeSwitchPlan', summary, { ...run.target, versionSwitch: spec });
+  const { versionSwitch: spec } = run.state.spec;
+  const result = await requestPlan(run.state.spec, run.target);
   run.state.nodes = result.nodes.map(({ role, level, ...node }) => ({
     ...node,
     level,
@@ -141,9 +124,13 @@ const switchProcedure: Procedure<SwitchRunState> = {
   whyRejected: ({ state }, request) => (request === 'rollback' ? whyIrreversible(state) : undefined),
 };
 
-export const switchStage: Stage<SwitchRunState> = {
+/** A rollback runs the same loop with the previous level. See R-SWITCH in test/RULES.md. */
+export const versionSwitch = runWorkflow('VersionSwitch', {
   procedure: switchProcedure,
   initialState: newState<SwitchRunState>,
-  run: runSwitch,
+  plan: planRun,
+  execute: async (run) => finish(run, await loop(run, 'switching', iterate)),
   undo: undoSwitch,
-};
+});
+
+export const planVersionSwitch = planWorkflow('VersionSwitch');

@@ -7,7 +7,7 @@ import {
   type ToolResult,
 } from '../../../../core/index.js';
 import type { StorageView } from '../../../../core/ports/storage.js';
-import type { WantedStorage } from '../../../../core/spec.js';
+import type { WantedStorage } from '../../../../core/kinds/storage-change/spec.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { createHostContext, runCloneJob, runUnchecked } from '../clone/host-context.js';
 import type { ShortScript } from '../server/job.js';

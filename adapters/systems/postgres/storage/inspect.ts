@@ -7,7 +7,7 @@ import {
   RollgateError,
 } from '../../../../core/index.js';
 import type { ChangingNode, StoragePreflight } from '../../../../core/ports/storage.js';
-import type { WantedStorage } from '../../../../core/spec.js';
+import type { WantedStorage } from '../../../../core/kinds/storage-change/spec.js';
 import { acceptsAnyStandby, unmetMinimums } from '../clone/settings.js';
 import { createHostContext } from '../clone/host-context.js';
 import { endpointOf } from '../server/conninfo.js';

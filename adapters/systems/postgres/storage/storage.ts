@@ -1,6 +1,6 @@
 import { type ClusterSpec, type Position, RollgateError } from '../../../../core/index.js';
 import type { StorageFacet, WhichStorage } from '../../../../core/ports/storage.js';
-import type { WantedStorage } from '../../../../core/spec.js';
+import type { WantedStorage } from '../../../../core/kinds/storage-change/spec.js';
 import { poll, waitUntil } from '../../../util/poll.js';
 import { acceptsConnections } from '../clone/members.js';
 import { acceptsAnyStandby } from '../clone/settings.js';

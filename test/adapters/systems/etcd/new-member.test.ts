@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ActivityDependencies } from '../../../../activities/effect.js';
 import { makePlan } from '../../../../activities/kinds/rolling-upgrade/plan.js';
-import { RollingUpgradeSpec } from '../../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../../core/kinds/rolling-upgrade/spec.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { createLocalHost } from '../../../../adapters/hosts/local/host.js';
@@ -33,7 +33,7 @@ function plan(withUnit: readonly string[]) {
     strategy: 'by-membership',
     replacements,
   });
-  return makePlan(deps as unknown as ActivityDependencies, { cluster, upgrade, runId: 'r' }, ctx);
+  return makePlan(deps as unknown as ActivityDependencies, { cluster, upgrade }, ctx);
 }
 
 it('R-PLAN-2, R-ROLL-11: rejects by-membership if an old or new node is run by a service manager', async () => {

@@ -1,7 +1,8 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import { checkMigration, parseSpecs } from '../../../../adapters/spec/index.js';
+import { checkMigration } from '../../../../client/shorthands.js';
+import { parseSpecs } from '../../../../adapters/spec/index.js';
 import type { Side } from '../../../../core/index.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { sampleContext } from '../../../../lab/postgres/sample-cluster.js';

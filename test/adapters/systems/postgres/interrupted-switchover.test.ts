@@ -1,13 +1,10 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { createActivities } from '../../../../activities/index.js';
-import {
-  ClusterGrowthSpec,
-  nodeSpec,
-  type Plan,
-  RollingUpgradeSpec,
-  StorageChangeSpec,
-} from '../../../../core/index.js';
+import { ClusterGrowthSpec } from '../../../../core/kinds/cluster-growth/spec.js';
+import { nodeSpec, type Plan } from '../../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../../core/kinds/rolling-upgrade/spec.js';
+import { StorageChangeSpec } from '../../../../core/kinds/storage-change/spec.js';
 import { wireDependencies } from '../../../../worker/wiring.js';
 import { realCluster } from './fixture.js';
 

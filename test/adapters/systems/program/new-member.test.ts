@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ActivityDependencies } from '../../../../activities/effect.js';
 import { makePlan } from '../../../../activities/kinds/rolling-upgrade/plan.js';
 import type { ClusterSpec, EffectContext } from '../../../../core/index.js';
-import { RollingUpgradeSpec } from '../../../../core/spec.js';
+import { RollingUpgradeSpec } from '../../../../core/kinds/rolling-upgrade/spec.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
 import { createAdapters } from '../../../../adapters/registry/adapters.js';
 import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
@@ -31,7 +31,7 @@ it('R-PLAN-2, R-TRUTH-4: rejects a new node whose host settings refer to another
     strategy: 'by-membership',
     replacements: { n1: 'n4', n2: 'n5', n3: 'n6' },
   });
-  const plan = (cluster: ClusterSpec) => makePlan(deps, { cluster, upgrade, runId: 'r' }, ctx);
+  const plan = (cluster: ClusterSpec) => makePlan(deps, { cluster, upgrade }, ctx);
   expect(await plan(shelf.cluster)).toMatchObject({ kind: 'possible', refusals: [] });
 
   // Give n4 the host settings of n1, except for the data directory.

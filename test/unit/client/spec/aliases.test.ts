@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
+import { checkMigration, checkStorageChange } from '../../../../client/shorthands.js';
 import {
-  checkMigration,
   checkPipeline,
-  checkStorageChange,
   checkTrain,
   jsonSchema,
   parseSpecs,

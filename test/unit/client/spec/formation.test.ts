@@ -1,11 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import {
-  checkFormation,
-  checkTarget,
-  parseSpecs,
-  SpecError,
-  type SpecProblem,
-} from '../../../../adapters/spec/index.js';
+import { checkFormation, checkTarget } from '../../../../client/shorthands.js';
+import { parseSpecs, SpecError, type SpecProblem } from '../../../../adapters/spec/index.js';
 
 const cluster = `apiVersion: rollgate/v1
 kind: Cluster

@@ -3,13 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
-import {
-  checkFormation,
-  checkMigration,
-  checkTarget,
-  loadSpecs,
-  SpecError,
-} from '../../../../adapters/spec/index.js';
+import { checkFormation, checkMigration, checkTarget } from '../../../../client/shorthands.js';
+import { loadSpecs, SpecError } from '../../../../adapters/spec/index.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-spec-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

@@ -7,7 +7,8 @@ import { parseLocalTime } from '../../../../core/schedule/openings.js';
 import { areValidCalendars } from '../../../../core/schedule/validate-calendars.js';
 import { noPlugins } from '../../../../adapters/registry/plugins.js';
 import { resolveRequest } from '../../../../activities/launch/resolve.js';
-import { checkTarget, checkTrain, jsonSchema, parseSpecs } from '../../../../adapters/spec/index.js';
+import { checkTarget } from '../../../../client/shorthands.js';
+import { checkTrain, jsonSchema, parseSpecs } from '../../../../adapters/spec/index.js';
 import { inputSchema } from '../../../../adapters/spec/json-schema.js';
 import { createRandom, type Random } from '../../core/random.js';
 

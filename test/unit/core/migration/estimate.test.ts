@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec, known, type MeasuredWork } from '../../../../core/index.js';
 import { estimateNotes, estimateUpgrade } from '../../../../core/kinds/major-upgrade/estimate.js';
-import { StorageMigrationSpec } from '../../../../core/spec.js';
+import { StorageMigrationSpec } from '../../../../core/kinds/major-upgrade/spec.js';
 
 const cluster = (name: string, ...ids: string[]): ClusterSpec =>
   ClusterSpec.parse({

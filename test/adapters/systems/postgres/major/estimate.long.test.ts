@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { watchReplication } from '../../../../../activities/kinds/major-upgrade/watch-replication.js';
-import { StorageMigrationSpec } from '../../../../../core/spec.js';
+import { StorageMigrationSpec } from '../../../../../core/kinds/major-upgrade/spec.js';
 import { loseNode } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSecretResolver } from '../../../../../adapters/registry/secrets.js';
 import { createSampleWal } from '../../../../../adapters/systems/postgres/major/stream/wal-sample.js';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from 'vitest';
 import type { Position } from '../../../../../core/index.js';
 import type { WhichStorage } from '../../../../../core/ports/storage.js';
-import type { WantedStorage } from '../../../../../core/spec.js';
+import type { WantedStorage } from '../../../../../core/kinds/storage-change/spec.js';
 import type { SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
 import { dataOf, newDisk } from '../../../../../lab/postgres/storage.js';
 import { type RealCluster, realCluster, until } from '../fixture.js';

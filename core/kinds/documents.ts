@@ -1,0 +1,53 @@
+import { drainRequest } from './node-drain/spec.js';
+import { upgradeDocument } from './rolling-upgrade/spec.js';
+import { switchDocument } from './version-switch/spec.js';
+import { formationDocument } from './cluster-formation/spec.js';
+import { growthDocument } from './cluster-growth/spec.js';
+import { storageDocument } from './storage-change/spec.js';
+import { maintenanceDocument } from './maintenance/spec.js';
+import { migrationDocument } from './major-upgrade/spec.js';
+import { inPlaceDocument } from './in-place-upgrade/spec.js';
+import type { KindName } from './states.js';
+import type { RunRequest } from './document.js';
+import { ClusterSpec } from '../spec.js';
+import { PipelineSpec } from '../pipeline/spec.js';
+import { ReleaseTrainSpec } from '../train/spec.js';
+
+/* The part of the registry that needs Zod, and that workflow code therefore cannot load. */
+
+export const runRequests = { NodeDrain: drainRequest };
+
+export const runDocuments = {
+  RollingUpgrade: upgradeDocument,
+  VersionSwitch: switchDocument,
+  ClusterFormation: formationDocument,
+  ClusterGrowth: growthDocument,
+  StorageChange: storageDocument,
+  Maintenance: maintenanceDocument,
+  StorageMigration: migrationDocument,
+  InPlaceUpgrade: inPlaceDocument,
+} satisfies Record<DocumentedKind, unknown>;
+
+export type DocumentedKind = Exclude<KindName, keyof typeof runRequests>;
+export type RunDocuments = typeof runDocuments;
+
+export const documentedKinds = Object.keys(runDocuments) as DocumentedKind[];
+
+export const requestOfKind = (kind: string): RunRequest<{ cluster: string }> | undefined =>
+  Object.entries(runRequests).find(([name]) => name === kind)?.[1];
+
+type Schemas = { readonly [K in DocumentedKind]: RunDocuments[K]['schema'] } & {
+  readonly Cluster: typeof ClusterSpec;
+  readonly Pipeline: typeof PipelineSpec;
+  readonly ReleaseTrain: typeof ReleaseTrainSpec;
+};
+
+/** The schema of each kind of document. */
+export const kinds = {
+  Cluster: ClusterSpec,
+  ...Object.fromEntries(documentedKinds.map((kind) => [kind, runDocuments[kind].schema])),
+  Pipeline: PipelineSpec,
+  ReleaseTrain: ReleaseTrainSpec,
+} as Schemas;
+
+export type Kind = keyof Schemas;
