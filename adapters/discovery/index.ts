@@ -10,7 +10,7 @@ import { createSecretResolver } from '../registry/secrets.js';
 import { discoverStatefulSet } from './statefulset.js';
 import type { Discovered, DiscoverOptions } from './types.js';
 import { createScripts } from '../shell/scripts.js';
-import { detectBackup } from './backup.js';
+import { detectBackup } from '../systems/postgres/discover/backup.js';
 
 export type { Discovered, DiscoverOptions };
 

@@ -2,10 +2,10 @@ import { RollgateError, type SecretResolver } from '../../core/index.js';
 import type { FindFixedAddress, DiscoveredCluster, DiscoveryLogin } from '../../core/ports/discovery.js';
 import { discoverEtcd } from '../systems/etcd/discover.js';
 import { discoverPatroni, isPatroni } from '../systems/postgres/patroni/discover.js';
-import { requireConninfo, discoverPostgres } from '../systems/postgres/discover.js';
+import { requireConninfo, discoverPostgres } from '../systems/postgres/discover/cluster.js';
 import { discoverValkey, isValkeyUrl } from '../systems/valkey/discover.js';
 
-export { discoverMajor, type TargetHostAddress } from '../systems/postgres/discover-major.js';
+export { discoverMajor, type TargetHostAddress } from '../systems/postgres/discover/major.js';
 
 interface DiscoverOptions {
   /** The address of any node. A string is a libpq connection string. */

@@ -1,14 +1,14 @@
-import { etcdCodes } from './etcd.js';
+import { etcdCodes } from './systems/etcd.js';
 import { hostCodes } from './hosts.js';
 import { majorUpgradeCodes } from '../kinds/major-upgrade/codes.js';
-import { patroniCodes } from './patroni.js';
+import { patroniCodes } from './systems/postgres-patroni.js';
 import { planCodes } from './plans.js';
-import { postgresCodes } from './postgres.js';
+import { postgresCodes } from './systems/postgres.js';
 import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
 import { taskCodes } from '../kinds/maintenance/codes.js';
-import { valkeyCodes } from './valkey.js';
-import { vaultCodes } from './vault.js';
+import { valkeyCodes } from './systems/valkey.js';
+import { vaultCodes } from './systems/vault.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.

@@ -17,7 +17,7 @@ import {
   locateMembers,
   mayInterrupt,
   relatedServices,
-} from '../../../core/kinds/maintenance/shared-host.js';
+} from './shared-host.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
 import type { TaskTarget } from '../../../core/kinds/maintenance/activities.js';

@@ -7,7 +7,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { dcsObstacles, locateMembers, relatedServices } from '../../../core/kinds/maintenance/shared-host.js';
+import { dcsObstacles, locateMembers, relatedServices } from './shared-host.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
 import type {
   TaskChangingActivities,

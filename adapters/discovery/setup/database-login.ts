@@ -3,11 +3,11 @@ import type { SecretResolver } from '../../../core/index.js';
 import type { DiscoveredCluster, FindFixedAddress } from '../../../core/ports/discovery.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { isAuthError } from '../../systems/etcd/errors.js';
-import { isPasswordError } from '../../systems/postgres/discover-login.js';
-import { requireConninfo } from '../../systems/postgres/discover.js';
+import { isPasswordError } from '../../systems/postgres/discover/login.js';
+import { requireConninfo } from '../../systems/postgres/discover/cluster.js';
 import { isValkeyPasswordError, isValkeyUrl } from '../../systems/valkey/discover.js';
 import { discoverSystem, extractPassword } from '../systems.js';
-import { maxPasswordPrompts, type SetupContext } from './context.js';
+import { maxPasswordPrompts, type SetupContext } from '../../systems/setup-context.js';
 
 /** Discovers a cluster, and prompts for the database password if the server requires one. */
 export class DatabaseLogin {

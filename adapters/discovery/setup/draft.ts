@@ -8,13 +8,13 @@ import { isPatroni } from '../../systems/postgres/patroni/discover.js';
 import { isValkeyUrl } from '../../systems/valkey/discover.js';
 import { hostPart } from '../index.js';
 import { mergeArtifacts } from '../inspect-host.js';
-import { answerTo, type SetupContext } from './context.js';
+import { answerTo, type SetupContext } from '../../systems/setup-context.js';
 import { DatabaseLogin } from './database-login.js';
 import type { SetupHosts } from './hosts.js';
 import { completeHost, completeNodes } from './node-questions.js';
 import { chooseRelease } from './release.js';
 import { chooseRouting } from './routing.js';
-import { detectBackup } from '../backup.js';
+import { detectBackup } from '../../systems/postgres/discover/backup.js';
 
 /** A cluster configuration without open questions. */
 interface Draft {

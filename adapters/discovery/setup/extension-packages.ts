@@ -3,7 +3,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { counterparts } from '../../hosts/installed/major/commands.js';
 import { loadablePackages } from '../../hosts/installed/major/packages.js';
 import { createNodeBinder } from '../../hosts/installed/node.js';
-import type { SetupContext } from './context.js';
+import type { SetupContext } from '../../systems/setup-context.js';
 import type { SetupHost } from './hosts.js';
 
 /** Lists the extension packages that an in-place upgrade to a major version installs, for the sudo rules. */

@@ -5,7 +5,7 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { trySsh } from '../../shell/host-keys.js';
 import { loadScript } from '../../shell/load-script.js';
 import type { HostConnection } from '../../shell/settings.js';
-import type { SetupContext } from './context.js';
+import type { SetupContext } from '../../systems/setup-context.js';
 import { requireLogin, type SetupHost } from './hosts.js';
 
 const grantScript = loadScript(import.meta.url, './grant-access.sh');

@@ -6,7 +6,7 @@ import { findUnknownKey, recordHostKey, trySsh } from '../../shell/host-keys.js'
 import { createScripts, type RunScript, type ScriptsForHost } from '../../shell/scripts.js';
 import { type HostConnection, NameArgument } from '../../shell/settings.js';
 import { connectionToHost } from '../index.js';
-import { maxPasswordPrompts, type SetupContext } from './context.js';
+import { maxPasswordPrompts, type SetupContext } from '../../systems/setup-context.js';
 
 /** A host whose key is trusted and whose login works. */
 export interface SetupHost {

@@ -1,4 +1,4 @@
-export type { Questions, SetupContext, SetupOptions } from './context.js';
+export type { Questions, SetupContext, SetupOptions } from '../../systems/setup-context.js';
 export { draftCluster } from './draft.js';
 export { findExtensionPackages } from './extension-packages.js';
 export { grantAccess, type RequiredAccess } from './grant-access.js';

@@ -3,12 +3,12 @@ import type { DiscoveredCluster, DiscoveredNode } from '../../../core/ports/disc
 import { NodeName } from '../../../core/spec.js';
 import type { FoundHost } from '../../hosts/installed/discover.js';
 import type { PackageSettings, ServiceSettings } from '../../hosts/installed/settings.js';
-import { queryServerInfo, toDiscoveredNode, unusedName } from '../../systems/postgres/discover.js';
-import { canRenameReplicas, renameReplica } from '../../systems/postgres/discover-rename.js';
+import { queryServerInfo, toDiscoveredNode, unusedName } from '../../systems/postgres/discover/cluster.js';
+import { canRenameReplicas, renameReplica } from '../../systems/postgres/discover/rename.js';
 import { loginHint } from '../../systems/postgres/patroni/discover.js';
 import { createSessions } from '../../systems/postgres/server/sessions.js';
 import { hostPart } from '../index.js';
-import { answerTo, type SetupContext } from './context.js';
+import { answerTo, type SetupContext } from '../../systems/setup-context.js';
 import type { SetupHosts } from './hosts.js';
 
 /* Resolves the questions about nodes that `rollgate discover` leaves as TODO comments. */

@@ -3,7 +3,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { PgbouncerSettings } from '../../routers/pgbouncer/settings.js';
 import { routerHost } from '../../routers/router-host.js';
 import { loadScript } from '../../shell/load-script.js';
-import type { SetupContext } from './context.js';
+import type { SetupContext } from '../../systems/setup-context.js';
 import type { SetupHost } from './hosts.js';
 
 const pgpassScript = loadScript(import.meta.url, './pgpass.sh');

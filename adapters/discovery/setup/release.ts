@@ -3,7 +3,7 @@ import { VersionText } from '../../../core/spec.js';
 import type { FoundHost } from '../../hosts/installed/discover.js';
 import { defaultReleaseDir, releaseUrl } from '../../hosts/installed/package/file-commands.js';
 import { extractVersion } from '../../hosts/installed/package/installer.js';
-import type { SetupContext } from './context.js';
+import type { SetupContext } from '../../systems/setup-context.js';
 
 interface Release {
   readonly to: string;

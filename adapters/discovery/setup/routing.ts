@@ -8,7 +8,7 @@ import {
   isLocalHost,
 } from '../../routers/discover.js';
 import { externalClients, hostPart } from '../index.js';
-import { answerTo, type SetupContext, splitList } from './context.js';
+import { answerTo, type SetupContext, splitList } from '../../systems/setup-context.js';
 import type { SetupHosts } from './hosts.js';
 
 type ProxyProcess = DetectedRouter & { readonly host: string };

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
-import { discoverPostgres } from '../../../../adapters/systems/postgres/discover.js';
+import { discoverPostgres } from '../../../../adapters/systems/postgres/discover/cluster.js';
 import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 import { SetupHosts } from '../../../../adapters/discovery/setup/hosts.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../../core/index.js';
-import { discoverFromSeed } from '../../../../adapters/systems/postgres/discover.js';
+import { discoverFromSeed } from '../../../../adapters/systems/postgres/discover/cluster.js';
 import type { Sessions } from '../../../../adapters/systems/postgres/server/sessions.js';
 
 test.each([

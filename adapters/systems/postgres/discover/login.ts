@@ -1,4 +1,4 @@
-import { sqlState } from './server/query.js';
+import { sqlState } from '../server/query.js';
 
 const invalidPassword = '28P01';
 

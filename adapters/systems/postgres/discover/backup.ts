@@ -1,11 +1,11 @@
-import { type EffectContext, RollgateError } from '../../core/index.js';
-import type { DiscoveredCluster } from '../../core/ports/discovery.js';
-import { type BackupHost, dedicatedHost } from '../systems/postgres/backup/backup-host.js';
-import { isPgBackRest } from '../systems/postgres/backup/pgbackrest/archive-command.js';
-import { movePaths, optionsOf, readConfig } from '../systems/postgres/backup/pgbackrest/config.js';
-import { locateStanza, repositoryIn, type Stanza } from '../systems/postgres/backup/pgbackrest/stanza.js';
-import type { Scripts } from '../shell/scripts.js';
-import type { HostConnection } from '../shell/settings.js';
+import { type EffectContext, RollgateError } from '../../../../core/index.js';
+import type { DiscoveredCluster } from '../../../../core/ports/discovery.js';
+import { type BackupHost, dedicatedHost } from '../backup/backup-host.js';
+import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
+import { movePaths, optionsOf, readConfig } from '../backup/pgbackrest/config.js';
+import { locateStanza, repositoryIn, type Stanza } from '../backup/pgbackrest/stanza.js';
+import type { Scripts } from '../../../shell/scripts.js';
+import type { HostConnection } from '../../../shell/settings.js';
 
 interface Inspector {
   readonly ctx: EffectContext;

@@ -1,20 +1,20 @@
 import { userInfo } from 'node:os';
-import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../../core/index.js';
+import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../../../core/index.js';
 import type {
   FindFixedAddress,
   DiscoveredCluster,
   DiscoveredNode,
   DiscoveryLogin,
-} from '../../../core/ports/discovery.js';
-import { Name, NodeName, NodeSpec } from '../../../core/spec.js';
-import { findRepmgr } from './upgrade/repmgr/metadata.js';
-import { senders } from './server/objects.js';
-import { type Conninfo, endpointOf, formatAddress, parseConninfo, targetsOf } from './server/conninfo.js';
-import { invalidAuthorization, queryRow, sqlState } from './server/query.js';
-import { pidFileSql } from './server/same-server.js';
-import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
-import { applicationNameHint } from './upgrade/obstacles.js';
-import { parseStandbyNames } from './server/standby-names.js';
+} from '../../../../core/ports/discovery.js';
+import { Name, NodeName, NodeSpec } from '../../../../core/spec.js';
+import { findRepmgr } from '../upgrade/repmgr/metadata.js';
+import { senders } from '../server/objects.js';
+import { type Conninfo, endpointOf, formatAddress, parseConninfo, targetsOf } from '../server/conninfo.js';
+import { invalidAuthorization, queryRow, sqlState } from '../server/query.js';
+import { pidFileSql } from '../server/same-server.js';
+import { causeMessageOf, createSessions, type Sessions } from '../server/sessions.js';
+import { applicationNameHint } from '../upgrade/obstacles.js';
+import { parseStandbyNames } from '../server/standby-names.js';
 
 /* Implements `rollgate discover` for PostgreSQL without Patroni. */
 

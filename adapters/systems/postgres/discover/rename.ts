@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { RollgateError } from '../../../core/index.js';
-import type { DiscoveredCluster, DiscoveredNode } from '../../../core/ports/discovery.js';
-import { queryServerInfo, singleNode } from './discover.js';
-import { formatConninfo, parseConninfo } from './server/conninfo.js';
-import type { Sessions } from './server/sessions.js';
-import { parseStandbyNames } from './server/standby-names.js';
+import { RollgateError } from '../../../../core/index.js';
+import type { DiscoveredCluster, DiscoveredNode } from '../../../../core/ports/discovery.js';
+import { queryServerInfo, singleNode } from './cluster.js';
+import { formatConninfo, parseConninfo } from '../server/conninfo.js';
+import type { Sessions } from '../server/sessions.js';
+import { parseStandbyNames } from '../server/standby-names.js';
 
 /* Gives replicas a unique `application_name` for `rollgate init`. On Debian, all default to a name like `17/main`. */
 

@@ -1,4 +1,4 @@
-import type { EffectContext } from '../../../core/index.js';
+import type { EffectContext } from '../../core/index.js';
 
 /** Prompts the operator. `flag` is the option that answers a question, which the error names if there is no terminal. */
 export interface Questions {

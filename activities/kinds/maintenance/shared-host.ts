@@ -1,8 +1,8 @@
-import type { DcsMember } from '../../ports/dcs.js';
-import type { HostFacts } from '../../ports/node/tasks.js';
-import type { ClusterSpec } from '../../spec.js';
-import type { NodeId, Observed, Obstacle } from '../../view.js';
-import type { TaskSpec } from '../../spec-tasks.js';
+import type { DcsMember } from '../../../core/ports/dcs.js';
+import type { HostFacts } from '../../../core/ports/node/tasks.js';
+import type { ClusterSpec } from '../../../core/spec.js';
+import type { NodeId, Observed, Obstacle } from '../../../core/view.js';
+import type { TaskSpec } from '../../../core/spec-tasks.js';
 
 /* Determines how a task affects the proxies, DCS members and other nodes that share a host with a node. */
 

@@ -1,11 +1,11 @@
-import { listed, messageOf, RollgateError, type SecretResolver } from '../../../core/index.js';
-import type { DiscoveredCluster } from '../../../core/ports/discovery.js';
-import { queryServerInfo, discoverFromSeed, hostOf, singleNode, unusedName } from './discover.js';
-import { discoverPatroni, isPatroni } from './patroni/discover.js';
-import { senders } from './server/objects.js';
-import { queryValues } from './server/query.js';
-import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
-import { PostgresSettings } from './settings.js';
+import { listed, messageOf, RollgateError, type SecretResolver } from '../../../../core/index.js';
+import type { DiscoveredCluster } from '../../../../core/ports/discovery.js';
+import { queryServerInfo, discoverFromSeed, hostOf, singleNode, unusedName } from './cluster.js';
+import { discoverPatroni, isPatroni } from '../patroni/discover.js';
+import { senders } from '../server/objects.js';
+import { queryValues } from '../server/query.js';
+import { causeMessageOf, createSessions, type Sessions } from '../server/sessions.js';
+import { PostgresSettings } from '../settings.js';
 
 /** A host that the operator listed in `--target-hosts`. */
 export interface TargetHostAddress {

@@ -1,4 +1,4 @@
-import type { Codes } from './explanation.js';
+import type { Codes } from '../explanation.js';
 
 export const valkeyCodes = {
   TOPOLOGY_MISMATCH: {
