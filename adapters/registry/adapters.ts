@@ -14,6 +14,7 @@ import { createRouters } from './routers.js';
 import { createSystems } from './systems.js';
 import { noPlugins, type Plugins } from './plugins.js';
 import { checkedHostKind, invalidHostKind } from './plugin-hosts.js';
+import { protectDcs } from '../systems/postgres/patroni/dcs-quorum.js';
 
 interface AdapterOptions {
   readonly secrets: SecretResolver;
@@ -74,7 +75,10 @@ export function createAdapters(options: AdapterOptions): Adapters {
       deps,
       mapValues(
         plugins.systems,
-        (part) => () => part.create({ ...deps, host: releasedHost, nodeHost: host, system: builtInSystem }),
+        (part) => () =>
+          withDcsProtection(
+            part.create({ ...deps, host: releasedHost, nodeHost: host, system: builtInSystem }),
+          ),
       ),
     ),
     router: createRouters(
@@ -85,6 +89,13 @@ export function createAdapters(options: AdapterOptions): Adapters {
       })),
     ),
   };
+}
+
+/** The system is changed in place if possible, because a copy of a class instance would lose its methods. */
+function withDcsProtection(system: DataSystem): DataSystem {
+  if (!system.dcs) return system;
+  const target = Object.isExtensible(system) ? system : (Object.create(system) as DataSystem);
+  return Object.defineProperty(target, 'colocated', { value: protectDcs(system.dcs), configurable: true });
 }
 
 const mapValues = <A, B>(

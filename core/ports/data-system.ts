@@ -33,6 +33,7 @@ import type { RestartFacet } from './restart.js';
 import type { NodeChange } from './node-change.js';
 import type { SafetyFacet } from './safety.js';
 import type { BackupToolFacet } from './backup-tool.js';
+import type { ColocatedFacet } from './colocated.js';
 
 /**
  * The interface through which rollgate observes and controls a database or service. Related methods are
@@ -126,7 +127,9 @@ export interface DataSystem {
   readonly consumers?: ConsumersFacet;
   /** Reports the facts for the safety rules. If omitted, plans and reports list those rules as not verified. */
   readonly safety?: SafetyFacet;
-  /** Accesses the DCS of a cluster manager, so that a maintenance task can preserve its quorum. */
+  /** Lets a maintenance task protect a service that shares hosts with the nodes. */
+  readonly colocated?: ColocatedFacet;
+  /** Accesses the DCS of a cluster manager. If a plugin provides it, rollgate derives `colocated` from it. */
   readonly dcs?: DcsFacet;
   /**
    * Runs preflight checks for stopping, modifying and starting nodes, and for creating rollgate's temporary

@@ -14,6 +14,7 @@ import { byCommand, commandFacet, levelFacets } from './model-levels.js';
 import { memberFacets } from './model-members.js';
 import { isDetached, roleFacets, modelTransferFacet } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
+import { protectDcs } from '../../adapters/systems/postgres/patroni/dcs-quorum.js';
 
 const beyond = {
   code: 'MAJOR_NEEDS_MIGRATION',
@@ -94,7 +95,7 @@ export function modelSystem(model: Model): DataSystem {
     ...roleFacets(model),
     inPlace: model.inPlace,
     backupTool: model.backupTool,
-    dcs: model.tasks?.dcs,
+    colocated: model.tasks && protectDcs(model.tasks.dcs),
     restarts: model.restarts,
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),

@@ -1,12 +1,10 @@
-import type { DcsMember } from '../../../core/ports/dcs.js';
-import type { HostFacts } from '../../../core/ports/node/tasks.js';
+import { type HostFacts, hostRuns } from '../../../core/ports/node/tasks.js';
 import type { ClusterSpec } from '../../../core/spec.js';
-import type { NodeId, Observed, Obstacle } from '../../../core/view.js';
+import type { NodeId, Obstacle } from '../../../core/view.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 
-/* Determines how a task affects the proxies, DCS members and other nodes that share a host with a node. */
+/* Determines how a task affects the proxies, services and other nodes that share a host with a node. */
 
-export const dcsNames = /etcd|consul|zookeeper/;
 const proxies = {
   pgbouncer: 'PgBouncer',
   haproxy: 'HAProxy',
@@ -15,7 +13,9 @@ const proxies = {
   pgcat: 'PgCat',
 };
 const relatedNames = new RegExp(
-  [dcsNames.source, ...Object.keys(proxies), 'keepalived|vip-manager|confd|repmgr|sentinel(?!one)'].join('|'),
+  [...Object.keys(proxies), 'etcd|consul|zookeeper|keepalived|vip-manager|confd|repmgr|sentinel(?!one)'].join(
+    '|',
+  ),
 );
 
 /** Returns whether the task may stop a program whose package name matches. The effects of a command are unknown. */
@@ -27,55 +27,6 @@ export const mayInterrupt = ({ reboot, update = [], exclude = [] }: TaskSpec, na
 export const relatedServices = (host: HostFacts | undefined): HostFacts['services'] =>
   host?.services.filter(({ name }) => relatedNames.test(name)) ?? [];
 
-const runs = ({ processes, services }: HostFacts, names: RegExp): boolean =>
-  [...processes, ...services.map(({ name }) => name)].some((name) => names.test(name));
-
-export type DcsObservation = Observed<readonly DcsMember[] | 'unsupported'>;
-
-export function locateMembers(dcs: DcsObservation, host: HostFacts): Record<'local' | 'others', DcsMember[]> {
-  const members = dcs.kind === 'known' && dcs.value !== 'unsupported' ? dcs.value : [];
-  const local = members.filter(({ addresses }) => addresses.some((ip) => host.addresses.includes(ip)));
-  return { local, others: members.filter((member) => !local.includes(member)) };
-}
-
-function whyDcsUnverified(dcs: DcsObservation, host: HostFacts): string | undefined {
-  if (dcs.kind !== 'known') return dcs.reason;
-  if (dcs.value === 'unsupported')
-    return runs(host, dcsNames) ? 'rollgate can inspect only etcd with configured endpoints' : undefined;
-  return dcs.value.length > 0 && runs(host, /^etcd$/) && locateMembers(dcs, host).local.length === 0
-    ? 'etcd runs on the host, but no voting member advertises an address of the host'
-    : undefined;
-}
-
-export function dcsObstacles(node: NodeId, host: HostFacts, dcs: DcsObservation): Obstacle[] {
-  const reason = whyDcsUnverified(dcs, host);
-  if (reason !== undefined)
-    return [
-      {
-        code: 'DCS_UNVERIFIED',
-        node,
-        message: `could not verify that the DCS keeps its quorum without the host of ${node}: ${reason}`,
-        remedy: 'Make the DCS reachable, or verify its health with a custom check before each node.',
-        acceptAs: 'dcs-unverified',
-      },
-    ];
-  const { local, others } = locateMembers(dcs, host);
-  const total = local.length + others.length;
-  const unhealthy = others.filter(({ isHealthy }) => !isHealthy).map(({ name }) => name);
-  const remaining = others.length - unhealthy.length;
-  if (local.length === 0 || remaining > total / 2) return [];
-  return [
-    {
-      code: 'DCS_QUORUM',
-      node,
-      message: `the DCS would lose its quorum without the host of ${node}: ${remaining} of ${total} members would remain${unhealthy.length > 0 ? ` (unhealthy: ${unhealthy.join(', ')})` : ''}, and the primary could be demoted`,
-      remedy: "Repair or add DCS members. Acknowledge this risk only if Patroni's failsafe_mode is enabled.",
-      acceptAs: 'dcs-quorum',
-    },
-  ];
-}
-
-/** Returns the blockers and the effects on clients, except those that concern the DCS. */
 export function assessSharedHost(
   { routing }: ClusterSpec,
   task: TaskSpec,
@@ -115,14 +66,14 @@ export function assessSharedHost(
     const entries = [routing].flat().filter((entry) => entry.kind === kind);
     // A pooler that serves only this node has no clients after the drain.
     if (
-      !runs(host, program) ||
+      !hostRuns(host, program) ||
       !mayInterrupt(task, program) ||
       entries.some((entry) => entry['beside'] === node)
     )
       continue;
     if (
       entries.length > 1 ||
-      [...hosts.values()].some((other) => other.bootId !== host.bootId && runs(other, program))
+      [...hosts.values()].some((other) => other.bootId !== host.bootId && hostRuns(other, program))
     )
       notes.push(
         `${title} runs on a database host, so the task can disconnect its clients, which must then reconnect to another instance`,

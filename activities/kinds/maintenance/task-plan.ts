@@ -9,42 +9,28 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { type TaskPreflight, unknownTask } from '../../../core/kinds/maintenance/plan.js';
-import {
-  assessSharedHost,
-  dcsNames,
-  type DcsObservation,
-  dcsObstacles,
-  locateMembers,
-  mayInterrupt,
-  relatedServices,
-} from './shared-host.js';
+import { assessSharedHost, mayInterrupt, relatedServices } from './shared-host.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
 import type { TaskTarget } from '../../../core/kinds/maintenance/activities.js';
 import type { ActivityDependencies } from '../../effect.js';
-import { observed } from '../../observed.js';
+import type { ColocatedFacet } from '../../../core/ports/colocated.js';
 
-type Target = Pick<TaskTarget, 'cluster' | 'task' | 'node'>;
+type Target = Pick<TaskTarget, 'cluster' | 'task'>;
 
-export function taskOf({ cluster, task: name }: Omit<Target, 'node'>): TaskSpec {
+export function taskOf({ cluster, task: name }: Target): TaskSpec {
   const task = new Map(Object.entries(cluster.tasks ?? {})).get(name);
   if (task) return task;
   const { message, remedy } = unknownTask(cluster, name);
   throw new RollgateError('SPEC_INVALID', message, remedy);
 }
 
-/** Observes the DCS. It is reported as having no members if the task cannot interrupt any. */
-export function observeDcs(
-  deps: ActivityDependencies,
-  target: Target,
-  ctx: EffectContext,
-): Promise<DcsObservation> {
-  const { cluster, node } = target;
-  // An excluded package with a similar name, such as `etcd-client`, does not protect the member.
-  const dcs = mayInterrupt({ ...taskOf(target), exclude: [] }, dcsNames)
-    ? deps.system(cluster).dcs
-    : undefined;
-  return observed(async () => (await dcs?.members(cluster, node, ctx)) ?? [], ctx);
+/** Returns the system's colocated service if the task may interrupt it. */
+export function interruptedService(deps: ActivityDependencies, target: Target): ColocatedFacet | undefined {
+  const { colocated } = deps.system(target.cluster);
+  // An excluded package with a similar name, such as `etcd-client`, does not protect the service.
+  const task = { ...taskOf(target), exclude: [] };
+  return colocated && mayInterrupt(task, colocated.packages) ? colocated : undefined;
 }
 
 export async function inspectTask(
@@ -77,17 +63,19 @@ export async function inspectTask(
       const host = hosts.get(node);
       const { obstacles, notes } = assessSharedHost(cluster, task, node, hosts);
       if (!host) return { node, obstacles, notes, effects: describeTask(task) };
-      const dcs = await observeDcs(deps, { cluster, task: name, node }, ctx);
+      const colocated = await interruptedService(deps, { cluster, task: name })?.inspect(
+        cluster,
+        node,
+        host,
+        ctx,
+      );
       const services = relatedServices(host).map((service) => service.name);
       const effects = [
-        ...locateMembers(dcs, host).local.map(
-          (member) =>
-            `verifies that the DCS has a quorum without member ${member.name}, and moves its leadership to another host`,
-        ),
+        ...(colocated?.effects ?? []),
         ...describeTask(task),
         ...(services.length > 0 ? [`waits for ${services.join(', ')} on the same host`] : []),
       ];
-      return { node, obstacles: [...obstacles, ...dcsObstacles(node, host, dcs)], notes, effects };
+      return { node, obstacles: [...obstacles, ...(colocated?.obstacles ?? [])], notes, effects };
     }),
   );
   return {

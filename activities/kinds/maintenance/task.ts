@@ -1,13 +1,6 @@
-import { isAcknowledged } from '../../../core/risks.js';
 import { duration } from '../../../core/format.js';
-import {
-  type EffectContext,
-  messageOf,
-  type NodeHost,
-  nodeSpec,
-  RollgateError,
-} from '../../../core/index.js';
-import { dcsObstacles, locateMembers, relatedServices } from './shared-host.js';
+import { type EffectContext, type NodeHost, nodeSpec, RollgateError } from '../../../core/index.js';
+import { relatedServices } from './shared-host.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
 import type {
   TaskChangingActivities,
@@ -18,7 +11,7 @@ import { lockData } from '../../data-lock.js';
 import { type ActivityDependencies, changing, pollInActivity, reading } from '../../effect.js';
 import { awaitSafeToStop } from '../../node-safety.js';
 import { requireNoBlockers } from '../../preflight.js';
-import { inspectTask, observeDcs, taskOf } from './task-plan.js';
+import { inspectTask, taskOf, interruptedService } from './task-plan.js';
 import { awaitHost, awaitJob, describeOutput, NotYet, retryUntil } from './task-waits.js';
 import { enforceRisks } from '../../../core/plan/enforce-risks.js';
 
@@ -76,7 +69,7 @@ export const createTaskActivities = (
     async vacateHost(input, ctx) {
       await ensureStopped(deps, input, ctx);
       const facts = await hostOf(deps, input).tasks.inspect?.(ctx);
-      return facts ? vacateDcs(deps, input, facts, ctx) : [];
+      return facts ? vacateColocated(deps, input, facts, ctx) : [];
     },
 
     async runTaskJob(input, ctx) {
@@ -161,38 +154,28 @@ async function ensureStopped(
   await lifecycle.stop(launch, { ...limits, wholly: true }, ctx);
 }
 
-async function vacateDcs(
+async function vacateColocated(
   deps: ActivityDependencies,
   input: TaskTarget,
   host: HostFacts,
   ctx: EffectContext,
 ): Promise<string[]> {
   const { cluster, node, timeoutMs } = input;
+  const colocated = interruptedService(deps, input);
+  if (!colocated) return [];
   const observe = async () => {
-    const dcs = await observeDcs(deps, input, ctx);
-    return {
-      ...locateMembers(dcs, host),
-      blocker: enforceRisks(dcsObstacles(node, host, dcs), input.accept)[0],
-    };
+    const service = await colocated.inspect(cluster, node, host, ctx);
+    return { service, blocker: enforceRisks(service.obstacles, input.accept)[0] };
   };
-  const { local, others, blocker } = await pollInActivity(
+  const { service, blocker } = await pollInActivity(
     observe,
     (last) => !last.blocker,
     { timeoutMs, pollMs: 1000 },
     ctx,
   );
-  if (blocker) throw new RollgateError('GATE_HELD', blocker.message, 'Repair the DCS, then retry the step.');
-  const [leader, successor] = [local.find((m) => m.isLeader), others.find((m) => m.isHealthy)];
-  if (!leader || !successor) return [];
-  try {
-    await deps.system(cluster).dcs?.transferLeadership(cluster, node, successor.name, ctx);
-    return [`Transferred the DCS leadership from ${leader.name} to ${successor.name}`];
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return [
-      `The DCS will choose a new leader when ${leader.name} stops, because ${deps.secrets.redact(messageOf(error))}`,
-    ];
-  }
+  if (blocker)
+    throw new RollgateError('GATE_HELD', blocker.message, `Repair ${colocated.title}, then retry the step.`);
+  return (await service.vacate()).map((event) => deps.secrets.redact(event));
 }
 
 async function requireServices(
@@ -204,13 +187,11 @@ async function requireServices(
   if (!host) return [];
   const stopped = input.services.find((name) => !host.services.some((service) => service.name === name));
   if (stopped !== undefined) throw new NotYet(`${stopped} is not running`);
-  const dcs = await observeDcs(deps, input, ctx);
-  if (dcs.kind !== 'known' && !isAcknowledged('dcs-unverified', input.accept)) throw new NotYet(dcs.reason);
-  const { local } = locateMembers(dcs, host);
-  const unhealthy = local.find(({ isHealthy }) => !isHealthy);
-  if (unhealthy) throw new NotYet(`DCS member ${unhealthy.name} is unhealthy`);
+  const colocated = await interruptedService(deps, input)?.inspect(input.cluster, input.node, host, ctx);
+  const reason = colocated?.whyUnhealthy(input.accept);
+  if (reason !== undefined) throw new NotYet(reason);
   return [
     ...input.services.map((name) => `${name} is running`),
-    ...local.map(({ name }) => `DCS member ${name} is healthy`),
+    ...(colocated?.members ?? []).map((name) => `${name} is healthy`),
   ];
 }

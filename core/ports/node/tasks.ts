@@ -46,3 +46,6 @@ export interface HostFacts {
   /** The running services, except that of the node. */
   readonly services: readonly { readonly name: string; readonly startsAtBoot: boolean }[];
 }
+
+export const hostRuns = ({ processes, services }: HostFacts, names: RegExp): boolean =>
+  [...processes, ...services.map(({ name }) => name)].some((name) => names.test(name));

@@ -29,6 +29,7 @@ import { patroniAsManager } from './standby-start.js';
 import { storageUnderPatroni } from './storage.js';
 import { createPatroniSwitchover } from './switchover.js';
 import { createBackupTool } from '../backup/facet.js';
+import { protectDcs } from './dcs-quorum.js';
 
 /** Reports hosts without watchdog support, which is needed to end maintenance mode after a worker crash. */
 const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): Obstacle[] =>
@@ -83,6 +84,7 @@ export function withPatroni(
     growth: anyGrowth,
     manager: patroniAsManager({ client, sessions }),
   };
+  const dcs = createPatroniDcs(deps.host);
   return {
     ...base,
     launch,
@@ -103,7 +105,8 @@ export function withPatroni(
     migration,
     standbyStart: createStandbyStart(standbyDeps),
     backupTool: createBackupTool(standbyDeps),
-    dcs: createPatroniDcs(deps.host),
+    dcs,
+    colocated: protectDcs(dcs),
     inPlace: inPlaceWithManagers({ ...deps, sessions, launch, client }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
     growth: withSlotLimit(anyGrowth, { sessions, host: deps.host }),
