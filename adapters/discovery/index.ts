@@ -11,12 +11,11 @@ import { discoverStatefulSet } from './statefulset.js';
 import type { Discovered, DiscoverOptions } from './types.js';
 import { createScripts } from '../shell/scripts.js';
 import { detectBackup } from '../systems/postgres/discover/backup.js';
+import { hostPart } from '../util/address.js';
 
 export type { Discovered, DiscoverOptions };
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
-
-export const hostPart = (address: string): string => address.slice(0, address.lastIndexOf(':'));
 
 /**
  * Inspects a running cluster and its hosts, and returns the cluster's configuration. This function is read-only and does not

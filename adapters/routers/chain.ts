@@ -1,6 +1,6 @@
 import type { Router } from '../../core/index.js';
 import { preparedReleaseMsOf } from '../../core/switchover/prepared-release.js';
-import { awaitAll } from './await-all.js';
+import { awaitAll } from '../util/await-all.js';
 import { combineStates } from './combine-states.js';
 
 /**

@@ -2,6 +2,7 @@ import type { ClusterSpec, EffectContext, NodeSpec, Obstacle } from '../../core/
 import type { ScriptsForHost } from '../shell/scripts.js';
 import type { HostConnection } from '../shell/settings.js';
 import { isLocalHost, detectRouters } from './discover.js';
+import { hostPart } from '../util/address.js';
 
 /**
  * The preflight check for clusters without `routing`. Reports each PgBouncer on a node's host that points
@@ -16,7 +17,7 @@ export async function checkUndeclaredRouters(
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   if (system !== 'postgres') return [];
-  const nodeHosts = nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
+  const nodeHosts = nodes.map(({ address }) => hostPart(address));
   const checks = nodes.map(async (node): Promise<readonly Obstacle[]> => {
     const connection = connectionOf(node);
     if (!connection) return [];

@@ -6,7 +6,7 @@ import { discoverHost, type FoundHost } from '../../hosts/installed/discover.js'
 import { findPermanentAddress } from '../../hosts/installed/floating.js';
 import { isPatroni } from '../../systems/postgres/patroni/discover.js';
 import { isValkeyUrl } from '../../systems/valkey/discover.js';
-import { hostPart } from '../index.js';
+import { hostPart } from '../../util/address.js';
 import { mergeArtifacts } from '../inspect-host.js';
 import { answerTo, type SetupContext } from '../../systems/setup-context.js';
 import { DatabaseLogin } from './database-login.js';

@@ -7,6 +7,7 @@ import { loadScript } from '../../shell/load-script.js';
 import type { HostConnection } from '../../shell/settings.js';
 import type { SetupContext } from '../../systems/setup-context.js';
 import { requireLogin, type SetupHost } from './hosts.js';
+import { outputLines } from '../../shell/output.js';
 
 const grantScript = loadScript(import.meta.url, './grant-access.sh');
 
@@ -99,7 +100,7 @@ async function runGrant(
 ): Promise<string[]> {
   const args = [action, host.login, options.adminUser ?? '', file, rules, ...groups];
   const { code, stdout, stderr } = await host.scripts.asLogin()(grantScript, args, ctx);
-  if (code === 0) return stdout.toString().split('\n').filter(Boolean);
+  if (code === 0) return outputLines(stdout);
   throw new RollgateError(
     'HOST_INSTALL_FAILED',
     `could not ${action} the permissions of ${host.login} on ${host.name}: ${stderr}`,

@@ -7,7 +7,7 @@ import { queryServerInfo, toDiscoveredNode, unusedName } from '../../systems/pos
 import { canRenameReplicas, renameReplica } from '../../systems/postgres/discover/rename.js';
 import { loginHint } from '../../systems/postgres/patroni/discover.js';
 import { createSessions } from '../../systems/postgres/server/sessions.js';
-import { hostPart } from '../index.js';
+import { hostPart } from '../../util/address.js';
 import { answerTo, type SetupContext } from '../../systems/setup-context.js';
 import type { SetupHosts } from './hosts.js';
 

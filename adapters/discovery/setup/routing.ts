@@ -7,7 +7,8 @@ import {
   type FoundRouter,
   isLocalHost,
 } from '../../routers/discover.js';
-import { externalClients, hostPart } from '../index.js';
+import { externalClients } from '../index.js';
+import { hostPart } from '../../util/address.js';
 import { answerTo, type SetupContext, splitList } from '../../systems/setup-context.js';
 import type { SetupHosts } from './hosts.js';
 

@@ -5,6 +5,7 @@ import type { HostConnection } from '../../shell/settings.js';
 import { ConnectionLost } from '../../shell/shell.js';
 import type { InstalledNode } from './node.js';
 import { taggedValues } from '../../shell/output.js';
+import { hostPart } from '../../util/address.js';
 
 const listAddresses = loadScript(import.meta.url, './list-addresses.sh');
 
@@ -24,7 +25,7 @@ async function findFloatingAddress(
   run: InstalledNode['asLogin'],
   address: string,
 ): Promise<FloatingAddress | undefined> {
-  const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
+  const host = hostPart(address).replace(/^\[|\]$/g, '');
   const output = (await run(listAddresses, [host])).stdout.toString();
   const lines = output.split('\n');
   // The kinds are `used` (what `address` resolves to or SSH connected to), `virtual` (in the keepalived or

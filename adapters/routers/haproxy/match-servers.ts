@@ -1,13 +1,9 @@
 import type { NodeId, NodeSpec } from '../../../core/index.js';
 import type { Server } from './servers.js';
+import { splitAddress } from '../../util/address.js';
 
 /** An HAProxy server and, if known, the node that it points to. */
 export type NodeServer = Server & { readonly node?: NodeId };
-
-const hostAndPort = ({ address }: NodeSpec): [string, string] => {
-  const colon = address.lastIndexOf(':');
-  return [address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), address.slice(colon + 1)];
-};
 
 /**
  * Matches HAProxy servers to nodes by name. Nodes without a matching name are matched by address, because
@@ -25,11 +21,14 @@ export async function matchServers(
   const byName = new Map(nodes.map(({ id }) => [names[id] ?? id, id]));
   const unnamed = nodes.filter(({ id }) => names[id] === undefined && !servers.some((s) => s.name === id));
   const resolved =
-    unnamed.length === 0 ? new Set() : await resolve(unnamed.map((node) => hostAndPort(node)[0]));
+    unnamed.length === 0 ? new Set() : await resolve(unnamed.map((node) => splitAddress(node.address)[0]));
   const matchAddress = ({ address, port }: Server): NodeId | undefined => {
-    const candidates = unnamed.filter((node) => resolved.has(`${hostAndPort(node)[0]} ${address}`));
-    return (candidates.length > 1 ? candidates.find((node) => hostAndPort(node)[1] === port) : candidates[0])
-      ?.id;
+    const candidates = unnamed.filter((node) => resolved.has(`${splitAddress(node.address)[0]} ${address}`));
+    return (
+      candidates.length > 1
+        ? candidates.find((node) => splitAddress(node.address)[1] === port)
+        : candidates[0]
+    )?.id;
   };
   const matched = servers.map((server) => ({
     ...server,

@@ -5,7 +5,7 @@ import {
   RollgateError,
   type Router,
 } from '../../../core/index.js';
-import { awaitAll } from '../await-all.js';
+import { awaitAll } from '../../util/await-all.js';
 import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
 import type { ScriptsForHost } from '../../shell/scripts.js';
 import { pgbouncerObstacles } from './obstacles.js';

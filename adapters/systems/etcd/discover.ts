@@ -19,6 +19,7 @@ import { gatewayFault } from './gateway.js';
 import { type ListedMember, readMembers, withoutScheme } from './member-list.js';
 import { asRollgateError, isAuthError } from './errors.js';
 import { readStatus } from './status.js';
+import { hostPart } from '../../util/address.js';
 
 /**
  * @param url The client URL of any member, such as `https://db-1:2379`.
@@ -162,7 +163,7 @@ async function findAddress(
 function candidateAddresses({ clientUrls, peerUrls }: ListedMember, entryAddress: string): readonly string[] {
   const advertised = clientUrls.map(withoutScheme);
   const port = entryAddress.slice(entryAddress.lastIndexOf(':'));
-  const hosts = [...advertised, ...peerUrls.map(withoutScheme)].map((a) => a.slice(0, a.lastIndexOf(':')));
+  const hosts = [...advertised, ...peerUrls.map(withoutScheme)].map(hostPart);
   // A standalone member may advertise only localhost although it also listens on other interfaces.
   const fallback = advertised.length > 0 && hosts.every(isLoopback) ? [entryAddress] : [];
   const all = [...new Set([...advertised, ...hosts.map((host) => `${host}${port}`), ...fallback])];

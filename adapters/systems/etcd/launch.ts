@@ -1,8 +1,16 @@
-import type { ClusterSpec, EffectContext, HostLookup, LaunchSpec, NodeId } from '../../../core/index.js';
-import { nodeSpec, RollgateError } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type HostLookup,
+  type LaunchSpec,
+  type NodeId,
+  nodeSpec,
+  RollgateError,
+} from '../../../core/index.js';
 import { DataDirectory } from '../data-directory.js';
 import { settingsOf } from './client.js';
 import type { EtcdSettings } from './settings.js';
+import { hostPart } from '../../util/address.js';
 
 /** The part of the launch specification that is the same for all members. */
 export const etcdProcess: LaunchSpec = {
@@ -79,7 +87,7 @@ function peerAddress(settings: EtcdSettings, node: NodeId): string {
 
 /** Replaces a host name with 0.0.0.0, because etcd binds only to IP addresses and localhost. */
 function bindAddress(address: string): string {
-  const host = address.slice(0, address.lastIndexOf(':'));
+  const host = hostPart(address);
   const isAddress = host === 'localhost' || host.startsWith('[') || /^[\d.]+$/.test(host);
   return isAddress ? address : `0.0.0.0${address.slice(address.lastIndexOf(':'))}`;
 }

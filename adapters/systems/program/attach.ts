@@ -1,9 +1,17 @@
-import type { DataSystem, GroupView, NodeChange, NodeId, NodeView } from '../../../core/index.js';
-import { nodeSpec, valueOf } from '../../../core/index.js';
+import {
+  type DataSystem,
+  type GroupView,
+  type NodeChange,
+  type NodeId,
+  type NodeView,
+  nodeSpec,
+  valueOf,
+} from '../../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
 import { requestChange } from './request-change.js';
 import type { Describe } from './describe.js';
 import type { Observe } from './observe.js';
+import { awaitAll } from '../../util/await-all.js';
 
 /*
  * Services such as Redis need the adapter's optional `attach` operation, because their nodes do not find the
@@ -22,10 +30,9 @@ export const createAttach =
     const detached = view && findDetached(view, started);
     if (!detached) return [];
     const to = { to: detached.primary, at: nodeSpec(cluster, detached.primary).address };
-    const results = await Promise.allSettled(
+    await awaitAll(
       detached.nodes.map((node) => requestChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
     );
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
     return describeAttached(view, detached);
   };
 

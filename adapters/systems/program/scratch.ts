@@ -1,10 +1,10 @@
-import type { NodeId, ScratchFacet } from '../../../core/index.js';
-import { groupsIn, messageOf, nodeSpec } from '../../../core/index.js';
+import { type NodeId, type ScratchFacet, groupsIn, messageOf, nodeSpec } from '../../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
 import { canaryByPosition, canaryByRead } from './canary.js';
 import { type Describe, lacks } from './describe.js';
 import { nodesIn, onAnyNode, testKeyPrefix } from './groups.js';
+import { awaitAll } from '../../util/await-all.js';
 
 /** If the adapter does not implement `erase`, the keys remain, and `kept` returns a note about them. */
 export const createScratch = (deps: AdapterDependencies, describe: Describe): ScratchFacet => ({
@@ -19,8 +19,7 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
         callAdapter(adapter, node, 'erase', { prefix: testKeyPrefix(cluster, group) }, { timeoutMs: 30_000 }),
       );
     // An unreachable group must not prevent the cleanup of the others.
-    const erased = await Promise.allSettled(groupsIn(cluster).map(erase));
-    for (const result of erased) if (result.status === 'rejected') throw result.reason;
+    await awaitAll(groupsIn(cluster).map(erase));
   },
 
   async kept(cluster, ctx) {

@@ -1,5 +1,6 @@
 import type { NodeId, Obstacle } from '../../../core/index.js';
-import { orIfUnsupported, parseInfo, parsePairs, splitAddress } from './connection.js';
+import { orIfUnsupported, parseInfo, parsePairs } from './connection.js';
+import { splitAddress } from '../../util/address.js';
 import { findPeer, type Peer, type Valkey } from './context.js';
 import type { Server } from './server.js';
 

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import type { Redis } from 'ioredis';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import type { ValkeySettings } from './settings.js';
+import { splitAddress } from '../../util/address.js';
 
 /*
  * Connections to Valkey and Redis servers. A command is never queued, retried or sent after its deadline.
@@ -119,11 +120,6 @@ async function createClient({ address, tls }: Endpoint): Promise<Redis> {
     disconnectTimeout: 0,
     retryStrategy: null,
   });
-}
-
-export function splitAddress(address: string): [host: string, port: string] {
-  const colon = address.lastIndexOf(':');
-  return [address.slice(0, colon).replaceAll(/[[\]]/g, ''), address.slice(colon + 1)];
 }
 
 export const joinAddress = (host = '', port = ''): string =>

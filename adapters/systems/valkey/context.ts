@@ -1,8 +1,15 @@
 import { lookup } from 'node:dns/promises';
-import type { ClusterSpec, EffectContext, NodeId, SystemDependencies } from '../../../core/index.js';
-import { nodeSpec, valueOf } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  type SystemDependencies,
+  nodeSpec,
+  valueOf,
+} from '../../../core/index.js';
 import { orUnknown } from '../failures.js';
-import { type Call, splitAddress, withConnection } from './connection.js';
+import { type Call, withConnection } from './connection.js';
+import { splitAddress } from '../../util/address.js';
 import { ValkeySettings } from './settings.js';
 
 export type Product = 'valkey' | 'redis';

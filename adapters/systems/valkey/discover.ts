@@ -2,7 +2,8 @@ import { messageOf, RollgateError, type SecretResolver } from '../../../core/ind
 import type { DiscoveredCluster, DiscoveredNode, DiscoveryLogin } from '../../../core/ports/discovery.js';
 import { waitUntil } from '../../util/poll.js';
 import { parseMembers } from './cluster-mode.js';
-import { type Endpoint, joinAddress, parseInfo, splitAddress, withConnection } from './connection.js';
+import { type Endpoint, joinAddress, parseInfo, withConnection } from './connection.js';
+import { splitAddress } from '../../util/address.js';
 import { helloChannel } from './sentinel.js';
 import { listedReplicas, productOf, readConfig, versionOf } from './server.js';
 import type { ValkeySettings } from './settings.js';

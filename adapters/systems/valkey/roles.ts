@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { NodeId, Obstacle } from '../../../core/index.js';
 import { restoreConfigFile, saveValue, withAlias } from './config-file.js';
-import { splitAddress } from './connection.js';
+import { splitAddress } from '../../util/address.js';
 import { announcedAddress, type Valkey } from './context.js';
 import { hostOf, readDirective, runOnHost } from './host-files.js';
 import { isStreaming, readServer, type Server } from './server.js';

@@ -1,10 +1,18 @@
-import type { GroupId, GroupView, NodeId, Promotion, TransferSwitchover } from '../../../core/index.js';
-import { RollgateError, valueOf } from '../../../core/index.js';
+import {
+  type GroupId,
+  type GroupView,
+  type NodeId,
+  type Promotion,
+  type TransferSwitchover,
+  RollgateError,
+  valueOf,
+} from '../../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { claimHosts } from '../claim-hosts.js';
 import { isSuperseded } from '../failures.js';
 import { prepareConfigFile } from './config-file.js';
-import { type Call, parseInfo, splitAddress } from './connection.js';
+import { type Call, parseInfo } from './connection.js';
+import { splitAddress } from '../../util/address.js';
 import type { Valkey } from './context.js';
 import { preferCandidate, restorePriority } from './overrides.js';
 import { reconcileConfigFile, replicateFrom, saveRole } from './roles.js';

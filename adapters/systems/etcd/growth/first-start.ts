@@ -2,6 +2,7 @@ import { type EffectContext, type NodeHost, RollgateError, type ToolRun } from '
 import { loadScript } from '../../../shell/load-script.js';
 import { DataDirectory } from '../../data-directory.js';
 import { type UnitConfig, withSettings } from './unit-settings.js';
+import { outputLines } from '../../../shell/output.js';
 
 const script = loadScript(import.meta.url, './first-start.sh');
 
@@ -33,7 +34,7 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
     const args = ['-c', script, 'sh', action, dataDir, id, String(stallSeconds), ...(options.args ?? [])];
     const tool = { ...options, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
-    if (code === 0) return stdout.split('\n').filter((line) => line !== '');
+    if (code === 0) return outputLines(stdout);
     throw new RollgateError(
       'HOST_UNKNOWN',
       `node ${host.node.id}: could not ${scriptActions[action]} (exit code ${code}): ${stderr.trim()}`,

@@ -20,6 +20,7 @@ import { memberOf, type LeaderView, readLeaderView } from '../membership/change.
 import { requireWalInDataDir } from '../membership/start-member.js';
 import { runOnHost } from '../process.js';
 import { unitObstacles } from './unit-obstacles.js';
+import { hostPart } from '../../../util/address.js';
 
 interface Inspection extends EtcdOperation {
   readonly request: GrowthRequest;
@@ -64,7 +65,7 @@ function loopbackObstacles({ cluster, request, view }: Inspection): Obstacle[] {
     if (member === undefined || !isLoopback(peer)) return [];
     const { address } = nodeSpec(cluster, node);
     const port = peer.slice(peer.lastIndexOf(':'));
-    const suggested = `${isLoopback(address) ? 'HOST_ADDRESS' : address.slice(0, address.lastIndexOf(':'))}${port}`;
+    const suggested = `${isLoopback(address) ? 'HOST_ADDRESS' : hostPart(address)}${port}`;
     const url = `${peerTls ? 'https' : 'http'}://${suggested}`;
     return [
       {

@@ -7,6 +7,7 @@ import {
 } from '../../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
 import { type Job, runJob, runScript, type ShortScript } from '../server/job.js';
+import { outputLines } from '../../../shell/output.js';
 
 /* A `purpose` parameter completes the error message "could not …". */
 
@@ -71,10 +72,8 @@ export const hostScriptError = (id: string, purpose: string, { code, stderr }: T
     `Fix the error on the host of ${id}, then retry.`,
   );
 
-export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
-
 export const runForLines = async (...input: Parameters<typeof runChecked>): Promise<string[]> =>
-  linesOf(await runChecked(...input));
+  outputLines(await runChecked(...input));
 
 export const runForValue = async (hostCtx: HostContext, purpose: string, script: string): Promise<string> =>
   (await runChecked(hostCtx, purpose, { script, args: [] })).trim();

@@ -15,6 +15,7 @@ import { pidFileSql } from '../server/same-server.js';
 import { causeMessageOf, createSessions, type Sessions } from '../server/sessions.js';
 import { applicationNameHint } from '../upgrade/obstacles.js';
 import { parseStandbyNames } from '../server/standby-names.js';
+import { hostPart } from '../../../util/address.js';
 
 /* Implements `rollgate discover` for PostgreSQL without Patroni. */
 
@@ -258,7 +259,7 @@ const isLoopback = (address: string): boolean => /^(localhost|127\.|\[?::1\b)/.t
 function upstreamOf({ senderHost, senderPort }: ServerInfo, address: string): string {
   const host =
     senderHost === null || senderHost.startsWith('/') || isLoopback(senderHost) ? undefined : senderHost;
-  return formatAddress(host ?? hostOf(address), senderPort ?? defaultPort);
+  return formatAddress(host ?? hostPart(address), senderPort ?? defaultPort);
 }
 
 export const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
@@ -311,7 +312,7 @@ async function discoverReplica(
 ): Promise<Replica> {
   const { identity } = primary.info;
   const host =
-    follower.address === null || isLoopback(follower.address) ? hostOf(primary.address) : follower.address;
+    follower.address === null || isLoopback(follower.address) ? hostPart(primary.address) : follower.address;
   const address = formatAddress(host, endpointOf(primary).port);
   const reviewNotes: string[] = [];
   let id = follower.name;
@@ -385,7 +386,7 @@ function tryParse<T>(read: () => T): T | undefined {
 
 /** Derives a node ID, such as `pg-10-0-0-5` from `10.0.0.5:5432`, or `db-1` from `db-1.example:5432`. */
 const nameFrom = (address: string): string => {
-  const host = hostOf(address);
+  const host = hostPart(address);
   const name = /^[\d.:[\]a-f]+$/i.test(host)
     ? `pg-${host.replace(/[^0-9a-f]+/gi, '-')}`
     : (host.split('.')[0] ?? host);
@@ -400,6 +401,3 @@ export function unusedName(address: string, taken: readonly string[]): string {
   for (let n = 2; taken.includes(name); n++) name = `${nameFrom(address)}-${n}`;
   return name;
 }
-
-/** An IPv6 address keeps its brackets. */
-export const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));

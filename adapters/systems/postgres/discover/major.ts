@@ -1,11 +1,12 @@
 import { listed, messageOf, RollgateError, type SecretResolver } from '../../../../core/index.js';
 import type { DiscoveredCluster } from '../../../../core/ports/discovery.js';
-import { queryServerInfo, discoverFromSeed, hostOf, singleNode, unusedName } from './cluster.js';
+import { queryServerInfo, discoverFromSeed, singleNode, unusedName } from './cluster.js';
 import { discoverPatroni, isPatroni } from '../patroni/discover.js';
 import { senders } from '../server/objects.js';
 import { queryValues } from '../server/query.js';
 import { causeMessageOf, createSessions, type Sessions } from '../server/sessions.js';
 import { PostgresSettings } from '../settings.js';
+import { portPart, hostPart } from '../../../util/address.js';
 
 /** A host that the operator listed in `--target-hosts`. */
 export interface TargetHostAddress {
@@ -110,7 +111,7 @@ export async function discoverMajor(
   return { source, destination: { system: 'postgres', settings, nodes: planned }, from: 'standby', decide };
 }
 
-const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
+const portOf = (address: string): number => Number(portPart(address));
 
 const omit = (settings: object, ...keys: readonly string[]): Record<string, unknown> =>
   Object.fromEntries(Object.entries(settings).filter(([key]) => !keys.includes(key)));
@@ -239,7 +240,7 @@ async function discoverTarget(
   if (manager !== undefined) {
     const [api] = Object.values(patroni.addresses);
     const port = api === undefined ? patroni.port : portOf(api);
-    const url = new URL(`${patroni.tls ? 'https' : 'http'}://${hostOf(address)}:${port}`);
+    const url = new URL(`${patroni.tls ? 'https' : 'http'}://${hostPart(address)}:${port}`);
     const { ca, cert, key } = patroni.tls ?? {};
     const tls = {
       ...(ca !== undefined && { ca }),

@@ -13,12 +13,12 @@ import {
   createHostContext,
   type HostContext,
   hostScriptError,
-  linesOf,
   runChecked,
   runCloneJob,
 } from '../clone/host-context.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Supervisor, Version } from './supervisor.js';
+import { outputLines } from '../../../shell/output.js';
 
 /*
  * Each host records the progress of an in-place upgrade in `<old data directory>.rollgate-upgrade/state`, so that any
@@ -139,7 +139,9 @@ export const replicaIds = (upgrade: Upgrade): NodeId[] =>
   nodeIds(upgrade).filter((id) => id !== upgrade.job.layout.primary);
 
 function parseState(hostCtx: HostContext, output: string): NodeState {
-  const files = Object.fromEntries(linesOf(output).map((line) => line.split(/ (.*)/s) as [string, string]));
+  const files = Object.fromEntries(
+    outputLines(output).map((line) => line.split(/ (.*)/s) as [string, string]),
+  );
   const record = JSON.parse(files['record'] ?? '') as UpgradeRecord;
   return { 'work-dir': '', ...files, id: hostCtx.id, hostCtx, record };
 }

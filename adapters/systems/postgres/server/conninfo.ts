@@ -1,4 +1,5 @@
 import type { NodeSpec } from '../../../../core/index.js';
+import { splitAddress } from '../../../util/address.js';
 
 /**
  * The keywords and values of a connection string, in order. It may contain a password, so never log it or
@@ -128,9 +129,6 @@ export const formatAddress = (host: string, port: number | string): string =>
   host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`;
 
 export function endpointOf(node: Pick<NodeSpec, 'address'>): { host: string; port: number } {
-  const colon = node.address.lastIndexOf(':');
-  return {
-    host: node.address.slice(0, colon).replace(/^\[|\]$/g, ''),
-    port: Number(node.address.slice(colon + 1)),
-  };
+  const [host, port] = splitAddress(node.address);
+  return { host, port: Number(port) };
 }

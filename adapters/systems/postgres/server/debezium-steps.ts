@@ -1,5 +1,6 @@
 import { listed, nodeSpec } from '../../../../core/index.js';
 import type { Server } from './primary.js';
+import { hostPart, portPart } from '../../../util/address.js';
 
 /*
  * rollgate has no access to a Debezium connector, so it prints the steps for the operator. Properties are in JSON, which
@@ -15,8 +16,7 @@ const inKafkaConnect = "In Kafka Connect, set CONNECTOR to the connector's URL a
 
 function addressProperties({ cluster, node }: Server): Properties {
   const { address } = nodeSpec(cluster, node);
-  const colon = address.lastIndexOf(':');
-  return { 'database.hostname': address.slice(0, colon), 'database.port': address.slice(colon + 1) };
+  return { 'database.hostname': hostPart(address), 'database.port': portPart(address) };
 }
 
 /** Without heartbeats, Debezium does not confirm the changes that it filters out, so its slot may never drain. */

@@ -21,6 +21,7 @@ import { dropSlots, reserveStandbySlot, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
 import { reserveHost, readHostState, runStandbyJob } from './work.js';
 import { withBackupProgress } from '../clone/backup-progress.js';
+import { awaitAll } from '../../../util/await-all.js';
 
 /*
  * Reserves the target hosts, removes clones that an earlier attempt has used up, clones the source primary,
@@ -76,10 +77,9 @@ export const createFollow =
 
     const chosenIds = chosen.map(({ target }) => target.hostCtx.id);
     // Let each standby finish even if the other one fails.
-    const results = await withBackupProgress(ctx, [primary], chosenIds, () =>
-      Promise.allSettled(chosen.map(({ target }) => makeStandby(deps, pair, primary, target, maxRate))),
+    await withBackupProgress(ctx, [primary], chosenIds, () =>
+      awaitAll(chosen.map(({ target }) => makeStandby(deps, pair, primary, target, maxRate))),
     );
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
     for (const { target } of chosen)
       await runStandbyJob(target.hostCtx, `complete the pg_upgrade check for ${target.version}`, {
         script: checkScript,

@@ -11,7 +11,7 @@ import type { StandbyStart } from '../../../../core/ports/standby-start.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { waitUntil } from '../../../util/poll.js';
 import { hostContextFor } from '../growth/growth.js';
-import { linesOf, type HostContext } from '../clone/host-context.js';
+import type { HostContext } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
 import { dropFacts, createBookkeeping, readFact, writeFact } from '../major/bookkeeping.js';
 import { standbyRoles } from '../major/cutover/clients.js';
@@ -53,6 +53,7 @@ import {
   pairsFor,
 } from '../major/databases/scope.js';
 import { startLsnFact } from '../major/stream/subscription.js';
+import { outputLines } from '../../../shell/output.js';
 
 /*
  * The standby is promoted exactly where a new logical slot on the source starts, so that no transaction is
@@ -192,7 +193,7 @@ export const createUpgrade =
         FENCE_SQL: fences.flat().join('\n'),
       },
     });
-    const unknown = linesOf(output).filter((line) => !line.startsWith('warning '));
+    const unknown = outputLines(output).filter((line) => !line.startsWith('warning '));
     return [...unknownSettingNotes(node, target.version, unknown), ...upgradeWarnings(output)];
   };
 

@@ -9,6 +9,7 @@ import { roundTripMs } from '../cutover/fence-time.js';
 import { everyDatabase, pairsFor, serverIn } from '../databases/scope.js';
 import { readWalLimit, type WalLimit } from '../stream/wal-retention.js';
 import { copyFile, copyRows, hashRows, type SampledSource, timePerByte } from './sample.js';
+import { hostPart } from '../../../../util/address.js';
 
 /*
  * Measures the work of a major upgrade for its plan. A plan must not write, so the cost of writing is derived
@@ -43,7 +44,7 @@ export const createMeasure =
     const tableBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
     // If the clusters share a host, their work adds up instead of overlapping.
     const sharesHost = destination.nodes.some(
-      ({ address }) => hostOf(address) === hostOf(nodeSpec(cluster, source.node).address),
+      ({ address }) => hostPart(address) === hostPart(nodeSpec(cluster, source.node).address),
     );
     const readMsPerByte = await timePerByte(sampled, copyRows, copy);
     const validationMs =
@@ -81,8 +82,6 @@ export const createMeasure =
       walLimitBytes: limit === Infinity ? undefined : limit,
     };
   };
-
-const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));
 
 /** A busy source is sampled for longer, because sessions report their row counts only once a second. */
 const minWalSampleMs = { quiet: 250, busy: 2000 };

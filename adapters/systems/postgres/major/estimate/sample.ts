@@ -8,6 +8,7 @@ import { transaction } from '../../server/query.js';
 import { splitTable } from '../databases/findings.js';
 import { rangeScanSql } from '../pages.js';
 import { readColumns, readSettings, rowHash } from '../validation/row-hash.js';
+import { awaitAll } from '../../../../util/await-all.js';
 
 /*
  * Times read-only operations on random chunks of the source's tables, and extrapolates them to all data. A table
@@ -100,7 +101,7 @@ export async function timePerByte(
       statementTimeoutMs,
     });
   };
-  const results = await Promise.allSettled(
+  await awaitAll(
     Array.from({ length: streams }, async () => {
       while (remaining-- > 0 && performance.now() < deadline) {
         ctx.signal.throwIfAborted();
@@ -108,7 +109,6 @@ export async function timePerByte(
       }
     }),
   );
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
   if (samples.length === 0) return 0;
   return samples.reduce((sum, ms) => sum + ms, 0) / samples.length / Math.min(streams, samples.length);
 }

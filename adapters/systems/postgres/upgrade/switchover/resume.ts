@@ -1,3 +1,4 @@
+import { isUnreachable } from '../../server/primary.js';
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
@@ -160,7 +161,7 @@ export const respondsAs = (
       return rows[0]?.primary === (role === 'primary');
     })
     .catch((error: unknown) => {
-      if (error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE') return false;
+      if (isUnreachable(error)) return false;
       throw error;
     });
 
