@@ -18,7 +18,7 @@ import {
 } from '../core/index.js';
 import { whyUnreachable } from '../core/gates/checks.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
-import { type ActivityDependencies, type CheckedActivities, sleep } from './effect.js';
+import { type ActivityDependencies, type CheckedActivities, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { checkRouting } from './routing-obstacles.js';
 import { enforceRisks } from '../core/plan/enforce-risks.js';
@@ -277,13 +277,13 @@ export async function requireNoBlockers(
   // A concurrent node restart can fail any check once, so a blocker counts only when it recurs.
   const mayBeTransient = ({ code }: Obstacle): boolean =>
     !previousCodes.has(code) || performance.now() - startedAt < (gracePeriodsMs[code] ?? 0);
-  let blockers = await findBlockers();
-  while (blockers.length > 0 && blockers.every(mayBeTransient)) {
-    for (const { code } of blockers) previousCodes.add(code);
-    ctx.heartbeat({ waitingFor: blockers.map((o) => o.message).join('; ') });
-    await sleep(pollMs, ctx.signal);
-    blockers = await findBlockers();
-  }
+  const isFinal = (found: readonly Obstacle[]): boolean => {
+    if (found.length === 0 || !found.every(mayBeTransient)) return true;
+    for (const { code } of found) previousCodes.add(code);
+    return false;
+  };
+  const details = (found: readonly Obstacle[]) => ({ waitingFor: found.map((o) => o.message).join('; ') });
+  const blockers = await pollInActivity(findBlockers, isFinal, { pollMs, details }, ctx);
   const [first] = blockers;
   if (!first) return;
   throw new RollgateError(

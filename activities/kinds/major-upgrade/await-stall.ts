@@ -1,5 +1,5 @@
 import { type StreamView, valueOf } from '../../../core/index.js';
-import { sleep } from '../../effect.js';
+import { pollInActivity } from '../../effect.js';
 
 /**
  * Polls the synchronous replication stream of a major upgrade until a commit on the publisher has waited
@@ -16,21 +16,20 @@ export async function awaitStall(
 ): Promise<string> {
   let since = performance.now();
   let polledAt = since;
-  for (;;) {
-    const { commitWaitMs, lag, flowing, error } = await observeStream();
+  const hasStalled = ({ commitWaitMs, lag }: StreamView): boolean => {
     const now = performance.now();
     if (valueOf(lag) === 0) since = now;
     else if (commitWaitMs === undefined) since += now - polledAt;
     else since = Math.max(since, now - commitWaitMs);
     polledAt = now;
-    if (now - since >= forMs) {
-      return (
-        error ??
-        (valueOf(flowing) === true
-          ? 'the subscriber cluster is not applying replicated changes'
-          : 'the subscriber cluster is not connected')
-      );
-    }
-    await sleep(Math.min(1000, forMs / 4), signal);
-  }
+    return now - since >= forMs;
+  };
+  const pollMs = Math.min(1000, forMs / 4);
+  const { flowing, error } = await pollInActivity(observeStream, hasStalled, { pollMs }, { signal });
+  return (
+    error ??
+    (valueOf(flowing) === true
+      ? 'the subscriber cluster is not applying replicated changes'
+      : 'the subscriber cluster is not connected')
+  );
 }

@@ -1,10 +1,10 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { RollgateError } from '../../../../core/index.js';
 import type { DiscoveredCluster, DiscoveredNode } from '../../../../core/ports/discovery.js';
 import { queryServerInfo, singleNode } from './cluster.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
 import type { Sessions } from '../server/sessions.js';
 import { parseStandbyNames } from '../server/standby-names.js';
+import { waitUntil } from '../../../util/poll.js';
 
 /* Gives replicas a unique `application_name` for `rollgate init`. On Debian, all default to a name like `17/main`. */
 
@@ -40,11 +40,9 @@ export async function renameReplica(
     await client.query(`ALTER SYSTEM SET primary_conninfo = ${client.escapeLiteral(renamed)}`);
     await client.query('SELECT pg_reload_conf()');
   });
-  const deadline = Date.now() + reconnectTimeoutMs;
-  while (Date.now() < deadline) {
-    if ((await queryPrimary(sessions, cluster)).followers.some(({ name }) => name === id)) return;
-    await delay(200);
-  }
+  const hasReconnected = async () =>
+    (await queryPrimary(sessions, cluster)).followers.some(({ name }) => name === id);
+  if (await waitUntil(hasReconnected, { timeoutMs: reconnectTimeoutMs, pollMs: 200 })) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `replica ${address} did not reconnect to the primary as ${id} within ${reconnectTimeoutMs / 1000} s`,

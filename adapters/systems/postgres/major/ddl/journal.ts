@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { type ClientBase, escapeLiteral } from 'pg';
 import { type EffectContext, RollgateError } from '../../../../../core/index.js';
 import { bookkeeping, bypassDdlGuard, streamName } from '../../server/objects.js';
@@ -14,6 +13,7 @@ import {
 } from '../../server/query.js';
 import { factTable, isExtensionMember, userTables, writeFact } from '../bookkeeping.js';
 import { baselineTable, journalFact, journalTable } from './routines.js';
+import { sleep } from '../../../../util/poll.js';
 
 /*
  * Coordinates the worker with replicated DDL. A transaction writes to the journal before it can commit such
@@ -90,7 +90,7 @@ export async function whileDdlPaused(
         );
       }
     }
-    await delay(100);
+    await sleep(100);
   }
 }
 
