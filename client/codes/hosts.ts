@@ -76,18 +76,6 @@ export const hostCodes = {
       'Pacemaker manages services on the host, or rollgate cannot read the Pacemaker configuration. When the run stops the server, Pacemaker could restart it or fence the host.',
     help: 'Put Pacemaker in maintenance mode for the duration of the run. The SSH user must be in the `haclient` group.',
   },
-  REPMGR_IN_PLACE: {
-    means:
-      'repmgr manages the cluster. During an in-place major upgrade, its daemon could promote a replica, and `repmgr.conf` becomes outdated.',
-    help: 'Stop and disable repmgrd on every node, and acknowledge the risk. After the run, update `repmgr.conf`, check `repmgr cluster show`, and start repmgrd.',
-    accept: 'failover-manager',
-  },
-  REPMGR_MISMATCH: {
-    means:
-      'The nodes in `repmgr.nodes` do not match the cluster file, or a promotion candidate has priority 0 in repmgr.',
-    help: "Use each node's repmgr `node_name` as its ID in the cluster file, and register or unregister nodes until the two lists match. Set `promote: never` on nodes with priority 0.",
-    accept: 'failover-manager',
-  },
   FAILOVER_MANAGER: {
     means:
       'Pacemaker, pg_auto_failover or Stolon is running on the host and could trigger a failover when the run stops a node.',

@@ -1,7 +1,6 @@
 import { etcdCodes } from './systems/etcd.js';
 import { hostCodes } from './hosts.js';
 import { majorUpgradeCodes } from '../kinds/major-upgrade/codes.js';
-import { patroniCodes } from './systems/postgres-patroni.js';
 import { planCodes } from './plans.js';
 import { postgresCodes } from './systems/postgres.js';
 import { routingCodes } from './routing.js';
@@ -9,6 +8,7 @@ import { runCodes } from './runs.js';
 import { taskCodes } from '../kinds/maintenance/codes.js';
 import { valkeyCodes } from './systems/valkey.js';
 import { vaultCodes } from './systems/vault.js';
+import { programCodes } from './systems/program.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
@@ -20,10 +20,10 @@ export const codes = {
   ...hostCodes,
   ...taskCodes,
   ...postgresCodes,
-  ...patroniCodes,
   ...etcdCodes,
   ...valkeyCodes,
   ...vaultCodes,
+  ...programCodes,
   ...majorUpgradeCodes,
   ...routingCodes,
 };

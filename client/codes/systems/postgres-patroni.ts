@@ -121,4 +121,16 @@ export const patroniCodes = {
     accept: 'reverse-asynchronous',
     see: 'docs/systems/patroni.md#major-version-upgrades',
   },
+  DCS_QUORUM: {
+    means: "Patroni's DCS would lose its quorum while the task interrupts the member on a database host.",
+    help: "Repair or add DCS members. Acknowledge the risk only if Patroni's `failsafe_mode` is enabled.",
+    accept: 'dcs-quorum',
+    see: 'docs/maintenance-tasks.md#other-services-on-the-host',
+  },
+  DCS_UNVERIFIED: {
+    means: "A database host may run a member of Patroni's DCS, and rollgate could not verify the quorum.",
+    help: 'Make etcd reachable from the database hosts. For Consul or ZooKeeper, add a custom check and acknowledge the risk.',
+    accept: 'dcs-unverified',
+    see: 'docs/maintenance-tasks.md#other-services-on-the-host',
+  },
 } as const satisfies Codes;

@@ -1,4 +1,5 @@
 import type { Codes } from '../explanation.js';
+import { patroniCodes } from './postgres-patroni.js';
 
 export const postgresCodes = {
   PG_PRIVILEGES: {
@@ -309,4 +310,17 @@ export const postgresCodes = {
     help: 'Add `--method pg-upgrade` to upgrade in place with a short outage, or use a blue/green upgrade (`kind: MajorUpgrade`), which replicates the data to a second cluster.',
     see: 'docs/systems/postgres-major.md',
   },
+  REPMGR_IN_PLACE: {
+    means:
+      'repmgr manages the cluster. During an in-place major upgrade, its daemon could promote a replica, and `repmgr.conf` becomes outdated.',
+    help: 'Stop and disable repmgrd on every node, and acknowledge the risk. After the run, update `repmgr.conf`, check `repmgr cluster show`, and start repmgrd.',
+    accept: 'failover-manager',
+  },
+  REPMGR_MISMATCH: {
+    means:
+      'The nodes in `repmgr.nodes` do not match the cluster file, or a promotion candidate has priority 0 in repmgr.',
+    help: "Use each node's repmgr `node_name` as its ID in the cluster file, and register or unregister nodes until the two lists match. Set `promote: never` on nodes with priority 0.",
+    accept: 'failover-manager',
+  },
+  ...patroniCodes,
 } as const satisfies Codes;
