@@ -49,7 +49,16 @@ const adapterLayers = {
     'systems/program/protocol.ts',
     'temporal/train-payload.ts',
   ],
-  discovery: ['shell', 'systems', 'hosts', 'routers', 'registry'],
+  // Discovery reaches the systems through the registry, except for `discoverUpgrade`, which is specific to PostgreSQL.
+  discovery: [
+    'shell',
+    'systems/discovery.ts',
+    'systems/setup-context.ts',
+    'systems/postgres/discover/major.ts',
+    'hosts',
+    'routers',
+    'registry',
+  ],
 };
 
 /** The adapters that these directories may import, in addition to `util`. Other activities use only `core/ports`. */

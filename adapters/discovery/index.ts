@@ -1,17 +1,19 @@
-import type { ArtifactSpec, EffectContext, SecretResolver } from '../../core/index.js';
+import type { ArtifactSpec, EffectContext } from '../../core/index.js';
 import type { FindFixedAddress, DiscoveredCluster } from '../../core/ports/discovery.js';
 import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
 import type { DetectedRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
 import { inspectHost, mergeArtifacts } from './inspect-host.js';
-import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
+import { discoverMajor, type TargetHostAddress } from '../systems/postgres/discover/major.js';
 import { createSecretResolver } from '../registry/secrets.js';
 import { discoverStatefulSet } from './statefulset.js';
 import type { Discovered, DiscoverOptions } from './types.js';
 import { createScripts } from '../shell/scripts.js';
-import { detectBackup } from '../systems/postgres/discover/backup.js';
 import { hostPart } from '../util/address.js';
+import { discoveryFor, loginInAddress } from './systems.js';
+import { builtInSystems } from '../registry/systems.js';
+import type { SystemName } from '../registry/settings.js';
 
 export type { Discovered, DiscoverOptions };
 
@@ -32,7 +34,7 @@ const loopback = ['localhost', '127.0.0.1', '[::1]'];
  */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
   if (String(options.url).startsWith('k8s:')) return discoverStatefulSet(new URL(options.url), options);
-  return inspectHosts(await findCluster(options), options);
+  return inspectHosts((await findCluster(options)).cluster, options);
 }
 
 /** The configuration of a PostgreSQL major upgrade, as returned by {@link discoverUpgrade}. */
@@ -59,8 +61,9 @@ export async function discoverUpgrade(
     readonly machines: readonly TargetHostAddress[];
   },
 ): Promise<DiscoveredUpgrade> {
-  const { url, major } = options;
-  const upgrade = await discoverMajor(await findCluster(options), options, secretsOf(url));
+  const { major } = options;
+  const { cluster, secrets } = await findCluster(options);
+  const upgrade = await discoverMajor(cluster, options, secrets);
   const source = withRedirectableRouters(await inspectHosts(upgrade.source, options));
   // Document names are limited to 63 characters.
   const withSuffix = (suffix: string): string => `${source.name.slice(0, 63 - suffix.length)}${suffix}`;
@@ -159,20 +162,17 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
   runId: 'discover',
 });
 
-function findCluster(options: DiscoverOptions): Promise<DiscoveredCluster> {
+async function findCluster(options: DiscoverOptions) {
   const { url, tls } = options;
+  const system = await discoveryFor(options);
+  const { password } = loginInAddress(system, url);
+  const secrets = createSecretResolver({
+    ...process.env,
+    ...(password && { [system.passwordVariable]: password }),
+  });
   const findOwnAddress: FindFixedAddress = (address, via) =>
     findPermanentAddress(connectionTo(via, options), address, contextOf(options));
-  return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });
-}
-
-/** Returns a resolver in which the password from the URL, if any, overrides the environment. */
-function secretsOf(url: URL | string): SecretResolver {
-  const password = extractPassword(url);
-  return createSecretResolver({
-    ...process.env,
-    ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password, REDIS_PASSWORD: password }),
-  });
+  return { cluster: await system.discover({ url, tls, secrets, findOwnAddress }), secrets };
 }
 
 /** A failed inspection becomes a review item. */
@@ -195,7 +195,8 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
     decide.push([...node.decide, ...inspection.decide, ...mergeArtifacts(artifacts, inspection.artifacts)]);
   }
   const scriptsOn = createScripts();
-  const backup = await detectBackup(
+  const { byAddress } = builtInSystems[cluster.system as SystemName].discovery;
+  const detected = await byAddress?.detectSettings?.(
     {
       ctx,
       connect(host) {
@@ -209,7 +210,7 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
   );
   return {
     name: options.name ?? cluster.name,
-    spec: { system: cluster.system, settings: { ...cluster.settings, ...backup }, nodes, artifacts },
+    spec: { system: cluster.system, settings: { ...cluster.settings, ...detected }, nodes, artifacts },
     decide,
     between: {
       clients: externalClients(cluster),

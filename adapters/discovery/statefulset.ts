@@ -6,6 +6,9 @@ import { readSet, setName, type StatefulSet } from '../hosts/kubernetes/objects.
 import { setObstacles } from '../hosts/kubernetes/set-checks.js';
 import { ObjectName } from '../hosts/kubernetes/settings.js';
 import type { Discovered, DiscoverOptions } from './types.js';
+import { builtInSystems } from '../registry/systems.js';
+import type { SystemName } from '../registry/settings.js';
+import { type PodSet, unresolvedName } from '../systems/discovery.js';
 
 /*
  * Implements `rollgate discover k8s://NAMESPACE/NAME`. It reads only the StatefulSet, so that it also works outside
@@ -28,15 +31,16 @@ export async function discoverStatefulSet(url: URL, options: DiscoverOptions): P
       `${setName(reference)} has 0 replicas`,
       'Scale it up, then run the command again.',
     );
-  const product = productOf(set.image);
-  if (product !== undefined && product !== 'etcd' && product !== 'vault') {
+  const { name: product = '', system = 'program' } = productOf(set.image) ?? {};
+  const { describePods } = builtInSystems[system].discovery;
+  if (!describePods) {
     throw new RollgateError(
       'USAGE',
       `${setName(reference)} runs ${product} (${set.image}), which rollgate does not support on Kubernetes`,
       'Use the operator or chart of that system. For the supported systems, see docs/kubernetes.md.',
     );
   }
-  const { system, settings, addresses, todos } = describers[product ?? 'program'](set, options.tls);
+  const { settings, addresses, todos } = describePods(podsOf(set), options.tls);
   const review = [
     ...setObstacles(reference, set).map(({ code, message, remedy }) => `${code}: ${message}. ${remedy}`),
     ...(versionOfImage({}, set.image) === undefined
@@ -55,10 +59,12 @@ export async function discoverStatefulSet(url: URL, options: DiscoverOptions): P
   };
 }
 
-const productOf = (image = ''): string | undefined =>
-  /(?:^|\/)(etcd|vault|postgres|postgresql|spilo|patroni|redis|valkey)(-enterprise|-cluster|-repmgr|-\d+)?$/.exec(
-    parseImage(image).repository,
-  )?.[1];
+function productOf(image = ''): { readonly name: string; readonly system: SystemName } | undefined {
+  const name = parseImage(image).repository.replace(/^.*\/|(-enterprise|-cluster|-repmgr|-\d+)$/g, '');
+  const names = Object.keys(builtInSystems) as SystemName[];
+  const system = names.find((candidate) => builtInSystems[candidate].discovery.images.includes(name));
+  return system && { name, system };
+}
 
 /** A sidecar can precede the server, and Vault Agent is a sidecar with the image of Vault. */
 function withServerContainer(set: StatefulSet): StatefulSet {
@@ -71,10 +77,15 @@ function withServerContainer(set: StatefulSet): StatefulSet {
   return { ...set, container, image: container.image ?? '' };
 }
 
-const podHost = ({ object }: StatefulSet, pod: string): string =>
-  `${pod}.${object.spec?.serviceName ?? ''}.${object.metadata?.namespace ?? ''}.svc`;
+const podsOf = (set: StatefulSet): PodSet => ({
+  pods: set.pods,
+  image: set.image,
+  container: set.container.name,
+  firstPort: set.container.ports?.[0]?.containerPort,
+  hostOf: (pod) => `${pod}.${set.object.spec?.serviceName ?? ''}.${set.object.metadata?.namespace ?? ''}.svc`,
+  readUrl: (...query) => readUrl(set, ...query),
+});
 
-/** Returns the first URL in a flag or variable as the pod sees it, or undefined if that is known only at run time. */
 function readUrl(set: StatefulSet, pod: string, variable: string, flag?: string): URL | undefined {
   const fields: Record<string, string | undefined> = {
     'metadata.name': pod,
@@ -85,83 +96,10 @@ function readUrl(set: StatefulSet, pod: string, variable: string, flag?: string)
     ['hostname', pod],
   ]);
   const expand = (text: string): string =>
-    text.replace(/\$[({]?(\w+)[)}]?/g, (_, name: string) => env.get(name) ?? unresolved);
+    text.replace(/\$[({]?(\w+)[)}]?/g, (_, name: string) => env.get(name) ?? unresolvedName);
   for (const { name, value, valueFrom } of set.container.env ?? [])
     env.set(name, value === undefined ? fields[valueFrom?.fieldRef?.fieldPath ?? ''] : expand(value));
   const given = flag && new RegExp(`--${flag}[= ](\\S+)`).exec(templateCommand(set).command.join(' '))?.[1];
   const [text = ''] = expand(given ?? env.get(variable) ?? '').split(',');
   return URL.canParse(text) ? new URL(text) : undefined;
 }
-
-const unresolved = 'unresolved.invalid';
-
-interface Description {
-  readonly system: string;
-  readonly settings: Record<string, unknown>;
-  readonly addresses: readonly string[];
-  readonly todos: readonly string[];
-}
-
-const tlsTodo =
-  "Mount the TLS files in the worker's pod, and set their paths in settings.tls. The server certificates must be valid for the node addresses.";
-
-function describeEtcd(set: StatefulSet, tls: DiscoverOptions['tls']): Description {
-  const clients = set.pods.map((pod) =>
-    readUrl(set, pod, 'ETCD_ADVERTISE_CLIENT_URLS', 'advertise-client-urls'),
-  );
-  const peers = set.pods.map((pod) =>
-    readUrl(set, pod, 'ETCD_INITIAL_ADVERTISE_PEER_URLS', 'initial-advertise-peer-urls'),
-  );
-  const arePeersKnown = peers.every((url) => url && !url.host.includes(unresolved));
-  const usesTls = clients[0]?.protocol === 'https:';
-  return {
-    system: 'etcd',
-    settings: {
-      peers: Object.fromEntries(
-        set.pods.map((pod, i) => [pod, arePeersKnown ? peers[i]?.host : `${podHost(set, pod)}:2380`]),
-      ),
-      ...(peers[0]?.protocol === 'https:' && { peerTls: true }),
-      ...(usesTls && { tls }),
-    },
-    // A fully qualified advertised name is the one that a certificate most likely contains.
-    addresses: set.pods.map((pod, i) => {
-      const { hostname = '', port = '' } = clients[i] ?? {};
-      const isQualified = hostname.startsWith(podHost(set, pod)) && !hostname.includes(unresolved);
-      return `${isQualified ? hostname : podHost(set, pod)}:${port || '2379'}`;
-    }),
-    todos: [
-      ...(arePeersKnown
-        ? []
-        : [
-            'The template does not show the peer URLs. Compare settings.peers with the output of "etcdctl member list".',
-          ]),
-      ...(usesTls ? [tlsTodo] : []),
-    ],
-  };
-}
-
-function describeVault(set: StatefulSet, tls: DiscoverOptions['tls']): Description {
-  const { protocol, port = '' } =
-    readUrl(set, 'pod', 'VAULT_API_ADDR') ?? readUrl(set, 'pod', 'VAULT_ADDR') ?? {};
-  const usesTls = protocol !== 'http:';
-  return {
-    system: 'vault',
-    settings: { token: 'env:VAULT_TOKEN', ...(usesTls && { tls }) },
-    addresses: set.pods.map((pod) => `${podHost(set, pod)}:${port || '8200'}`),
-    todos: [
-      'Provide VAULT_TOKEN to the worker. Without auto-unseal, also set settings.unsealKeys or unseal each pod manually. See docs/systems/vault.md.',
-      ...(usesTls ? [tlsTodo] : []),
-    ],
-  };
-}
-
-const describeService = (set: StatefulSet): Description => ({
-  system: 'program',
-  settings: { adapter: ['/usr/local/bin/adapter'], process: set.container.name },
-  addresses: set.pods.map((pod) => `${podHost(set, pod)}:${set.container.ports?.[0]?.containerPort ?? 80}`),
-  todos: [
-    `rollgate has no built-in support for ${set.image}. Set settings.adapter to the path of an adapter in the worker's pod, and check the port in each address. See docs/your-own-service.md.`,
-  ],
-});
-
-const describers = { etcd: describeEtcd, vault: describeVault, program: describeService };

@@ -16,14 +16,16 @@ import { VaultSettings } from '../systems/vault/settings.js';
  * database driver, so that the client can validate cluster files quickly.
  */
 
-export const systemSettings: Readonly<Record<string, ZodType>> = {
+export const systemSettings = {
   postgres: PostgresSettings,
   etcd: EtcdSettings,
   program: ProgramSettings,
   valkey: ValkeySettings,
   redis: ValkeySettings,
   vault: VaultSettings,
-};
+} as const satisfies Readonly<Record<string, ZodType>>;
+
+export type SystemName = keyof typeof systemSettings;
 
 type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;
 

@@ -5,17 +5,29 @@ import { createPostgresSystem } from '../systems/postgres/system.js';
 import { createProgramSystem } from '../systems/program/system.js';
 import { createValkeySystem } from '../systems/valkey/system.js';
 import { createVaultSystem } from '../systems/vault/system.js';
+import type { SystemDiscovery } from '../systems/discovery.js';
+import type { SystemName } from './settings.js';
+import { postgresDiscovery } from '../systems/postgres/discover/index.js';
+import { etcdDiscovery } from '../systems/etcd/discover.js';
+import { programDiscovery } from '../systems/program/discover.js';
+import { valkeyDiscovery } from '../systems/valkey/discover.js';
+import { vaultDiscovery } from '../systems/vault/discover.js';
 
-type Systems<S = DataSystem> = Readonly<Record<string, (deps: SystemDependencies) => S>>;
+type Systems = Readonly<Record<string, (deps: SystemDependencies) => DataSystem>>;
 
-/** To add a system, register it here and its schema in settings.ts. */
-export const builtInSystems: Systems<BuiltInSystem> = {
-  postgres: createPostgresSystem,
-  etcd: createEtcdSystem,
-  program: createProgramSystem,
-  valkey: (deps) => createValkeySystem('valkey', deps),
-  redis: (deps) => createValkeySystem('redis', deps),
-  vault: createVaultSystem,
+interface Registration {
+  readonly create: (deps: SystemDependencies) => BuiltInSystem;
+  readonly discovery: SystemDiscovery;
+}
+
+/** Discovery tries the systems in this order. etcd accepts every HTTP URL, including that of Patroni. */
+export const builtInSystems: Readonly<Record<SystemName, Registration>> = {
+  postgres: { create: createPostgresSystem, discovery: postgresDiscovery },
+  etcd: { create: createEtcdSystem, discovery: etcdDiscovery },
+  program: { create: createProgramSystem, discovery: programDiscovery },
+  valkey: { create: (deps) => createValkeySystem('valkey', deps), discovery: valkeyDiscovery },
+  redis: { create: (deps) => createValkeySystem('redis', deps), discovery: valkeyDiscovery },
+  vault: { create: createVaultSystem, discovery: vaultDiscovery },
 };
 
 /**
@@ -23,7 +35,10 @@ export const builtInSystems: Systems<BuiltInSystem> = {
  * and cached. The lookup throws SPEC_INVALID for an unknown system.
  */
 export function createSystems(deps: SystemDependencies, plugins: Systems = {}): (name: string) => DataSystem {
-  const factories = new Map(Object.entries({ ...builtInSystems, ...plugins }));
+  const factories = new Map([
+    ...Object.entries(builtInSystems).map(([name, { create }]) => [name, create] as const),
+    ...Object.entries(plugins),
+  ]);
   const instances = new Map<string, DataSystem>();
   return (name) => {
     const create = factories.get(name);

@@ -1,4 +1,8 @@
 import type { EffectContext } from '../../core/index.js';
+import type { DiscoveredNode, DiscoveredCluster, FindFixedAddress } from '../../core/ports/discovery.js';
+import type { Scripts } from '../shell/scripts.js';
+import type { SecretResolver } from '../../core/ports/context.js';
+import { hostPart } from '../util/address.js';
 
 /** Prompts the operator. `flag` is the option that answers a question, which the error names if there is no terminal. */
 export interface Questions {
@@ -51,3 +55,27 @@ export const splitList = (answer: string): string[] =>
   answer === 'none' ? [] : answer.split(/[\s,]+/).filter(Boolean);
 
 export const maxPasswordPrompts = 3;
+
+export const askAddress = (setup: SetupContext, { id }: DiscoveredNode): Promise<string> =>
+  answerTo(setup, `${id}.address`, `Address of ${id} (HOST:PORT)`);
+
+/** Returns the path at which the caller will store a password. */
+export type StorePassword = (cluster: DiscoveredCluster, account: string, password: string) => string;
+
+export interface SetupHostAccess {
+  /** Has the operator confirm the unknown SSH host keys. */
+  trust(names: readonly string[]): Promise<void>;
+  connect(name: string): Promise<{ readonly scripts: Scripts }>;
+  inspect(node: DiscoveredNode): Promise<{ readonly isUnderPatroni?: boolean }>;
+  readonly findFixedAddress: FindFixedAddress;
+}
+
+export interface SetupLogin {
+  /** Resolves the password reference in the discovered settings. */
+  readonly secrets: SecretResolver;
+  /** Prompts for the database password if the server requires one. */
+  discover(url: URL | string, findOwnAddress?: FindFixedAddress): Promise<DiscoveredCluster>;
+}
+
+export const hostNamesOf = ({ nodes }: DiscoveredCluster): string[] =>
+  nodes.map(({ address }) => hostPart(address));

@@ -35,7 +35,7 @@ export function safetyTables(): string {
   const secrets = createSecretResolver({});
   const deps = { secrets, host: createAdapters({ secrets }).host };
   const systems = Object.entries(builtInSystems).map(
-    ([name, create]) => [`\`${name}\``, create(deps).safety.rules] as const,
+    ([name, { create }]) => [`\`${name}\``, create(deps).safety.rules] as const,
   );
   const kinds = Object.entries(rulesByKind).map(
     ([kind, rules]) => [capitalized(kindNamed(kind)?.title ?? kind), rules] as const,

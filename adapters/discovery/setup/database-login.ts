@@ -2,52 +2,39 @@ import { resolve } from 'node:path';
 import type { SecretResolver } from '../../../core/index.js';
 import type { DiscoveredCluster, FindFixedAddress } from '../../../core/ports/discovery.js';
 import { createSecretResolver } from '../../registry/secrets.js';
-import { isAuthError } from '../../systems/etcd/errors.js';
-import { isPasswordError } from '../../systems/postgres/discover/login.js';
-import { requireConninfo } from '../../systems/postgres/discover/cluster.js';
-import { isValkeyPasswordError, isValkeyUrl } from '../../systems/valkey/discover.js';
-import { discoverSystem, extractPassword } from '../systems.js';
-import { maxPasswordPrompts, type SetupContext } from '../../systems/setup-context.js';
+import { maxPasswordPrompts, type SetupContext, type SetupLogin } from '../../systems/setup-context.js';
+import type { AddressDiscovery } from '../../systems/discovery.js';
+import { loginInAddress } from '../systems.js';
 
-/** Discovers a cluster, and prompts for the database password if the server requires one. */
-export class DatabaseLogin {
+export class DatabaseLogin implements SetupLogin {
   #user: string | undefined;
   password: string | undefined;
 
-  constructor(private readonly setup: SetupContext) {}
+  constructor(
+    private readonly setup: SetupContext,
+    private readonly system: AddressDiscovery,
+  ) {}
 
-  /** Resolves the password reference in the discovered settings. */
   get secrets(): SecretResolver {
-    return createSecretResolver({
-      PGPASSWORD: this.password,
-      ETCD_PASSWORD: this.password,
-      REDIS_PASSWORD: this.password,
-    });
+    return createSecretResolver({ [this.system.passwordVariable]: this.password });
   }
 
-  async discover(
-    url: URL | string,
-    isEtcd: boolean,
-    findOwnAddress?: FindFixedAddress,
-  ): Promise<DiscoveredCluster> {
+  async discover(url: URL | string, findOwnAddress?: FindFixedAddress): Promise<DiscoveredCluster> {
     const { options, questions, tls } = this.setup;
-    await this.#readGivenLogin(url, isEtcd);
+    const { init, passwordVariable, discover } = this.system;
+    await this.#readGivenLogin(url);
     for (let prompts = 0; ; prompts++) {
-      // etcd cannot log in with a user name alone.
-      if (isEtcd && this.#user !== undefined) this.password ??= await this.#askPassword();
+      if (!init.defaultUser && this.#user !== undefined) this.password ??= await this.#askPassword();
       const login =
         this.#user === undefined
           ? {}
-          : { user: this.#user, ...(this.password !== undefined && { password: 'env:PGPASSWORD' }) };
+          : { user: this.#user, ...(this.password !== undefined && { password: `env:${passwordVariable}` }) };
       try {
-        return await discoverSystem({ url, tls, secrets: this.secrets, findOwnAddress, login });
+        return await discover({ url, tls, secrets: this.secrets, findOwnAddress, login });
       } catch (error) {
-        const isRejected = isEtcd
-          ? error instanceof Error && isAuthError(error.cause)
-          : (isValkeyUrl(url) ? isValkeyPasswordError : isPasswordError)(error);
-        if (!isRejected || prompts === maxPasswordPrompts) throw error;
+        if (!init.isLoginRejected(error) || prompts === maxPasswordPrompts) throw error;
         if (this.#user === undefined) {
-          this.#user = await questions.text('etcd user', '--user NAME', 'root');
+          this.#user = await init.askUser?.(questions);
           continue;
         }
         if (this.password !== undefined) {
@@ -67,19 +54,14 @@ export class DatabaseLogin {
   }
 
   /** The options take precedence over the address, and the address over the environment. */
-  async #readGivenLogin(url: URL | string, isEtcd: boolean): Promise<void> {
+  async #readGivenLogin(url: URL | string): Promise<void> {
     const { options, env } = this.setup;
-    const inAddress =
-      typeof url === 'string' ? requireConninfo(url).get('user') : decodeURIComponent(url.username);
-    const { users, variable } = isValkeyUrl(url)
-      ? { users: ['default'], variable: 'REDIS_PASSWORD' }
-      : isEtcd
-        ? { users: [], variable: 'ETCD_PASSWORD' }
-        : { users: [env['PGUSER'], 'postgres'], variable: 'PGPASSWORD' };
-    this.#user ??= [options.user, inAddress, ...users].find(Boolean);
+    const { init, passwordVariable } = this.system;
+    const inAddress = loginInAddress(this.system, url);
+    this.#user ??= [options.user, inAddress.user, init.defaultUser?.(env)].find(Boolean);
     this.password ??=
       options.passwordFile === undefined
-        ? [extractPassword(url), env[variable]].find(Boolean)
+        ? [inAddress.password, env[passwordVariable]].find(Boolean)
         : await this.secrets.resolve(`file:${resolve(options.passwordFile)}`);
   }
 }

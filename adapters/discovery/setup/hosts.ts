@@ -6,7 +6,11 @@ import { findUnknownKey, recordHostKey, trySsh } from '../../shell/host-keys.js'
 import { createScripts, type RunScript, type ScriptsForHost } from '../../shell/scripts.js';
 import { type HostConnection, NameArgument } from '../../shell/settings.js';
 import { connectionToHost } from '../index.js';
-import { maxPasswordPrompts, type SetupContext } from '../../systems/setup-context.js';
+import { maxPasswordPrompts, type SetupContext, type SetupHostAccess } from '../../systems/setup-context.js';
+import type { DiscoveredNode, FindFixedAddress } from '../../../core/ports/discovery.js';
+import { type FoundHost, discoverHost } from '../../hosts/installed/discover.js';
+import { hostPart } from '../../util/address.js';
+import { findPermanentAddress } from '../../hosts/installed/floating.js';
 
 /** A host whose key is trusted and whose login works. */
 export interface SetupHost {
@@ -19,7 +23,7 @@ export interface SetupHost {
   readonly scripts: ReturnType<ScriptsForHost>;
 }
 
-export class SetupHosts {
+export class SetupHosts implements SetupHostAccess {
   readonly #hosts = new Map<string, SetupHost>();
   readonly #scripts = createScripts();
   #sudoPassword: string | undefined;
@@ -95,6 +99,14 @@ export class SetupHosts {
     this.#hosts.set(name, host);
     return host;
   }
+
+  async inspect(node: DiscoveredNode, to?: string): Promise<FoundHost> {
+    const { machine, scripts } = await this.connect(hostPart(node.address));
+    return discoverHost(machine, { ...node, to }, this.setup.ctx, () => scripts);
+  }
+
+  readonly findFixedAddress: FindFixedAddress = (address, via) =>
+    findPermanentAddress(this.connectionTo(hostPart(via)), address, this.setup.ctx);
 
   /** Returns a password that sudo accepts. The password of the previous host is tried first. */
   async #findSudoPassword(run: RunScript, account: string): Promise<string> {

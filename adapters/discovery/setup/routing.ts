@@ -19,7 +19,6 @@ export async function chooseRouting(
   hosts: SetupHosts,
   cluster: DiscoveredCluster,
 ): Promise<FoundRouter[]> {
-  if (cluster.system !== 'postgres') return [];
   const detect = async (host: string): Promise<ProxyProcess[]> => {
     const { machine, scripts } = await hosts.connect(host);
     return (await detectRouters(machine, host, setup.ctx, () => scripts)).map((found) => ({

@@ -20,6 +20,14 @@ import { type ListedMember, readMembers, withoutScheme } from './member-list.js'
 import { asRollgateError, isAuthError } from './errors.js';
 import { readStatus } from './status.js';
 import { hostPart } from '../../util/address.js';
+import {
+  type PodSet,
+  type DiscoveryRequest,
+  type PodDescription,
+  unresolvedName,
+  podTlsTodo,
+  type SystemDiscovery,
+} from '../discovery.js';
 
 /**
  * @param url The client URL of any member, such as `https://db-1:2379`.
@@ -171,3 +179,52 @@ function candidateAddresses({ clientUrls, peerUrls }: ListedMember, entryAddress
 }
 
 export const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
+
+function describePods(set: PodSet, tls: DiscoveryRequest['tls']): PodDescription {
+  const clients = set.pods.map((pod) =>
+    set.readUrl(pod, 'ETCD_ADVERTISE_CLIENT_URLS', 'advertise-client-urls'),
+  );
+  const peers = set.pods.map((pod) =>
+    set.readUrl(pod, 'ETCD_INITIAL_ADVERTISE_PEER_URLS', 'initial-advertise-peer-urls'),
+  );
+  const arePeersKnown = peers.every((url) => url && !url.host.includes(unresolvedName));
+  const usesTls = clients[0]?.protocol === 'https:';
+  return {
+    settings: {
+      peers: Object.fromEntries(
+        set.pods.map((pod, i) => [pod, arePeersKnown ? peers[i]?.host : `${set.hostOf(pod)}:2380`]),
+      ),
+      ...(peers[0]?.protocol === 'https:' && { peerTls: true }),
+      ...(usesTls && { tls }),
+    },
+    // A fully qualified advertised name is the one that a certificate most likely contains.
+    addresses: set.pods.map((pod, i) => {
+      const { hostname = '', port = '' } = clients[i] ?? {};
+      const isQualified = hostname.startsWith(set.hostOf(pod)) && !hostname.includes(unresolvedName);
+      return `${isQualified ? hostname : set.hostOf(pod)}:${port || '2379'}`;
+    }),
+    todos: [
+      ...(arePeersKnown
+        ? []
+        : [
+            'The template does not show the peer URLs. Compare settings.peers with the output of "etcdctl member list".',
+          ]),
+      ...(usesTls ? [podTlsTodo] : []),
+    ],
+  };
+}
+
+export const etcdDiscovery: SystemDiscovery = {
+  images: ['etcd'],
+  describePods,
+  byAddress: {
+    forms: ['an etcd client URL (https://host:2379)'],
+    passwordVariable: 'ETCD_PASSWORD',
+    recognizes: ({ url }) => typeof url !== 'string' && /^https?:$/.test(url.protocol),
+    discover: ({ url, tls, secrets, login }) => discoverEtcd(new URL(url), tls, secrets, login),
+    init: {
+      askUser: (questions) => questions.text('etcd user', '--user NAME', 'root'),
+      isLoginRejected: (error) => error instanceof Error && isAuthError(error.cause),
+    },
+  },
+};

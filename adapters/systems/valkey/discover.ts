@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { messageOf, RollgateError, type SecretResolver } from '../../../core/index.js';
 import type { DiscoveredCluster, DiscoveredNode, DiscoveryLogin } from '../../../core/ports/discovery.js';
 import { waitUntil } from '../../util/poll.js';
@@ -7,19 +8,21 @@ import { splitAddress } from '../../util/address.js';
 import { helloChannel } from './sentinel.js';
 import { listedReplicas, productOf, readConfig, versionOf } from './server.js';
 import type { ValkeySettings } from './settings.js';
+import type { SetupContext, StorePassword } from '../setup-context.js';
+import type { SystemDiscovery } from '../discovery.js';
 
 const limits = { timeoutMs: 10_000 };
 const passwordRef = 'env:REDIS_PASSWORD';
 
-export const isValkeyUrl = (url: URL | string): boolean =>
+const isValkeyUrl = (url: URL | string): boolean =>
   typeof url !== 'string' && /^(redis|valkey)s?:$/.test(url.protocol);
 
-export const isValkeyPasswordError = (error: unknown): boolean =>
+const isValkeyPasswordError = (error: unknown): boolean =>
   error instanceof RollgateError &&
   (error.code === 'SECRET_UNRESOLVED' || error.message.includes('WRONGPASS'));
 
 /** Reads the nodes and Sentinels of a deployment from one of its nodes. */
-export async function discoverValkey(
+async function discoverValkey(
   url: URL,
   files: ValkeySettings['tls'],
   secrets: SecretResolver,
@@ -128,3 +131,38 @@ async function findSentinels(primary: Endpoint): Promise<{ sentinel?: object; de
     decide: [],
   };
 }
+
+async function askSentinelLogin(
+  { options, questions, env }: SetupContext,
+  cluster: DiscoveredCluster,
+  store: StorePassword,
+): Promise<object> {
+  const sentinel = cluster.settings['sentinel'] as { readonly password?: string } | undefined;
+  if (sentinel?.password === undefined) return {};
+  const user = options.answer?.['sentinel.user'] ?? 'default';
+  const password =
+    env['SENTINEL_PASSWORD'] ??
+    (await questions.secret(`Password of Sentinel user ${user}`, 'SENTINEL_PASSWORD in the environment'));
+  return {
+    sentinel: {
+      ...sentinel,
+      user,
+      password: `file:${resolve(store(cluster, `sentinel-${user}`, password))}`,
+    },
+  };
+}
+
+export const valkeyDiscovery: SystemDiscovery = {
+  images: ['redis', 'valkey'],
+  byAddress: {
+    forms: ['a Redis URL (redis://host:6379)'],
+    passwordVariable: 'REDIS_PASSWORD',
+    recognizes: ({ url }) => isValkeyUrl(url),
+    discover: ({ url, tls, secrets, login }) => discoverValkey(new URL(url), tls, secrets, login),
+    init: {
+      defaultUser: () => 'default',
+      isLoginRejected: isValkeyPasswordError,
+      askLogins: askSentinelLogin,
+    },
+  },
+};

@@ -1,25 +1,18 @@
-import { type EffectContext, RollgateError } from '../../../../core/index.js';
+import { RollgateError } from '../../../../core/index.js';
 import type { DiscoveredCluster } from '../../../../core/ports/discovery.js';
 import { type BackupHost, dedicatedHost } from '../backup/backup-host.js';
 import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
 import { movePaths, optionsOf, readConfig } from '../backup/pgbackrest/config.js';
 import { locateStanza, repositoryIn, type Stanza } from '../backup/pgbackrest/stanza.js';
-import type { Scripts } from '../../../shell/scripts.js';
-import type { HostConnection } from '../../../shell/settings.js';
-
-interface Inspector {
-  readonly ctx: EffectContext;
-  connect(host: string): Promise<{ readonly machine: HostConnection; readonly scripts: Scripts }>;
-  tell(text: string): void;
-}
+import type { HostInspector } from '../../discovery.js';
+import { hostPart } from '../../../util/address.js';
 
 /**
  * Returns the `backup` setting if the cluster archives with pgBackRest. If a host cannot be inspected, the setting is
  * incomplete, and the plan of a major upgrade names what is missing.
- * @param users The operating system user of each node.
  */
 export async function detectBackup(
-  inspector: Inspector,
+  inspector: HostInspector,
   { nodes }: DiscoveredCluster,
   users: readonly (string | undefined)[],
 ): Promise<object> {
@@ -44,7 +37,7 @@ export async function detectBackup(
     const stanzas: Stanza[] = [];
     for (const [i, { address, process }] of nodes.entries()) {
       const host = {
-        ...(await connect(address.replace(/:\d+$/, ''), users[i])),
+        ...(await connect(hostPart(address), users[i])),
         dataDir: process.dataDir ?? '',
       };
       stanzas.push(await locateStanza(host, archiver, {}));

@@ -9,7 +9,7 @@ import { discoverPostgres } from '../../../../adapters/systems/postgres/discover
 import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { type RealCluster, realCluster, until } from './fixture.js';
 import { SetupHosts } from '../../../../adapters/discovery/setup/hosts.js';
-import { completeNodes } from '../../../../adapters/discovery/setup/node-questions.js';
+import { completeNodes } from '../../../../adapters/systems/postgres/discover/init.js';
 
 let real: RealCluster;
 beforeAll(async () => {

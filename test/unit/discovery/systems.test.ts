@@ -1,0 +1,59 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createApi } from '../../../adapters/hosts/kubernetes/api.js';
+import { discoverCluster } from '../../../adapters/discovery/index.js';
+import { readSet, type StatefulSet } from '../../../adapters/hosts/kubernetes/objects.js';
+import { discoveryFor } from '../../../adapters/discovery/systems.js';
+import { postgresDiscovery } from '../../../adapters/systems/postgres/discover/index.js';
+import { valkeyDiscovery } from '../../../adapters/systems/valkey/discover.js';
+import { etcdDiscovery } from '../../../adapters/systems/etcd/discover.js';
+
+vi.mock('../../../adapters/hosts/kubernetes/api.js');
+vi.mock('../../../adapters/hosts/kubernetes/objects.js');
+vi.mock('../../../adapters/hosts/kubernetes/set-checks.js', () => ({ setObstacles: () => [] }));
+
+const systemAt = (url: URL | string) => discoveryFor({ url, tls: {} });
+
+test('selects the system by the form of the address', async () => {
+  expect(await systemAt('host=db')).toBe(postgresDiscovery.byAddress);
+  expect(await systemAt(new URL('postgresql://db'))).toBe(postgresDiscovery.byAddress);
+  expect(await systemAt(new URL('rediss://db'))).toBe(valkeyDiscovery.byAddress);
+  await expect(systemAt(new URL('mysql://db'))).rejects.toMatchObject({ code: 'USAGE' });
+});
+
+test('distinguishes Patroni from etcd by the response', async () => {
+  let body = {};
+  const server = createServer((_, response) => response.end(JSON.stringify(body))).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  expect(await systemAt(url)).toBe(etcdDiscovery.byAddress);
+  body = { state: 'running', role: 'primary', patroni: { version: '4.1.0', scope: 'main', name: 'a' } };
+  expect(await systemAt(url)).toBe(postgresDiscovery.byAddress);
+});
+
+function discoverImage(image: string) {
+  const container = { name: 'server', image };
+  const object = { metadata: { namespace: 'ns' }, spec: { serviceName: 'db' } };
+  const set = { pods: ['db-0'], container, template: { containers: [container] }, object };
+  vi.mocked(createApi).mockReturnValue(vi.fn());
+  vi.mocked(readSet).mockResolvedValue(set as unknown as StatefulSet);
+  return discoverCluster({ url: 'k8s://ns/db', tls: {}, signal: new AbortController().signal });
+}
+
+test.each([
+  ['quay.io/coreos/etcd:v3.6.5', 'etcd', 2379],
+  ['hashicorp/vault-enterprise:1.20.0', 'vault', 8200],
+  ['etcd/not-etcd:1.0', 'program', 80],
+])('describes a StatefulSet with image %s as %s', async (image, system, port) => {
+  expect((await discoverImage(image)).spec).toMatchObject({
+    system,
+    nodes: [{ address: `db-0.db.ns.svc:${port}` }],
+  });
+});
+
+test.each(['zalando/spilo-17:4.0', 'redis:8'])('rejects a StatefulSet with image %s', async (image) => {
+  await expect(discoverImage(image)).rejects.toMatchObject({ code: 'USAGE' });
+});
