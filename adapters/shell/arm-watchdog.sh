@@ -1,9 +1,6 @@
 # Arms a watchdog, or resets its deadline if it is already armed. Called by watchdog.ts.
 # The named arguments are followed by the action script and its arguments.
 # Exits with 45 if the action is currently running, and with 1 on failure.
-#
-# A watchdog is a detached timer process that runs an action, such as resuming paused clients, unless a worker
-# cancels it in time. The timer polls a file that holds the deadline in milliseconds of uptime.
 name=$1 delay_ms=$2 timer_script=$3; shift 3
 . ./lock-watchdog.sh
 . ./survives-logout.sh

@@ -3,8 +3,6 @@
 # - NAME.lock: the lock that serializes changes to these files.
 # - NAME.alive: a file that the timer process keeps locked until it exits.
 # - NAME.runs: a marker that exists while the action runs.
-#
-# A watchdog is a detached timer process that undoes a temporary change unless a worker cancels it in time.
 
 set_watchdog_dir() {
   uid=$(id -u); account=$(getent passwd "$uid")

@@ -7,8 +7,6 @@
 # - `unwritable-state-dir` and `unwritable-home PATH`.
 # - `sudo-error MESSAGE`: sudo's error when switching to the owner.
 # - `rules`, followed by the output of `sudo -ll`, because a permitted command may still need a password.
-#
-# `as_owner` (adapters/shell/sudo.sh) runs a command as the owner of the data.
 data_owner=$1 state_dir=$2; shift 2
 echo "login $(id -un)"
 sudo_error=$(as_owner /bin/sh -c true 2>&1) || echo "missing any command as $data_owner"

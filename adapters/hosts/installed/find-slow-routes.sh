@@ -1,9 +1,7 @@
 # Prints one address for each route that needs `quickack`. Called by routes.ts.
 # Arguments: a process name, then the peer hosts. Prints nothing unless such a process is running.
 # Exits with 77 if the SSH user is not permitted to change a route.
-#
-# `quickack` disables delayed TCP acknowledgments, which shortens a Patroni switchover. This script changes
-# nothing: `sudo -l` only tests the permission.
+# Read-only: `sudo -l` only tests the permission.
 process_name=$1; shift
 grep -qsxF "$process_name" /proc/[0-9]*/comm || exit 0
 . ./routes.sh

@@ -1,9 +1,6 @@
 # The watchdog action that undoes enable-quickack.sh for the addresses in its arguments. Each route is read
 # again, because DHCP or an operator may have changed it. No worker sees the result, so a third failure is
 # logged to syslog.
-#
-# A run sets `quickack` (no delayed TCP acknowledgments) to shorten a switchover. The watchdog is a detached
-# timer on this host that runs this script afterward.
 . ./routes.sh
 for address; do
   tries=3

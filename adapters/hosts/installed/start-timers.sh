@@ -1,9 +1,6 @@
 # Starts the systemd timers that stop-timers.sh recorded, and removes the state file. Called by restarts.ts.
 # Arguments: the state file, then the permitted timers. Other units in the file are ignored, because the
 # owner of the data can edit the file and must not control what root starts.
-# A run stops the timers for unattended upgrades, such as apt-daily.timer, so that they cannot restart the
-# server. `as_root` and `as_owner` (adapters/shell/sudo.sh) run a command as root or as the owner of the data
-# directory.
 state_file=$1; shift
 as_owner test -e "$state_file" || exit 0
 for unit; do

@@ -2,9 +2,7 @@
 # lock.
 # Arguments: the file, the content, then the command. Descriptors 3 and 4 are the fencing token file, which
 # serves as a mutex. Exits with 44 if the content differs, and with 74 if locking fails.
-#
-# The run lock is a file that names the run which is working on the node. The command replaces or removes it,
-# and does not inherit the descriptors. This shell holds the mutex until the command exits.
+# This shell holds the mutex until the command exits. The command does not inherit the descriptors.
 file=$1 expected_content=$2; shift 2
 . ../records/fencing-token.sh
 lock_token || exit 74

@@ -1,10 +1,6 @@
 # A private server runs on a clone, outside the node's service. It listens only on a Unix socket in the working directory `$work_dir`,
 # which only the PostgreSQL system user can enter. The including script provides data-directory.sh, and a function `run_sql` that
 # calls `private_psql`.
-#
-# A clone is a base backup that is being prepared for a storage change or a major upgrade. `server_pid
-# DIRECTORY` prints the PID of a running postmaster or fails, and `runs_in` tests whether that process still
-# runs there.
 
 # A socket path is limited to 107 bytes, so the server and its clients reach `$work_dir` through file descriptor 7.
 socket=/proc/self/fd/7

@@ -1,5 +1,5 @@
 # State files record the inputs and the completed steps of an operation, so that a script can resume after a
-# crash. Included by standby/work.sh for major upgrades, and by storage/layout.sh for storage changes.
+# crash.
 . ../../../shell/flush.sh
 
 fail() { echo "$*" >&2; exit 1; }

@@ -3,8 +3,6 @@
 # directory.ts runs this after moving a data directory aside. The script adds the same suffix to the linked
 # WAL and tablespace directories, updates the links, and leaves empty directories at the original paths. It
 # prints MOVED_DATA_DIRECTORY if that exists, and is idempotent.
-#
-# This preserves a replica's previous data when the replica is rebuilt or removed.
 moved_data_dir=$1 suffix=$2 except_path=${3:-}
 . ../../../shell/flush.sh
 [ -d "$moved_data_dir" ] || exit 0

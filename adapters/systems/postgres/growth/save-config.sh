@@ -3,9 +3,6 @@
 # Saves a node's configuration files and its WAL and tablespace links in `$saved_config_dir` (see work.sh).
 # directory.ts runs this before a rebuild, because an operator may delete the previous data to free disk
 # space.
-#
-# A rebuild replaces a replica's data directory (`$data_dir`) with a new base backup, into which these files are
-# restored.
 data_dir=$1
 . ./work.sh
 # Exit if there is nothing to save. `$config_dir` differs from `$data_dir` if an earlier attempt has saved the

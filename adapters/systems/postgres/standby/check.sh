@@ -3,9 +3,6 @@
 # Tests whether a clone can be upgraded, while it is still a standby of the source. follow.ts runs this
 # before the promotion, after which fixes on the source no longer reach the clone. A nonzero exit code means
 # failure.
-#
-# This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
-# `pg_upgrade` on it. Logical replication then delivers the source's later changes.
 data_dir=$1 superuser=$2; shift 2
 . ./new.sh
 # Each of these steps exits on failure. They work on a temporary cluster in `$upgraded_dir`.

@@ -3,9 +3,6 @@
 # Runs the clone (`$clone_dir`) as a standby of the major upgrade's source until it has replayed the LSN, and
 # optionally stops it. follow.ts passes postgresql.conf in `$SETTINGS` and a password file line in
 # `$PASSWORD`. Exit code 75 allows a retry, and 76 means that the clone is unusable.
-#
-# The clone is a base backup on a target host, which is later promoted and upgraded with `pg_upgrade`. It runs
-# on the old version's binaries (`$old_bin`), and clients cannot reach it.
 data_dir=$1 target_lsn=$2 stop_afterward=${3-}
 . ./server.sh
 # Once a promotion has started, the clone cannot resume streaming.

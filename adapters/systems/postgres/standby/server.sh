@@ -1,10 +1,6 @@
 # Included by the scripts of a major upgrade that run a private server, which clients cannot reach, on the
 # clone (`$clone_dir`) or the upgraded data (`$upgraded_dir`). Exit code 75 means that a retry may succeed, and 76 that the
 # clone is no longer usable.
-#
-# The clone is a base backup of the source primary, which streams from the source until it is promoted for
-# `pg_upgrade`. `run_sql PSQL_ARGUMENT...` connects as rollgate's role.
-# `fail_with_log CODE MESSAGE` exits with the latest errors from the server log.
 . ./work.sh
 . ../clone/private-server.sh
 

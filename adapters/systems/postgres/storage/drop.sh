@@ -1,12 +1,6 @@
 # Usage: drop.sh DATA_DIRECTORY old|new
 #
-# Removes one of the two copies (storages) of a data directory that exist while a PostgreSQL node moves or
-# changes its data checksums. Finalization removes `old`, and a rollback `new`. The script fails if that copy
-# is active. For a move from /pg to /b/pg:
-#
-#                  `$data_dir`: /pg         `$inactive_copy`: /pg.rollgate-other
-#   old is active  the original directory   a link to /b/pg
-#   new is active  a link to /b/pg          the original directory
+# Removes one storage, and fails if it is the active one. Finalization removes `old`, and a rollback `new`.
 data_dir=$1 copy_to_remove=$2
 . ./shadow.sh
 if ! is_change_started; then exit 0; fi

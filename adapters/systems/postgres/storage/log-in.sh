@@ -4,9 +4,7 @@
 # index of the first CONNINFO that works, or exits with 1. Passwords come from `$PGPASSWORD`, the server's
 # environment, and PASSFILE, which defaults to the server's. With `keep`, they are saved in `$work_dir/password`
 # (see layout.sh).
-#
-# A storage change uses the connection to copy the node's data directory and keep the copy current. `try` is
-# for preflight checks. UPSTREAM_HOST is the host in the node's `primary_conninfo`.
+# `try` is for preflight checks. UPSTREAM_HOST is the host in the node's `primary_conninfo`.
 data_dir=$1 mode=$2 system_id=$3 passfile=$4 upstream_host=$5; shift 5
 . ./layout.sh
 [ -n "$passfile" ] || passfile=$(server_env PGPASSFILE)

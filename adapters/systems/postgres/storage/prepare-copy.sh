@@ -3,11 +3,7 @@
 # Completes a node's new storage for storage.ts. The shadow (a private standby) replays the base backup up to
 # the LSN and stops. Data checksums are then enabled (CHECKSUMS is 1), disabled (0) or left unchanged
 # (empty).
-#
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). The new copy (`$inactive_copy`) is a fresh
-# base backup of the node. It is validated next against table checksums from exactly this LSN, at which the
-# server options pause replay.
+# The server options pause replay at the LSN, because the copy is validated against table checksums from exactly there.
 data_dir=$1 target_lsn=$2 checksums=$3; shift 3
 . ./shadow.sh
 if is_cut_over; then fail 'the node is already using the new storage'; fi

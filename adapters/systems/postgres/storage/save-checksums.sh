@@ -3,9 +3,6 @@
 # Appends a batch of the node's table checksums from sums.ts, against which compare.sh later validates the
 # inactive storage. Batch 0 starts a new list. The last batch passes the LSN, which marks the list as
 # complete.
-#
-# The inactive storage is a second copy of the data directory, which exists while the node moves to another
-# directory or changes its data checksums.
 data_dir=$1 batch_index=$2 lsn=${3-}
 . ./layout.sh
 if [ "$batch_index" = 0 ]; then rm -f "$checksums_lsn_file" "$node_checksums_file" || exit; fi

@@ -1,9 +1,5 @@
 # Included by the scripts of a storage change that control the shadow. The shadow is a private standby on the
 # inactive storage (`$inactive_copy`, see layout.sh), which streams from the node. shadow.ts provides its options.
-#
-# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
-# second copy of the data directory and swapping the two (the cutover). `$data_dir` is the copy that the node
-# uses.
 . ./layout.sh
 . ../clone/private-server.sh
 

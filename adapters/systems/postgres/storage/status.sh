@@ -1,7 +1,6 @@
 # Usage: status.sh DATA_DIRECTORY NEW_DIRECTORY
 #
-# Prints the state of a storage change for disks.ts, one value per line. Such a change moves a PostgreSQL node
-# or changes its data checksums, by swapping in a second copy of the data directory. Line 4 is the stage:
+# Prints the state of a storage change for disks.ts, one value per line. Line 4 is the stage:
 #
 #   none      No change is in progress, so the state directory `$work_dir` does not exist.
 #   begun     The node uses the old copy, either before the swap or after a rollback.
