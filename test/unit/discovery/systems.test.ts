@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { assert, expect, onTestFinished, test, vi } from 'vitest';
 import { createApi } from '../../../adapters/hosts/kubernetes/api.js';
 import { discoverCluster } from '../../../adapters/discovery/index.js';
 import { readSet, type StatefulSet } from '../../../adapters/hosts/kubernetes/objects.js';
@@ -9,6 +9,8 @@ import { discoveryFor } from '../../../adapters/discovery/systems.js';
 import { postgresDiscovery } from '../../../adapters/systems/postgres/discover/index.js';
 import { valkeyDiscovery } from '../../../adapters/systems/valkey/discover.js';
 import { etcdDiscovery } from '../../../adapters/systems/etcd/discover.js';
+import type { AddressDiscovery } from '../../../adapters/systems/discovery.js';
+import { DatabaseLogin } from '../../../adapters/discovery/setup/database-login.js';
 
 vi.mock('../../../adapters/hosts/kubernetes/api.js');
 vi.mock('../../../adapters/hosts/kubernetes/objects.js');
@@ -56,4 +58,34 @@ test.each([
 
 test.each(['zalando/spilo-17:4.0', 'redis:8'])('rejects a StatefulSet with image %s', async (image) => {
   await expect(discoverImage(image)).rejects.toMatchObject({ code: 'USAGE' });
+});
+
+test('init asks for a user and then a password if an anonymous login is rejected', async () => {
+  assert(etcdDiscovery.byAddress);
+  const attempts: unknown[] = [];
+  const system: AddressDiscovery = {
+    ...etcdDiscovery.byAddress,
+    init: { ...etcdDiscovery.byAddress.init, isLoginRejected: () => true },
+    async discover({ login, secrets }) {
+      const password = login?.password && (await secrets.resolve(login.password));
+      attempts.push([login?.user, password]);
+      if (password !== 'right') throw new Error('rejected');
+      return { name: 'main', system: 'etcd', settings: {}, nodes: [] };
+    },
+  };
+  const questions = {
+    isInteractive: true,
+    text: vi.fn().mockResolvedValue('root'),
+    secret: vi.fn().mockResolvedValueOnce('wrong').mockResolvedValueOnce('right'),
+    confirm: vi.fn(),
+    tell: vi.fn(),
+  };
+  const ctx = { signal: new AbortController().signal, heartbeat: vi.fn(), runId: 'init' };
+  const setup = { options: { to: 'latest' }, tls: {}, env: {}, questions, ctx };
+  await new DatabaseLogin(setup, system).discover(new URL('http://db'));
+  expect(attempts).toEqual([
+    [undefined, undefined],
+    ['root', 'wrong'],
+    ['root', 'right'],
+  ]);
 });
