@@ -14,7 +14,7 @@ export interface ColocatedFacet {
 }
 
 /** One observation of the service, with respect to one host. */
-export interface ColocatedService {
+interface ColocatedService {
   /** The reasons why the service cannot lose the host. */
   readonly obstacles: readonly Obstacle[];
   /** The precautions that the plan lists for the host. */
