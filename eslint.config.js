@@ -100,7 +100,7 @@ const importZones = (root, table, alwaysAllowed) =>
   Object.entries(table).map(([directory, allowed]) => ({
     target: `${root}/${directory}`,
     from: root,
-    except: [alwaysAllowed, directory, ...allowed].map((path) => `./${path}`),
+    except: [...new Set([alwaysAllowed, directory, ...allowed])].map((path) => `./${path}`),
     message: `${directory}/ may import only: ${[alwaysAllowed, ...allowed].join(', ')} (see ARCHITECTURE.md)`,
   }));
 
