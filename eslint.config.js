@@ -49,7 +49,16 @@ const adapterLayers = {
     'systems/program/protocol.ts',
     'temporal/train-payload.ts',
   ],
-  discovery: ['shell', 'systems', 'hosts', 'routers', 'registry'],
+  // Discovery reaches the systems through the registry, except for `discoverUpgrade`, which is specific to PostgreSQL.
+  discovery: [
+    'shell',
+    'systems/discovery.ts',
+    'systems/setup-context.ts',
+    'systems/postgres/discover/major.ts',
+    'hosts',
+    'routers',
+    'registry',
+  ],
 };
 
 /** The adapters that these directories may import, in addition to `util`. Other activities use only `core/ports`. */
@@ -91,7 +100,7 @@ const importZones = (root, table, alwaysAllowed) =>
   Object.entries(table).map(([directory, allowed]) => ({
     target: `${root}/${directory}`,
     from: root,
-    except: [alwaysAllowed, directory, ...allowed].map((path) => `./${path}`),
+    except: [...new Set([alwaysAllowed, directory, ...allowed])].map((path) => `./${path}`),
     message: `${directory}/ may import only: ${[alwaysAllowed, ...allowed].join(', ')} (see ARCHITECTURE.md)`,
   }));
 

@@ -1,15 +1,15 @@
-import { etcdCodes } from './etcd.js';
+import { etcdCodes } from './systems/etcd.js';
 import { hostCodes } from './hosts.js';
-import { patroniCodes } from './patroni.js';
 import { planCodes } from './plans.js';
-import { postgresCodes } from './postgres.js';
+import { postgresCodes } from './systems/postgres.js';
 import { routingCodes } from './routing.js';
 import { runCodes } from './runs.js';
-import { valkeyCodes } from './valkey.js';
-import { vaultCodes } from './vault.js';
+import { valkeyCodes } from './systems/valkey.js';
+import { vaultCodes } from './systems/vault.js';
 import { kindCodes } from '../kinds/registry.js';
 import type { ErrorCode } from '../../core/errors.js';
 import type { CodeExplanation } from './explanation.js';
+import { programCodes } from './systems/program.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
@@ -20,10 +20,10 @@ export const codes = {
   ...planCodes,
   ...hostCodes,
   ...postgresCodes,
-  ...patroniCodes,
   ...etcdCodes,
   ...valkeyCodes,
   ...vaultCodes,
   ...kindCodes,
+  ...programCodes,
   ...routingCodes,
 } satisfies Record<ErrorCode, CodeExplanation>;

@@ -34,7 +34,7 @@ export function safetyTables(): string {
   const secrets = createSecretResolver({});
   const deps = { secrets, host: createAdapters({ secrets }).host };
   const systems = Object.entries(builtInSystems).map(
-    ([name, create]) => [`\`${name}\``, create(deps).safety.rules] as const,
+    ([name, { create }]) => [`\`${name}\``, create(deps).safety.rules] as const,
   );
   const kinds = allKinds.map(({ title, safety }) => [capitalized(title), safety] as const);
   return `# Coverage of the safety rules

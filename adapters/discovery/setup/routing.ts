@@ -7,8 +7,9 @@ import {
   type FoundRouter,
   isLocalHost,
 } from '../../routers/discover.js';
-import { externalClients, hostPart } from '../index.js';
-import { answerTo, type SetupContext, splitList } from './context.js';
+import { externalClients } from '../index.js';
+import { hostPart } from '../../util/address.js';
+import { answerTo, type SetupContext, splitList } from '../../systems/setup-context.js';
 import type { SetupHosts } from './hosts.js';
 
 type ProxyProcess = DetectedRouter & { readonly host: string };
@@ -18,7 +19,6 @@ export async function chooseRouting(
   hosts: SetupHosts,
   cluster: DiscoveredCluster,
 ): Promise<FoundRouter[]> {
-  if (cluster.system !== 'postgres') return [];
   const detect = async (host: string): Promise<ProxyProcess[]> => {
     const { machine, scripts } = await hosts.connect(host);
     return (await detectRouters(machine, host, setup.ctx, () => scripts)).map((found) => ({
