@@ -3,7 +3,7 @@ import { stepName } from '../../core/plan/step-name.js';
 import { formatDuring, formatElapsed, formatTime, kindTitle } from './format.js';
 import type { PipelineSummary } from './pipeline-schema.js';
 import type { Summary } from './summary-schema.js';
-import { bold, chip, lostCount, type Row, textTable } from './table.js';
+import { bold, chip, lostCount, type Row, textTable } from './blocks.js';
 import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
 
 /*

@@ -32,13 +32,13 @@ import {
   formatLossWindow,
   migrationLines,
   cutoverLines,
-} from './migration-text.js';
-import { nodeTable, shardTable } from './run-tables.js';
+} from './kinds/major-upgrade/wording.js';
+import { nodeTable, shardTable } from './sections/nodes.js';
 import { formatSwitchoverGap, formatSwitchover } from './shards.js';
 import type { Summary } from './summary-schema.js';
-import { textTable } from './table.js';
+import { textTable } from './blocks.js';
 import { windowLines } from './window-waits.js';
-import { formatSender, requestsOf } from './requests.js';
+import { formatSender, requestsOf } from './sections/requests.js';
 import { describeWritePause } from '../../core/kinds/in-place-upgrade/kind.js';
 import { describeCoverage } from '../../core/run/backup-coverage.js';
 

@@ -11,7 +11,7 @@ import { isStage, summarizePipeline } from './summarize-pipeline.js';
 import { summarize } from './summarize.js';
 import { renderText } from './text.js';
 import { changedCluster } from '../../core/kinds/in-place-upgrade/cluster-changes.js';
-import { renderClusterFile } from './cluster-file.js';
+import { renderClusterFile } from './kinds/in-place-upgrade/cluster-file.js';
 
 /**
  * Writes `summary.json`, `summary.txt` and `report.html` to `<directory>/<run ID>/`. Each file is replaced

@@ -2,9 +2,9 @@ import { counted } from '../../../core/format.js';
 import { stepName } from '../../../core/plan/step-name.js';
 import { formatClock, whyNotMeasured } from '../format.js';
 import type { Summary } from '../summary-schema.js';
-import { bold, code } from '../table.js';
+import { bold, code } from '../blocks.js';
 import { type Content, details, html, list, type Markup, section, table } from './markup.js';
-import { formatSender, requestsOf } from '../requests.js';
+import { formatSender, requestsOf } from '../sections/requests.js';
 
 export function logSection({ timeline }: Summary): Markup | undefined {
   if (timeline.length === 0) return undefined;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { formatCount, formatMs } from '../../../core/format.js';
 import { formatTime } from '../format.js';
-import type { Cell, StyledText } from '../table.js';
+import type { Cell, StyledText } from '../blocks.js';
 
 /** HTML that is already escaped. Only this module can create it. */
 class Markup {

@@ -12,9 +12,9 @@ import {
   type Period,
   whyNotMeasured,
 } from '../format.js';
-import { formatLossWindow } from '../migration-text.js';
+import { formatLossWindow } from '../kinds/major-upgrade/wording.js';
 import type { MigrationSummary, Summary } from '../summary-schema.js';
-import { bold } from '../table.js';
+import { bold } from '../blocks.js';
 import { windowLines } from '../window-waits.js';
 import { callout, type Content, html, type Markup, ms, time } from './markup.js';
 import { describeWritePause } from '../../../core/kinds/in-place-upgrade/kind.js';

@@ -7,7 +7,7 @@ import {
   nodesSection,
   planSection,
   shardsSection,
-} from './cluster.js';
+} from '../sections/cluster.js';
 import {
   causeBox,
   failureBox,
@@ -25,9 +25,9 @@ import {
 } from './overview.js';
 import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
-import { formationSection, membershipSection, migrationSection } from './migration.js';
+import { formationSection, membershipSection, migrationSection } from '../kinds/major-upgrade/sections.js';
 import { page } from './page.js';
-import { switchesSection, switchoversSection, writesSection } from './switchovers.js';
+import { switchesSection, switchoversSection, writesSection } from '../sections/switchovers.js';
 import { timelineSection } from './timeline/timeline.js';
 
 /** The markup has no element IDs, so a pipeline report can include several runs. */

@@ -3,7 +3,7 @@ import { messageOf, RollgateError } from '../../../core/errors.js';
 import { changedCluster } from '../../../core/kinds/in-place-upgrade/cluster-changes.js';
 import type { InPlaceRunSpec } from '../../../core/run/specs.js';
 import { InPlaceUpgradeSpec } from '../../../core/spec.js';
-import { renderClusterFile } from '../../../activities/report/cluster-file.js';
+import { renderClusterFile } from '../../../activities/report/kinds/in-place-upgrade/cluster-file.js';
 import type { Invocation } from '../../cli/cli.js';
 import { exitCodes } from '../../cli/print-error.js';
 import { documentFromFlags } from '../../cli/document-from-flags.js';

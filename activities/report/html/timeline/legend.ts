@@ -2,7 +2,7 @@ import { nodeStatuses, type RunState } from '../../../../core/index.js';
 import { sideLabel, wasFenced } from '../../format.js';
 import { gapsOf, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
-import { bold } from '../../table.js';
+import { bold } from '../../blocks.js';
 import { type Content, html, list, type Markup } from '../markup.js';
 import { legendEntry } from '../svg.js';
 import { eventLegendEntry, failuresOf } from './axis.js';

@@ -1,6 +1,6 @@
 import { capitalized, counted } from '../../../../core/format.js';
 import { formatClock } from '../../format.js';
-import { formatEquality, formatCutover } from '../../migration-text.js';
+import { formatEquality, formatCutover } from '../../kinds/major-upgrade/wording.js';
 import type { MigrationSummary, Summary } from '../../summary-schema.js';
 import type { Content } from '../markup.js';
 import { marker, svgGroup, svgText, type TimeToX, tooltip, verticalLine } from '../svg.js';

@@ -2,7 +2,7 @@ import { scaleLinear } from 'd3-scale';
 import { area, curveStepAfter } from 'd3-shape';
 import { type ProbeBucket, receiverOf, type RunState, type Side } from '../../../../core/index.js';
 import { formatClock, formatDuring, msBetween, type Span } from '../../format.js';
-import { phaseSpans } from '../../migration-text.js';
+import { phaseSpans } from '../../kinds/major-upgrade/wording.js';
 import type { WriteGap } from '../../shards.js';
 import type { MigrationSummary, Summary } from '../../summary-schema.js';
 import { type Content, html, type Markup } from '../markup.js';

@@ -18,7 +18,7 @@ import {
   sumProbeResults,
 } from '../../../../core/train/view.js';
 import { clusterStatusLabels, shortList } from '../../../../core/train/text.js';
-import { chip } from '../../table.js';
+import { chip } from '../../blocks.js';
 import { durationTile, keyFigures, lostTile, periodText, tile } from '../overview.js';
 import {
   callout,

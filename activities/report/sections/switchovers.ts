@@ -14,9 +14,9 @@ import {
 } from '../format.js';
 import { formatSwitchoverGap, formatSwitchover, gapsOf } from '../shards.js';
 import type { Summary } from '../summary-schema.js';
-import { chip, code, type StyledText } from '../table.js';
-import { card, type Content, facts, html, list, type Markup, ms, section, table } from './markup.js';
-import { extent, rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
+import { chip, code, type StyledText } from '../blocks.js';
+import { card, type Content, facts, html, list, type Markup, ms, section, table } from '../html/markup.js';
+import { extent, rect, stripChart, stripScale, svgGroup, swatch } from '../html/svg.js';
 
 const methods: Readonly<Record<string, string>> = {
   transfer: 'leadership transfer (no node was stopped)',

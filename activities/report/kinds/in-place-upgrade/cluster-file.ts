@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
-import { duration } from '../../core/format.js';
-import { apiVersion, type ClusterSpec } from '../../core/spec.js';
+import { duration } from '../../../../core/format.js';
+import { apiVersion, type ClusterSpec } from '../../../../core/spec.js';
 
 const asText = (ms: number | undefined): string | undefined => (ms === undefined ? undefined : duration(ms));
 

@@ -1,8 +1,8 @@
-import { describeMembership } from '../../../core/kinds/cluster-growth/membership.js';
-import { describeExpansion } from '../../../core/kinds/cluster-growth/seed.js';
-import { counted, formatBytes, formatCount, formatMs } from '../../../core/format.js';
-import { cutoverTakeoverText, indexesText } from '../../../core/kinds/major-upgrade/view.js';
-import { formatClock, formatElapsed, sideLabel } from '../format.js';
+import { describeMembership } from '../../../../core/kinds/cluster-growth/membership.js';
+import { describeExpansion } from '../../../../core/kinds/cluster-growth/seed.js';
+import { counted, formatBytes, formatCount, formatMs } from '../../../../core/format.js';
+import { cutoverTakeoverText, indexesText } from '../../../../core/kinds/major-upgrade/view.js';
+import { formatClock, formatElapsed, sideLabel } from '../../format.js';
 import {
   differenceLabels,
   describeEvidence,
@@ -13,10 +13,10 @@ import {
   formatCutover,
   cutoverLabels,
   phaseSpans,
-} from '../migration-text.js';
-import type { MigrationSummary, Summary } from '../summary-schema.js';
-import { bold, chip, code } from '../table.js';
-import { caption, card, type Content, facts, html, list, type Markup, section, table } from './markup.js';
+} from './wording.js';
+import type { MigrationSummary, Summary } from '../../summary-schema.js';
+import { bold, chip, code } from '../../blocks.js';
+import { caption, card, type Content, facts, html, list, type Markup, section, table } from '../../html/markup.js';
 
 export function migrationSection(summary: Summary): Content {
   const { migration, run, asOf } = summary;

@@ -1,9 +1,9 @@
-import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../../core/format.js';
-import { receiverOf, senderOf, type Validation } from '../../core/index.js';
-import { asynchronousText, cutoverTakeoverText, indexesText } from '../../core/kinds/major-upgrade/view.js';
-import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from './format.js';
-import { summarizeValidation } from './summarize-writes.js';
-import type { MigrationSummary, Summary } from './summary-schema.js';
+import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../../../../core/format.js';
+import { receiverOf, senderOf, type Validation } from '../../../../core/index.js';
+import { asynchronousText, cutoverTakeoverText, indexesText } from '../../../../core/kinds/major-upgrade/view.js';
+import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from '../../format.js';
+import { summarizeValidation } from '../../summarize-writes.js';
+import type { MigrationSummary, Summary } from '../../summary-schema.js';
 
 export function migrationLines({ migration, run, asOf }: Summary): string[] {
   if (!migration) return [];

@@ -1,4 +1,4 @@
-import type { Summary } from './summary-schema.js';
+import type { Summary } from '../summary-schema.js';
 
 type Request = Summary['decisions'][number];
 

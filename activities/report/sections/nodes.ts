@@ -1,7 +1,7 @@
-import { formatElapsed, formatGap, formatRole, sideLabel } from './format.js';
-import { nodesByShard, shardsOf } from './shards.js';
-import type { MigrationSummary, Summary } from './summary-schema.js';
-import { bold, chip, lostCount, type Row } from './table.js';
+import { formatElapsed, formatGap, formatRole, sideLabel } from '../format.js';
+import { nodesByShard, shardsOf } from '../shards.js';
+import type { MigrationSummary, Summary } from '../summary-schema.js';
+import { bold, chip, lostCount, type Row } from '../blocks.js';
 
 export function nodeTable(summary: Summary): Row[] {
   const { migration, direction, asOf } = summary;

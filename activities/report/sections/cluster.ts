@@ -2,10 +2,10 @@ import { formatBytes } from '../../../core/format.js';
 import { stepName } from '../../../core/plan/step-name.js';
 import { describeLeftUndone } from '../../../core/run/wording.js';
 import { formatClock, formatValue, verdictLabels } from '../format.js';
-import { nodeTable, shardTable } from '../run-tables.js';
+import { nodeTable, shardTable } from './nodes.js';
 import type { Summary } from '../summary-schema.js';
-import { bold, chip, code } from '../table.js';
-import { caption, type Content, element, html, list, type Markup, section, table } from './markup.js';
+import { bold, chip, code } from '../blocks.js';
+import { caption, type Content, element, html, list, type Markup, section, table } from '../html/markup.js';
 
 /* A section that returns `false` or `undefined` is omitted from the page. */
 
