@@ -67,3 +67,10 @@ export const capitalized = (text: string): string => `${text.charAt(0).toUpperCa
 
 export const replicationName = (direction: string): string =>
   direction === 'forward' ? 'forward replication' : 'reverse replication';
+
+/** Separates groups of lines with a blank line, and omits empty groups. */
+export const joinSections = (sections: readonly (readonly string[])[]): string =>
+  sections
+    .filter((lines) => lines.length > 0)
+    .map((lines) => lines.join('\n'))
+    .join('\n\n');

@@ -1,5 +1,4 @@
-import { counted, formatMs } from '../../core/format.js';
-import type { Side } from '../../core/index.js';
+import { formatMs } from '../../core/format.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import type { Summary } from './summary-schema.js';
@@ -38,9 +37,6 @@ export type Period = Pick<Summary['run'], 'startedAt' | 'endedAt'>;
 export const formatGap = (ms: number | null, step: string | null, group?: string): string =>
   ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
 
-export const failureLocation = ({ step, node }: NonNullable<Summary['failure']>): string =>
-  [step && stepName(step), node].filter((part) => part !== undefined).join(', ');
-
 /** Describes when something occurred, such as `between steps` or `in shard b, during switchover/b`. */
 export const formatDuring = (step: string | null, group?: string): string =>
   `${group === undefined ? '' : `in shard ${group}, `}${step === null || step === betweenSteps ? betweenSteps : `during ${stepName(step)}`}`;
@@ -55,56 +51,12 @@ export function formatRole(node: Summary['nodes'][number]): string {
   return untouched || roleAfter === roleBefore ? roleBefore : `${roleBefore} → ${roleAfter}`;
 }
 
-export const managedSwitchoverLabel = 'performed by the cluster manager, without fencing by rollgate';
-
 /**
  * Returns whether the old primary was stopped before the promotion. Plans that record no method date from
  * when fencing was the only one.
  */
 export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
   how === undefined || how === 'fence';
-
-/**
- * Describes the goal of a run for the report heading, such as `17.5 → 17.10`, `17.10 → 18.4 on orders-18`,
- * `3.6.16, convert etcd-1 to a cluster` or `feature level 1 → 2`.
- */
-export function formatGoal(summary: Summary): string {
-  const { seed, run, direction, migration } = summary;
-  if (migration) {
-    const versions = (['source', 'destination'] as const).map((side) => versionsOn(side, summary));
-    return versions.includes('')
-      ? `to ${migration.destination}`
-      : `${versions.join(' → ')} on ${migration.destination}`;
-  }
-  if (seed !== undefined && run.kind !== 'ClusterGrowth') {
-    const goal =
-      direction === 'forward' ? `convert ${seed} to a cluster` : `revert ${seed} to a standalone node`;
-    return `${run.target}, ${goal}`;
-  }
-  const custom = kindNamed(run.kind)?.formatTarget?.(run.target, summary.switches[0]);
-  if (custom !== undefined) return custom;
-  const from = [...new Set(summary.nodes.map((n) => n.from))].filter((v) => v !== summary.run.target);
-  return from.length === 0 ? summary.run.target : `${from.join(', ')} → ${summary.run.target}`;
-}
-
-const versionsOn = (side: Side, { nodes }: Summary): string =>
-  [...new Set(nodes.filter((n) => n.roleBefore === side).map((n) => n.from))].join(', ');
-
-/** Formats the result of the linearizability check, such as `yes, 31,204 operations on 3 registers`. */
-export function formatLinearizability(
-  checked: NonNullable<NonNullable<Summary['writes']>['linearizability']>,
-): string {
-  const reason = checked.reason === undefined ? '' : `: ${checked.reason}`;
-  const amount = `${counted(checked.operations, 'operation')} on ${counted(checked.registers, 'register')}`;
-  switch (checked.verdict) {
-    case 'linearizable':
-      return `yes, ${amount}`;
-    case 'violated':
-      return `VIOLATED, ${amount}${reason}`;
-    case 'unchecked':
-      return `not checked${reason}`;
-  }
-}
 
 export function whyNotMeasured(measurement: Summary['measurement']): string {
   switch (measurement) {
@@ -119,32 +71,23 @@ export function whyNotMeasured(measurement: Summary['measurement']): string {
   }
 }
 
-export const switchMethodLabels: Readonly<Record<Summary['switches'][number]['how'], string>> = {
-  'by-last-node': 'raised automatically by upgrading the last node',
-  'by-command': 'changed by command',
-  lower: 'lowered by command',
-  cancel: 'downgrade canceled',
-};
-
-/** Formats a feature level change as `3.5 → 3.6`, and names the shard in a sharded cluster. */
-export function formatLevels(change: Summary['switches'][number], summary: Summary): string {
-  const isSharded = new Set(summary.nodes.map((n) => n.group)).size > 1;
-  return `${change.from} → ${change.to}${isSharded ? ` in shard ${change.group}` : ''}`;
-}
-
-/** JSON output uses `destination` for what text output calls the target. */
-export const sideLabel = (side: string): string => (side === 'destination' ? 'target' : side);
-
 export const kindTitle = (kind: string): string => kindNamed(kind)?.title ?? kind;
 
 export const verdictLabels = { pass: 'passed', hold: 'not met', unknown: 'unknown' } as const;
 
-export const switchoverLabels: Readonly<Record<Summary['switchovers'][number]['result'], string>> = {
-  'in-progress': 'in progress',
-  done: 'done',
-  restored: 'not completed (primary unchanged)',
-  failed: 'failed',
-};
-
 /** The value of `during` in `summary.json` for an interval that overlaps no step. */
 export const betweenSteps = 'between steps';
+
+export const ms = (figure: number | null): string => (figure === null ? 'unknown' : formatMs(figure));
+
+/** Formats a node's version change, such as `17.5 → 17.10`, or `back to 17.5` in a rollback. */
+export function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
+  if (node.from === node.to) return node.to;
+  if (direction === 'forward') return `${node.from} → ${node.to}`;
+  return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
+}
+
+export const periodText = ({ startedAt, endedAt }: Period, asOf: string): string =>
+  endedAt === undefined
+    ? `Started ${formatTime(startedAt)}, last updated ${formatTime(asOf)} UTC`
+    : `${formatSpan(startedAt, endedAt)} UTC`;

@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import type { StageRunState } from '../../core/index.js';
 import { runKinds } from '../../core/kinds/registry.js';
-import { Count, type DeepReadonly, Ms, Summary, Time } from './summary-schema.js';
+import { Count, type DeepReadonly, Ms, Time } from './schema-values.js';
+import { Summary } from './summary-schema.js';
 
 /* A chapter is the summary of one executed stage of a pipeline, or of its rollback. */
 

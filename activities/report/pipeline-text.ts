@@ -1,10 +1,26 @@
-import { counted, formatMs } from '../../core/format.js';
-import { stepName } from '../../core/plan/step-name.js';
-import { formatDuring, formatElapsed, formatTime, kindTitle } from './format.js';
+import { counted, formatMs, capitalized } from '../../core/format.js';
+import { formatDuring, formatElapsed, kindTitle } from './format.js';
 import type { PipelineSummary } from './pipeline-schema.js';
 import type { Summary } from './summary-schema.js';
-import { bold, chip, lostCount, type Row, textTable } from './blocks.js';
-import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
+import {
+  bold,
+  chip,
+  lostCount,
+  type Row,
+  type Content,
+  callout,
+  paragraph,
+  section,
+  table,
+  list,
+  facts,
+  caption,
+} from './blocks.js';
+import type { Heading } from './sections/run.js';
+import { kindNamed } from '../../core/kinds/registry.js';
+import { alarms, approvalNotice } from './sections/notices.js';
+import { writeCounts } from './sections/writes.js';
+import { presentationOf } from './kinds/registry.js';
 
 /*
  * A chapter is printed as "Part N". Stages are numbered in planned order and chapters in execution order, so
@@ -12,49 +28,62 @@ import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
  * its run ID.
  */
 
-/** The untitled column contains the stage number. */
-const stageColumns = [
-  '',
-  'Stage',
-  'Kind',
-  'Target',
-  'Outcome',
-  'Duration',
-  'Acknowledged',
-  'Lost',
-  'Longest gap',
-];
-
-export function renderPipelineText(pipeline: PipelineSummary): string {
-  const rows = stageRows(pipeline);
-  const head = [
-    alarms(rows),
-    heading(pipeline),
-    textTable(stageTable(rows), stageColumns),
-    labeled('Failure', rows.flatMap(failureLines)),
-    labeled('Waiting', rows.flatMap(waitingLines)),
-    labeled('Writes', totals(pipeline)),
-    [formatOnFailure(pipeline)],
-    pipeline.resumeHint === '' ? [] : labeled('Next', [pipeline.resumeHint]),
-  ];
-  const chapters = rows.map((row) => chapterText(row, pipeline));
-  return joinBlocks([...head, ...chapters]);
+export function pipelineHeading({ run, asOf, direction, stages }: PipelineSummary): Heading {
+  const completed = stages.filter((s) => s.outcome === 'completed').length;
+  const rollback = run.outcome === 'running' && direction === 'back' ? ', rolling back' : '';
+  return {
+    run,
+    asOf,
+    kind: 'pipeline',
+    goal: stages.map(({ kind, to }) => kindNamed(kind)?.stage?.aim(to) ?? to).join(', then '),
+    progress: `${completed} of ${counted(stages.length, 'stage')} completed${rollback}`,
+    reference: ['pipeline ', bold(run.name)],
+  };
 }
 
-/** Repeats each chapter's data loss banner, with the stage name inserted after the top border. */
-const alarms = (rows: readonly StageRow[]): string[] =>
-  rows.flatMap(({ name, chapter }) => {
-    const [border, ...rest] = chapter ? alarm(chapter.summary) : [];
-    return border === undefined ? [] : [border, `!! in stage ${name}`, ...rest];
+const linkTo = ({ name, chapter }: StageRow): Content => ({
+  ...bold(name),
+  anchor: chapter && chapterAnchor(chapter.number),
+});
+
+const inStage = (row: StageRow): Content => ['In stage ', linkTo(row), ':'];
+
+export const stageAlarms = (rows: readonly StageRow[]): Content =>
+  rows.map((row) => row.chapter && alarms(row.chapter.summary, inStage(row)));
+
+export const stageWaits = (rows: readonly StageRow[]): Content =>
+  rows.map((row) => {
+    const summary = row.chapter?.summary;
+    return summary?.waitingForWindow
+      ? callout('notice', 'Waiting for a maintenance window', inStage(row), summary.waitingForWindow.text)
+      : summary && approvalNotice(summary, inStage(row));
   });
 
-function heading(pipeline: PipelineSummary): string[] {
-  const { run, asOf, direction } = pipeline;
-  return [
-    `${run.cluster}: ${run.system} pipeline ${run.name} to ${run.target}  ${run.outcome.toUpperCase()}${run.outcome === 'running' && direction === 'back' ? ' (rolling back)' : ''}`,
-    `Run ${run.id}  ${formatStages(pipeline)}`,
-    periodLine(run, asOf),
-  ];
+export function stagesSection(
+  pipeline: PipelineSummary,
+  rows: readonly StageRow[],
+  chart?: Content,
+): Content {
+  const failures = rows.map((row) => {
+    // After a successful automatic rollback, only `cause` records the failure that triggered it.
+    const failure = row.chapter?.summary.failure ?? row.chapter?.summary.cause;
+    return failure && [linkTo(row), ': ', bold(failure.code), `: ${failure.message}`];
+  });
+  const policy = paragraph(`${formatOnFailure(pipeline)}.`);
+  return section('Stages', chart, table(stageTable(rows)), list(failures, 'why'), policy);
+}
+
+export function totalsSection(pipeline: PipelineSummary): Content {
+  const { writes } = pipeline;
+  const missing = unmeasuredLines(pipeline).map((text) => `${capitalized(text)}.`);
+  return section(
+    'Write probe totals',
+    writes && facts({ ...writeCounts(writes), 'Longest write gap': formatLongestGap(pipeline, writes) }),
+    list(writes || missing.length > 0 ? missing : ['Writes were not measured: no steps were executed.']),
+    caption(
+      'Probe writes are verified once, at the end of the stage that wrote them. The sections below explain the measurements for each stage.',
+    ),
+  );
 }
 
 /** Anchors are numbered so that they never contain user input. */
@@ -66,15 +95,16 @@ export const chapterAnchor = (number: number): string => `chapter-${number}`;
  */
 export const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
 
-export const stageTable = (stages: readonly StageRow[]): Row[] =>
-  stages.map(({ stageNumber, name, kind, to, outcome, chapter }) => {
+const stageTable = (stages: readonly StageRow[]): Row[] =>
+  stages.map((row) => {
+    const { stageNumber, kind, to, outcome, chapter } = row;
     const summary = chapter?.summary;
     const writes = summary?.writes;
     // A dash means that the stage has started but has no measurement. Other stages get empty cells.
     const unmeasured = chapter && '-';
     return {
       '': stageNumber,
-      Stage: { ...bold(name), anchor: chapter && chapterAnchor(chapter.number) },
+      Stage: linkTo(row),
       Outcome: chip(outcomeClass(outcome), outcome),
       Target: to,
       Kind: kindTitle(kind),
@@ -85,40 +115,6 @@ export const stageTable = (stages: readonly StageRow[]): Row[] =>
         writes && writes.longestGapMs !== null ? `${Math.round(writes.longestGapMs)} ms` : unmeasured,
     };
   });
-
-const failureLines = ({ name, chapter }: StageRow): string[] => {
-  // After a successful automatic rollback, only `cause` records the failure that triggered it.
-  const failure = chapter?.summary.failure ?? chapter?.summary.cause;
-  return failure ? [`${name}: ${failure.code}: ${failure.message}`] : [];
-};
-
-const waitingLines = ({ name, chapter }: StageRow): string[] => {
-  const { waiting, waitingForWindow } = chapter?.summary ?? {};
-  if (waitingForWindow) return [`${name}: ${waitingForWindow.text}`];
-  if (!waiting) return [];
-  const step = `${stepName(waiting.step)} (${waiting.title})`;
-  return [`for approval of ${step} in stage ${name} until ${formatTime(waiting.expiresAt)} UTC`];
-};
-
-function totals(pipeline: PipelineSummary): string[] {
-  const { writes } = pipeline;
-  const missing = unmeasuredLines(pipeline);
-  if (!writes) return missing.length > 0 ? missing : ['not measured: no steps were executed'];
-  return [
-    `acknowledged ${writes.acknowledged}, lost ${writes.lost}, longest write gap ${formatLongestGap(pipeline, writes)}`,
-    `outcome unknown ${writes.unknown}, rejected but present ${writes.resurrected}`,
-    ...missing,
-  ];
-}
-
-/** Returns no lines if the stage has not started. */
-function chapterText(row: StageRow, { stages, chapters }: PipelineSummary): string[] {
-  const { stageNumber, name, kind, chapter } = row;
-  if (!chapter) return [];
-  const border = '='.repeat(72);
-  const title = `Part ${chapter.number} of ${chapters.length}: stage ${stageNumber} of ${stages.length}, ${kindTitle(kind)} ${name}`;
-  return [border, title, border, '', renderText(chapter.summary).trimEnd()];
-}
 
 /** A row of the stage table: an executed stage, a rollback, or a stage that has not started. */
 export interface StageRow {
@@ -162,24 +158,25 @@ function chapterRow({ stages }: PipelineSummary, summary: Summary, number: numbe
     stageNumber: index + 1,
     name: `${stage?.name ?? name}${isRollback ? ' (rollback)' : ''}`,
     kind: summary.run.kind,
-    to: isRollback ? `back to ${rollbackTarget(summary)}` : (stage?.to ?? target),
+    to: isRollback
+      ? `back to ${presentationOf(summary).rollbackTarget ?? rollbackTarget(summary)}`
+      : (stage?.to ?? target),
     isRollback,
     outcome,
     chapter: { number, summary },
   };
 }
 
-function rollbackTarget({ run, nodes, switches }: Summary): string {
-  if (run.kind === 'ClusterGrowth') return 'the previous membership';
+function rollbackTarget({ nodes, switches }: Summary): string {
   return nodes.every((n) => n.from === n.to)
-    ? (switches.at(-1)?.to ?? 'the previous feature level')
+    ? (switches.at(-1)?.to ?? 'the previous state')
     : [...new Set(nodes.map((n) => n.from))].join(', ');
 }
 
 export const nameOfChapter = (pipeline: PipelineSummary, id: string): string =>
   stageRows(pipeline).find((r) => r.chapter?.summary.run.id === id)?.name ?? id;
 
-export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary): string {
+function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary): string {
   const rule =
     onFailure === 'stay'
       ? 'If a stage does not complete, earlier stages are not rolled back (onFailure: stay)'
@@ -188,10 +185,6 @@ export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary)
     ? rule
     : `${rule}. Stage ${pointOfNoReturn} and all earlier stages can no longer be rolled back`;
 }
-
-/** Formats the progress as `2 of 3 stages completed`. */
-export const formatStages = ({ stages }: PipelineSummary): string =>
-  `${stages.filter((s) => s.outcome === 'completed').length} of ${counted(stages.length, 'stage')} completed`;
 
 export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   const { unmeasured, writes } = pipeline;
@@ -215,7 +208,7 @@ export function unmeasuredLines(pipeline: PipelineSummary): string[] {
 }
 
 /** Formats the longest write gap as `431 ms (orders-17.10, during switchover/default)`. */
-export function formatLongestGap(
+function formatLongestGap(
   pipeline: PipelineSummary,
   { longestGapMs, longestGapDuring }: NonNullable<PipelineSummary['writes']>,
 ): string {

@@ -1,11 +1,12 @@
 import type { Summary } from './summary-schema.js';
+import { presentationOf } from './kinds/registry.js';
 
 export type WriteGap = NonNullable<Summary['writes']>['gaps'][number];
 
 /** Returns the shard IDs, or an empty list if the report should not mention shards. */
-export function shardsOf({ nodes, migration }: Summary): string[] {
-  const groups = [...new Set(nodes.map((n) => n.group))];
-  return groups.length > 1 && !migration ? groups : [];
+export function shardsOf(summary: Summary): string[] {
+  const groups = [...new Set(summary.nodes.map((n) => n.group))];
+  return groups.length > 1 && !presentationOf(summary).lanes ? groups : [];
 }
 
 export function nodesByShard(summary: Summary): Summary['nodes'] {

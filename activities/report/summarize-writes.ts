@@ -2,37 +2,19 @@ import {
   documentOf,
   type Gap,
   type GroupLedger,
-  lossWindowOf,
-  type MigrationState,
   type RunState,
-  type SideSwitch,
   type StepProgress,
   type SwitchoverRecord,
-  type Validation,
   type WriteLedger,
 } from '../../core/index.js';
-import { checkedIndexes, lostSide } from '../../core/kinds/major-upgrade/state.js';
-import { betweenSteps, msBetween, type Span } from './format.js';
-import type { MigrationSummary, Summary } from './summary-schema.js';
+import { betweenSteps, type Span } from './format.js';
+import type { Summary } from './summary-schema.js';
 
 export function measurementOf(state: RunState): Summary['measurement'] {
   const { writes, spec, status } = state;
   if (writes) return 'measured';
-  if (!documentOf(spec).probe.enabled || neverProbed(state)) return 'off';
+  if (!documentOf(spec).probe.enabled) return 'off';
   return status.kind === 'ended' ? 'missing' : 'pending';
-}
-
-/**
- * Returns whether the run converts a standalone node and never starts a probe. The probe starts in the `prepare`
- * step, which runs only if the membership changes.
- */
-function neverProbed(state: RunState): boolean {
-  if (!('formation' in state) && !('seed' in state)) return false;
-  const { steps, timeline, plan, direction, status } = state;
-  const started = steps.some((s) => s.id === 'prepare') || timeline.some((e) => e.kind === 'probe');
-  if (started || status.kind === 'ended') return !started;
-  // The run is still active, but will not reach `prepare` if it is rolling back or its plan lacks that step.
-  return direction === 'back' || plan?.steps.every((s) => s.action.kind !== 'prepare') === true;
 }
 
 /** @param asOf The latest time in the run's state. */
@@ -131,7 +113,7 @@ export const longest = <T extends Pick<Gap, 'ms'>>(gaps: readonly T[]): T | unde
  * The ledger keeps only the longest gaps of the run. If none of them overlaps, the per-second buckets supply
  * the value.
  */
-function gapDuring(
+export function gapDuring(
   pause: Pick<SwitchoverRecord, 'startedAt' | 'endedAt'>,
   writes: WriteLedger,
   asOf: string,
@@ -145,68 +127,6 @@ function gapDuring(
     return overlapMs({ from: bucket.at, to: next }, span) > 0;
   });
   return overlapping.length === 0 ? undefined : Math.max(...overlapping.map((b) => b.longestGapMs));
-}
-
-/** Returns `undefined` unless the run is a major upgrade. */
-export function summarizeMigration(state: RunState, asOf: string): MigrationSummary | undefined {
-  if (!('migration' in state)) return undefined;
-  const { migration, spec } = state;
-  return {
-    phase: migration.phase,
-    authority: migration.authority,
-    source: spec.migration.source,
-    destination: spec.migration.destination,
-    phases: migration.phases,
-    copy: summarizeCopy(migration),
-    standby: migration.standby && { node: migration.standby.node, indexes: checkedIndexes(migration) },
-    cuts: migration.validations.map(summarizeValidation),
-    switches: migration.switches.map((s) => summarizeCutover(s, state, asOf)),
-    targetLost: lostSide(migration) === 'destination' || undefined,
-    lossWindow: lossWindowOf(state),
-    foreignWrites:
-      migration.foreignWrites &&
-      (['source', 'destination'] as const).flatMap((side) => {
-        const tables = migration.foreignWrites?.[side];
-        return tables ? [{ side, tables: [...tables] }] : [];
-      }),
-    asynchronousSince: migration.asynchronousSince,
-    sourceVerifiedBy: migration.sourceVerifiedBy,
-  };
-}
-
-function summarizeCopy({ copy }: MigrationState): MigrationSummary['copy'] {
-  if (!copy) return undefined;
-  const { rows, bytes, ranges, done, startedAt, endedAt } = copy;
-  return { rows, bytes, ranges, done, ms: endedAt === undefined ? undefined : msBetween(startedAt, endedAt) };
-}
-
-export function summarizeValidation(v: Validation): MigrationSummary['cuts'][number] {
-  return {
-    name: v.cut,
-    position: v.position.text,
-    tables: v.tables,
-    rows: v.rows,
-    mismatches: v.mismatches,
-    writePauseMs: v.writePauseMs,
-    at: v.startedAt,
-    endedAt: v.endedAt,
-    differing: v.differing.map(({ table, rows }) => ({ table, rows })),
-    differences: v.differing.flatMap((t) => t.mismatches),
-  };
-}
-
-function summarizeCutover(
-  s: SideSwitch,
-  { writes }: RunState,
-  asOf: string,
-): MigrationSummary['switches'][number] {
-  // An unfinished or canceled cutover has no record of when writes resumed.
-  const span = s.openedAt === undefined ? undefined : { startedAt: s.startedAt, endedAt: s.openedAt };
-  return {
-    ...s,
-    position: s.position?.text,
-    measuredGapMs: writes && span && gapDuring(span, writes, asOf),
-  };
 }
 
 /** Returns the ID of the step that overlaps the span the most. A step in progress extends to `asOf`. */

@@ -1,4 +1,4 @@
-import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../../core/index.js';
+import type { RunState } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
 import {
   endedAtOf,
@@ -9,11 +9,11 @@ import {
   awaitedWindow,
 } from '../../core/run/status.js';
 import { withStructuredFields } from './legacy-events.js';
-import { gapOfSwitchover, measurementOf, summarizeMigration, summarizeWrites } from './summarize-writes.js';
+import { gapOfSwitchover, measurementOf, summarizeWrites } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
-import { writePauseOf } from '../../core/kinds/in-place-upgrade/kind.js';
 import { unverifiedIn } from '../../core/safety/unverified.js';
 import { backupCoverage } from '../../core/run/backup-coverage.js';
+import { kindReportOf } from './kinds/registry.js';
 
 /**
  * The text and HTML reports are rendered from the result. Records with the same shape in the state and the
@@ -22,6 +22,8 @@ import { backupCoverage } from '../../core/run/backup-coverage.js';
 export function summarize(state: RunState): Summary {
   const { run, plan } = state;
   const asOf = latestTime(state);
+  const kind = kindReportOf(state);
+  const { measurement = measurementOf(state), ...kindFields } = kind?.fields?.(state, asOf) ?? {};
   const switches = state.switches.map((s) => ({
     ...s,
     from: s.from === '' ? 'unknown' : s.from,
@@ -60,7 +62,10 @@ export function summarize(state: RunState): Summary {
       endedAt,
       result,
     })),
-    nodes: state.nodes.map((n) => ({ ...n, roleAfter: roleAfter(n, state) })),
+    nodes: state.nodes.map((n) => ({
+      ...n,
+      roleAfter: kind?.roleAfter?.(state, n) ?? n.roleAfter ?? 'unknown',
+    })),
     switchovers: state.switchovers.map((s) => ({
       ...s,
       how: plan?.means?.switchover,
@@ -71,11 +76,9 @@ export function summarize(state: RunState): Summary {
     switch: switches.at(-1),
     switches,
     backups: state.backups,
-    ...summarizeFormation(state),
-    migration: summarizeMigration(state, asOf),
-    writePause: 'inPlace' in state ? writePauseOf(state) : undefined,
+    ...kindFields,
     gates: state.gates,
-    measurement: measurementOf(state),
+    measurement,
     writes: state.writes && summarizeWrites(state.writes, state, asOf),
     stall: stallOf(state),
     waiting: awaitedApproval(state),
@@ -98,73 +101,6 @@ export function summarize(state: RunState): Summary {
   };
 }
 
-type FormationFields =
-  | 'seed'
-  | 'stages'
-  | 'mode'
-  | 'checkpoint'
-  | 'checkpoints'
-  | 'keptStandalone'
-  | 'snapshot'
-  | 'expansion'
-  | 'membership';
-
-function summarizeFormation(state: RunState): Partial<Pick<Summary, FormationFields>> {
-  if (state.kind === 'ClusterGrowth') {
-    const { seed, membership, spec } = state;
-    if (!seed) return membership ? { membership } : {};
-    const { mode, checkpoints, expansion } = seed;
-    const checkpoint = seed.checkpoint === '' ? undefined : seed.checkpoint;
-    return {
-      membership,
-      seed: spec.growth.seed,
-      mode,
-      checkpoint,
-      checkpoints,
-      expansion,
-      keptStandalone: seed.kept,
-    };
-  }
-  if (!('formation' in state)) return {};
-  const { spec, formation } = state;
-  const { snapshot } = formation;
-  return {
-    seed: spec.formation.seed,
-    stages: spec.stages,
-    mode: modeOf(state),
-    checkpoint: formation.checkpoint === '' ? undefined : formation.checkpoint,
-    checkpoints: formation.checkpoints,
-    keptStandalone: formation.kept,
-    snapshot: snapshot && {
-      content: snapshot.content,
-      sha256: snapshot.sha256,
-      hash: snapshot.hash,
-      bytes: snapshot.bytes,
-    },
-  };
-}
-
-/**
- * Returns the seed's conversion state. The initial value is a placeholder, so the result is `undefined` until
- * the seed has been inspected.
- */
-function modeOf(state: FormationRunState): Summary['mode'] {
-  const { formation } = state;
-  const wasInspected = formation.checkpoint !== '' || formation.wasRunning !== undefined;
-  return wasInspected || outcomeOf(state) === 'rolled-back' ? formation.mode : undefined;
-}
-
-/**
- * Returns a node's final role. A seed that is not yet a cluster member reports no role, so its conversion
- * state is used instead.
- */
-function roleAfter(node: NodeProgress, state: RunState): string {
-  // In a major upgrade, the role is `source` or `destination`, which a cutover does not change.
-  if ('migration' in state) return node.roleBefore;
-  const mode = 'formation' in state && node.id === state.spec.formation.seed ? modeOf(state) : undefined;
-  return mode !== undefined && mode !== 'cluster' ? mode : (node.roleAfter ?? 'unknown');
-}
-
 function latestTime(state: RunState): string {
   const times = [
     state.run.startedAt,
@@ -173,8 +109,7 @@ function latestTime(state: RunState): string {
     state.samples.at(-1)?.at,
     ...state.steps.flatMap((s) => [s.startedAt, s.endedAt]),
     ...state.gates.map((g) => g.at),
-    migrationIn(state)?.phases.at(-1)?.at,
-    migrationIn(state)?.validations.at(-1)?.endedAt,
+    ...(kindReportOf(state)?.times?.(state) ?? []),
   ].filter((t) => t !== undefined);
   return times.reduce((a, b) => (Date.parse(b) > Date.parse(a) ? b : a));
 }

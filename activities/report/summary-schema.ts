@@ -1,21 +1,16 @@
 import { z } from 'zod';
-import { migrationPhases, reverseAsynchronous } from '../../core/index.js';
+import { Takeover, Time, Count, Ms, type DeepReadonly } from './schema-values.js';
 import { nodeStatuses } from '../../core/run/state.js';
+import { formationFields } from './kinds/cluster-formation/schema.js';
+import { growthFields } from './kinds/cluster-growth/schema.js';
+import { majorUpgradeFields } from './kinds/major-upgrade/schema.js';
+import { inPlaceFields } from './kinds/in-place-upgrade/schema.js';
 
 /*
  * The schema of `summary.json`. Fields may be added to version 1, but are never changed or removed. A value
  * that could not be determined is omitted or `null`, never 0. A `group` is a shard, and `during` fields name
  * a step.
  */
-
-/** A time in ISO 8601 format, in UTC. */
-export const Time = z.iso.datetime();
-
-export const Count = z.int().min(0);
-
-export const Ms = z.number().min(0);
-
-const Takeover = z.strictObject({ silent: z.string(), by: z.string() });
 
 /** See R-SWITCH in test/RULES.md. */
 const VersionSwitch = z.strictObject({
@@ -60,219 +55,6 @@ const Backup = z.strictObject({
     .describe(
       'The value is `false` if no test restore was performed. Omitted if the backup was restored and verified before the run continued.',
     ),
-});
-
-/** The top-level fields that only a cluster formation or growth has. See R-FORM. */
-const formationFields = {
-  seed: z.string().optional().describe('The standalone node from which the cluster is formed.'),
-  stages: z
-    .array(z.string())
-    .optional()
-    .describe('Cluster formation only. The stages requested for this run.'),
-  mode: z
-    .enum(['standalone', 'preparing', 'seeded', 'cluster'])
-    .optional()
-    .describe(
-      'The conversion state of the original standalone node, as recorded in `<data directory>.rollgate-mode.json`. Omitted if the file was not read.',
-    ),
-  checkpoint: z
-    .string()
-    .optional()
-    .describe(
-      'The latest milestone of the cluster formation, such as `snapshot-saved`. Omitted if none has been reached.',
-    ),
-  checkpoints: z
-    .array(z.strictObject({ name: z.string(), at: Time }))
-    .optional()
-    .describe('The cluster formation milestones that this run reached, in order.'),
-  expansion: z
-    .strictObject({ target: z.string().optional(), done: Count, total: Count })
-    .optional()
-    .describe(
-      'In a growth with a seed, the node that is being added and the number of nodes that have joined.',
-    ),
-  membership: z
-    .array(
-      z.strictObject({
-        group: z.string(),
-        leader: z.string().optional(),
-        term: Count.optional(),
-        members: z.array(z.strictObject({ node: z.string(), applied: Count.optional() })),
-      }),
-    )
-    .optional()
-    .describe(
-      'In the growth of a consensus cluster, the last observed leader, term, members and applied indexes.',
-    ),
-  keptStandalone: z
-    .string()
-    .optional()
-    .describe('The path at which the original data of the standalone node is kept.'),
-  snapshot: z
-    .strictObject({
-      content: z.string().describe('A system-specific description of the snapshot contents.'),
-      sha256: z.string(),
-      hash: z
-        .string()
-        .describe(
-          'The hash of the snapshot contents, used to verify the data after the snapshot is restored.',
-        ),
-      bytes: Count,
-    })
-    .optional()
-    .describe('The snapshot of the standalone node from which the first cluster member was restored.'),
-};
-
-const Difference = z.strictObject({
-  table: z.string(),
-  kind: z
-    .enum(['missing', 'extra', 'differs'])
-    .describe(
-      'Whether the row exists only on the source (`missing`), exists only on the target (`extra`), or has different values (`differs`).',
-    ),
-  key: z
-    .record(z.string(), z.string().nullable())
-    .describe(
-      'The replica identity columns of the row, or all columns if the table has no replica identity.',
-    ),
-  columns: z.array(
-    z.strictObject({
-      name: z.string(),
-      source: z.string().nullable().optional(),
-      destination: z.string().nullable().optional(),
-    }),
-  ),
-});
-
-const Validation = z.strictObject({
-  name: z.string(),
-  position: z
-    .string()
-    .describe('The replication position at which the clusters were compared, such as an LSN.'),
-  tables: Count.describe('The number of tables compared.'),
-  rows: Count.describe('The number of rows on the source cluster.'),
-  mismatches: Count.describe(
-    'The number of rows that differ. A table with a checksum mismatch counts as at least one row.',
-  ),
-  writePauseMs: Ms.describe(
-    'How long writes were paused to take consistent snapshots of both clusters. The value is 0 if neither cluster was receiving writes.',
-  ),
-  at: Time.describe('The time at which the validation started.'),
-  endedAt: Time,
-  differing: z
-    .array(
-      z.strictObject({
-        table: z.string(),
-        rows: z.strictObject({ source: Count, destination: Count }),
-      }),
-    )
-    .describe('The tables that differ between the source and the target.'),
-  differences: z.array(Difference).describe('The rows that differ, up to the configured limit per table.'),
-});
-
-const Cutover = z.strictObject({
-  direction: z.enum(['forward', 'back']),
-  result: z
-    .enum(['in-progress', 'done', 'undone'])
-    .describe(
-      'The value `undone` means that the cutover or rollback was canceled and the previously active cluster was unfenced.',
-    ),
-  validation: z
-    .string()
-    .describe(
-      'The ID of the validation (row comparison) that the cutover or rollback relied on, in the form NAME@LSN.',
-    ),
-  startedAt: Time,
-  openedAt: Time.optional(),
-  position: z
-    .string()
-    .optional()
-    .describe('The final replication position of the previously active cluster.'),
-  writeGapMs: Ms.optional().describe(
-    'The time from pausing writes on one cluster to accepting writes on the other, as measured by the worker.',
-  ),
-  measuredGapMs: Ms.optional().describe(
-    'The longest interval without an acknowledged probe write during the cutover or rollback, including reconnection time. Omitted if not measured.',
-  ),
-  takeover: Takeover.optional().describe(
-    'The worker that stopped responding and the backup worker that took over, each as PID@HOST. `writeGapMs` excludes any earlier pause that the backup worker ended. Omitted if there was no takeover.',
-  ),
-});
-
-/** The period in which a target cluster that was later declared lost accepted writes. */
-const LossWindow = z.strictObject({
-  window: z.literal(reverseAsynchronous).describe('The name of the acknowledged risk.'),
-  from: Time.describe('The time at which the target cluster started accepting writes.'),
-  to: Time.describe('The time at which the target cluster was declared lost.'),
-  lost: Count.optional().describe('The number of lost probe writes. Omitted if not measured.'),
-});
-
-/** See R-MIG. */
-const Migration = z.strictObject({
-  phase: z.enum(migrationPhases),
-  authority: z.enum(['source', 'destination']).describe('The cluster that accepts client writes.'),
-  source: z.string(),
-  destination: z.string(),
-  phases: z
-    .array(z.strictObject({ phase: z.enum(migrationPhases), at: Time }))
-    .describe('The phases of the major upgrade, in the order in which they started.'),
-  copy: z
-    .strictObject({
-      rows: Count,
-      bytes: Count,
-      ms: Ms.optional().describe(
-        'The duration of the copy, including the creation of keys and indexes. Omitted until the copy finishes.',
-      ),
-      ranges: Count,
-      done: Count.describe('The number of table chunks copied so far.'),
-    })
-    .optional()
-    .describe('The initial data copy. Omitted if the copy has not started.'),
-  standby: z
-    .strictObject({
-      node: z
-        .string()
-        .describe(
-          'The target node that started as a physical standby of the source and became the primary of the target cluster.',
-        ),
-      indexes: z
-        .strictObject({ checked: Count, rebuilt: Count })
-        .optional()
-        .describe(
-          'The number of collation-dependent indexes that were checked and rebuilt. Omitted until the indexes are checked.',
-        ),
-    })
-    .optional()
-    .describe(
-      'Details of creating the target cluster from a physical standby (`copy.from: standby`). This field replaces `copy` in the summary.',
-    ),
-  cuts: z.array(Validation).describe('All validations, in order.'),
-  switches: z.array(Cutover),
-  foreignWrites: z
-    .array(z.strictObject({ side: z.enum(['source', 'destination']), tables: z.array(z.string()) }))
-    .optional()
-    .describe('Tables that were modified on a fenced cluster, including tables that were repaired later.'),
-  asynchronousSince: z
-    .string()
-    .optional()
-    .describe(
-      'The time at which commits on the target stopped waiting for synchronous replication to the source, because `observe.maxCommitWait` was exceeded.',
-    ),
-  sourceVerifiedBy: z
-    .enum(['audit', 'comparison'])
-    .optional()
-    .describe(
-      'How rollgate verified at finalization that the source had no client writes that were missing on the target. Omitted if this was not verified.',
-    ),
-  targetLost: z
-    .literal(true)
-    .optional()
-    .describe(
-      'Set if the target cluster was declared lost. Its changes to data that is not replicated, such as large objects, are lost even with synchronous reverse replication.',
-    ),
-  lossWindow: LossWindow.optional().describe(
-    'The period in which writes to replicated tables may have been lost. Omitted if the target cluster was not lost, or if reverse replication was synchronous.',
-  ),
 });
 
 /** `hold` means that the gate's condition is not met. */
@@ -558,7 +340,9 @@ export const Summary = z.strictObject({
   switches: z.array(VersionSwitch).describe('All version switches, in order.'),
   backups: z.array(Backup),
   ...formationFields,
-  migration: Migration.optional().describe('Details of the major upgrade. Omitted for other kinds of run.'),
+  ...growthFields,
+  ...majorUpgradeFields,
+  ...inPlaceFields,
   gates: z.array(Gate).describe('The latest result of each gate on each node.'),
   measurement: z
     .enum(['measured', 'pending', 'off', 'missing'])
@@ -629,14 +413,6 @@ export const Summary = z.strictObject({
   leftUndone: z
     .array(z.strictObject({ what: z.string(), command: z.string(), error: z.string() }))
     .describe('Undo actions that failed, each with a command for manual cleanup.'),
-  writePause: z
-    .strictObject({
-      limitMs: z.number(),
-      predictedMs: z.number().optional(),
-      measuredMs: z.number().optional(),
-    })
-    .optional()
-    .describe('In-place major upgrade only. The allowed, predicted and measured write pause at the cutover.'),
   backupCoverage: z
     .strictObject({
       first: z
@@ -686,6 +462,3 @@ export const Summary = z.strictObject({
   ),
 });
 export type Summary = DeepReadonly<z.infer<typeof Summary>>;
-export type MigrationSummary = NonNullable<Summary['migration']>;
-
-export type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;

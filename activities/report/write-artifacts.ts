@@ -6,12 +6,11 @@ import type { Train } from '../../core/train/state.js';
 import { renderPipelineHtml } from './html/pipeline.js';
 import { renderHtml } from './html/run.js';
 import { renderTrainHtml } from './html/train/page.js';
-import { renderPipelineText } from './pipeline-text.js';
+import { renderPipelineText, renderText } from './text.js';
 import { isStage, summarizePipeline } from './summarize-pipeline.js';
 import { summarize } from './summarize.js';
-import { renderText } from './text.js';
-import { changedCluster } from '../../core/kinds/in-place-upgrade/cluster-changes.js';
-import { renderClusterFile } from './kinds/in-place-upgrade/cluster-file.js';
+import { chaptersOf } from '../../core/pipeline/chapter.js';
+import { kindReportOf } from './kinds/registry.js';
 
 /**
  * Writes `summary.json`, `summary.txt` and `report.html` to `<directory>/<run ID>/`. Each file is replaced
@@ -24,7 +23,10 @@ export async function writeArtifacts(
   state: RunState,
   directory: string,
 ): Promise<{ directory: string; files: readonly string[] }> {
-  return writeFiles(directory, state.pipeline?.runId ?? state.run.id, renderFiles(state));
+  return writeFiles(directory, state.pipeline?.runId ?? state.run.id, {
+    ...renderFiles(state),
+    ...kindFiles(state),
+  });
 }
 
 /** Atomically writes a release train's `report.html` to `<directory>/<train ID>/`. */
@@ -70,14 +72,18 @@ function renderFiles(state: RunState): Readonly<Record<string, string>> {
     };
   }
   const summary = summarize(state);
-  const upgraded = changedCluster(state);
   return {
     'summary.json': json(summary),
     'summary.txt': renderText(summary),
     'report.html': renderHtml(summary, state),
-    ...(upgraded && { 'cluster.yaml': renderClusterFile(upgraded) }),
   };
 }
+
+/** If several stages of a pipeline write the same file, the latest one applies. */
+const kindFiles = (state: RunState): Readonly<Record<string, string>> =>
+  Object.fromEntries(
+    chaptersOf(state).flatMap((stage) => Object.entries(kindReportOf(stage)?.files?.(stage) ?? {})),
+  );
 
 const json = (summary: object): string => `${JSON.stringify(summary, null, 2)}\n`;
 

@@ -1,8 +1,7 @@
 import type { RunState } from '../../core/index.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
-import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
+import { type Tone, type ViewBlock, type ViewLine, linesOf } from '../../core/run/view-block.js';
 import { buildRunView } from '../../core/run/view.js';
-import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 
 const colors: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
@@ -50,16 +49,6 @@ function paintBlocks(blocks: readonly Lines[], paint: Paint, separator: string):
     return color === undefined ? text : paint(color, text);
   };
   return blocks.map((lines) => lines.map(paintLine).join('\n')).join(separator);
-}
-
-export function linesOf(block: ViewBlock): Lines {
-  if (block.kind === 'lines') return block.lines;
-  const cells = block.rows.map((row) => row.cells);
-  const [head = '', ...rows] = aligned([block.head.map((title) => title.toUpperCase()), ...cells]);
-  return [
-    { text: head, tone: 'quiet' },
-    ...rows.map((text, i): ViewLine => ({ text, tone: block.rows[i]?.tone ?? 'plain' })),
-  ];
 }
 
 const heightOf = (blocks: readonly Lines[], { columns: width }: Screen): number =>

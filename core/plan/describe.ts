@@ -1,9 +1,10 @@
 import type { PlanLayout } from '../kinds/kind.js';
 import { runKinds } from '../kinds/registry.js';
-import { aligned } from '../format.js';
+import { aligned, joinSections } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
 import type { PipelineSpec } from '../spec.js';
 import { stepName } from './step-name.js';
+import { textTable } from '../run/view-block.js';
 
 interface DescribeOptions {
   /** Include each step's actions, gates and rollback method, and the routine notes. */
@@ -15,7 +16,7 @@ export const describePlan = (
   plan: Plan,
   layout: PlanLayout = inferLayout(plan),
   { verbose = false }: DescribeOptions = {},
-): string => render([...sectionsOf(plan, layout, verbose), verboseHint(plan.kind, verbose)]);
+): string => joinSections([...sectionsOf(plan, layout, verbose), verboseHint(plan.kind, verbose)]);
 
 export function describePipelinePlan(
   { kind, hash, stages, pointOfNoReturn }: PipelinePlan,
@@ -29,7 +30,7 @@ export function describePipelinePlan(
         ]
       : []),
   ];
-  return render([
+  return joinSections([
     [
       `${stages.length}-stage pipeline: ${verdicts[kind]}`,
       `plan ${hash}`,
@@ -45,12 +46,6 @@ export function describePipelinePlan(
     verboseHint(kind, verbose),
   ]);
 }
-
-const render = (sections: readonly string[][]): string =>
-  sections
-    .filter((lines) => lines.length > 0)
-    .map((lines) => lines.join('\n'))
-    .join('\n\n');
 
 const sectionsOf = (plan: Plan, layout: PlanLayout, verbose: boolean): string[][] => [
   heading(plan, layout),
@@ -101,7 +96,10 @@ function nodeTable({ nodes }: Plan, layout: PlanLayout): string[] {
       previous[0] = names;
     else rows.push(row);
   }
-  return aligned([columns.map(([head]) => head.toUpperCase()), ...rows]);
+  return textTable(
+    columns.map(([head]) => head),
+    rows,
+  ).map(({ text }) => text);
 }
 
 /** These lines are not wrapped, so that the commands in them can be copied. */
@@ -114,7 +112,7 @@ const describeRefusal = (refusal: Refusal): string[] => [
 const stepList = ({ steps }: Plan): string[] =>
   aligned(steps.map((step, i) => [`${i + 1}.`, stepName(step.id), step.title]));
 
-const rollbackMethods: Record<Reversibility, string> = {
+export const rollbackMethods: Record<Reversibility, string> = {
   free: 'cleanup only',
   're-roll': 'repeat the procedure in reverse',
   'cut-back': 'switch back to the original copy, which is kept up to date',

@@ -1,4 +1,5 @@
 import type { FollowUp } from '../ports/consumers.js';
+import { aligned } from '../format.js';
 
 /*
  * The format-independent building blocks of status output, which the command line and the Temporal UI render.
@@ -28,3 +29,25 @@ export const followUpLine = ({ what, command }: FollowUp): ViewLine =>
 const nodeTones: Readonly<Record<string, Tone>> = { pending: 'plain', complete: 'good', failed: 'bad' };
 
 export const toneOfNode = (status: string): Tone => nodeTones[status] ?? 'busy';
+
+/** Wraps each list of lines in a block, and omits empty blocks. */
+export const blocksOf = (parts: readonly (ViewBlock | readonly ViewLine[])[]): ViewBlock[] =>
+  parts
+    .map((part): ViewBlock => ('kind' in part ? part : { kind: 'lines', lines: part }))
+    .filter((block) => (block.kind === 'lines' ? block.lines : block.rows).length > 0);
+
+export function linesOf(block: ViewBlock): readonly ViewLine[] {
+  if (block.kind === 'lines') return block.lines;
+  const cells = block.rows.map((row) => row.cells);
+  const [head = '', ...rows] = aligned([block.head.map((title) => title.toUpperCase()), ...cells]);
+  return [
+    { text: head, tone: 'quiet' },
+    ...rows.map((text, i): ViewLine => ({ text, tone: block.rows[i]?.tone ?? 'plain' })),
+  ];
+}
+
+export const textTable = (
+  head: readonly string[],
+  rows: readonly (readonly string[])[],
+): readonly ViewLine[] =>
+  linesOf({ kind: 'table', head, rows: rows.map((cells) => ({ cells, tone: 'plain' })) });

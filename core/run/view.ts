@@ -22,8 +22,22 @@ import {
 } from './status.js';
 import { takeoverText } from './takeover.js';
 import { describeUndo } from './undo.js';
-import { followUpLine, line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
-import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
+import {
+  followUpLine,
+  line,
+  type Tone,
+  toneOfNode,
+  type ViewBlock,
+  type ViewLine,
+  blocksOf,
+} from './view-block.js';
+import {
+  describeChange,
+  describeLeftUndone,
+  verdictTexts,
+  switchoverResults,
+  switchMethods,
+} from './wording.js';
 import { progressText } from './progress.js';
 import { routersOf } from '../plan/input.js';
 import { unverifiedIn } from '../safety/unverified.js';
@@ -33,7 +47,7 @@ import { unverifiedIn } from '../safety/unverified.js';
  * @param now The current time in ISO 8601 format, or `undefined` if the display is read later.
  */
 export function buildRunView(state: RunState, now?: string): ViewBlock[] {
-  const blocks: (ViewBlock | readonly ViewLine[])[] = [
+  return blocksOf([
     headerLines(state),
     stallLines(state),
     progressLines(state, now),
@@ -70,11 +84,7 @@ export function buildRunView(state: RunState, now?: string): ViewBlock[] {
     ),
     reportLines(state),
     resumeLines(state),
-  ];
-  return blocks
-    .map((block): ViewBlock => ('kind' in block ? block : { kind: 'lines', lines: block }))
-    .map((block) => (block.kind === 'table' ? { ...block, head: block.head.map(capitalized) } : block))
-    .filter((block) => (block.kind === 'lines' ? block.lines : block.rows).length > 0);
+  ]).map((block) => (block.kind === 'table' ? { ...block, head: block.head.map(capitalized) } : block));
 }
 
 function headerLines(state: RunState): ViewLine[] {
@@ -372,13 +382,6 @@ function gateLines(state: RunState): ViewLine[] {
 const gateText = ({ name, node, verdict, observed, required, at }: GateVerdict): string =>
   `Gate ${name}${node === undefined ? '' : ` on ${node}`} ${verdictTexts[verdict]}: ${observed}${verdict === 'pass' ? ` (as of ${at})` : ` (required: ${required})`}`;
 
-const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = {
-  'in-progress': 'in progress',
-  done: 'completed',
-  restored: 'not completed (primary unchanged)',
-  failed: 'failed',
-};
-
 function switchoverText(record: SwitchoverRecord, showShard: boolean): string {
   const parts = [
     `Switchover ${record.from} → ${record.to ?? '?'}${showShard ? ` in shard ${record.group}` : ''}: ${switchoverResults[record.result]}`,
@@ -398,13 +401,6 @@ function switchoverText(record: SwitchoverRecord, showShard: boolean): string {
   if (record.takeover) parts.push(takeoverText(record.takeover));
   return parts.join(', ');
 }
-
-const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
-  'by-command': 'by command',
-  'by-last-node': 'takes effect when the last node is upgraded',
-  lower: 'downgrade',
-  cancel: 'canceling a downgrade',
-};
 
 function switchText({ from, to, how, predicates, clearedAt, at, ...record }: SwitchRecord): string {
   const { nodesAtLevel, position } = record;

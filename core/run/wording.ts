@@ -2,6 +2,7 @@ import type { NodeChange } from '../ports/data-system.js';
 import type { Verdict } from '../gates/gate.js';
 import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
+import type { SwitchoverRecord, SwitchRecord } from './state.js';
 
 /** Completes "the run …". */
 export const outcomeTexts: Readonly<Record<Ending, string>> = {
@@ -56,3 +57,17 @@ export function describeLeftUndone(what: string): string {
 
 export const changeText = ({ node, text, isSentence }: NodeChange): string =>
   isSentence ? text : `${node} ${text}`;
+
+export const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = {
+  'in-progress': 'in progress',
+  done: 'completed',
+  restored: 'not completed (primary unchanged)',
+  failed: 'failed',
+};
+
+export const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
+  'by-command': 'by command',
+  'by-last-node': 'takes effect when the last node is upgraded',
+  lower: 'downgrade',
+  cancel: 'canceling a downgrade',
+};

@@ -6,6 +6,7 @@ import type { RunState } from '../../core/index.js';
 import { writeArtifacts } from '../../activities/report/write-artifacts.js';
 import { replayErrors } from '../support/replay.js';
 import { fullReleases, ofRelease, readJson } from './release.js';
+import { pipelineId, completedPipeline } from '../unit/report/pipeline-fixture.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -26,6 +27,15 @@ describe.each(fullReleases)('R-KEEP-2: histories of %s', (release) => {
     const [summary] = written.files.filter((path) => path.endsWith('summary.json'));
     expect(readFileSync(summary ?? '', 'utf8')).toContain('"run"');
   });
+});
+
+it("a pipeline's report has the sections and the cluster file of an earlier in-place stage", async () => {
+  const inPlace = stateAtEnd(readJson(ofRelease('1a2bcf69', 'histories', 'ended', 'in-place.json.gz')));
+  const stage = { ...inPlace, run: { ...inPlace.run, id: `${pipelineId}.1` } };
+  const written = await writeArtifacts({ ...completedPipeline(), chapters: [stage] }, directory);
+  const read = (name: string): string => readFileSync(join(written.directory, name), 'utf8');
+  expect(read('cluster.yaml')).toContain('kind: Cluster');
+  for (const name of ['summary.txt', 'report.html']) expect(read(name)).toContain('Cutover write pause');
 });
 
 it('control: an open history that does not match the code fails to replay', async () => {

@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { formatCount, formatMs } from '../../../core/format.js';
+import { formatCount } from '../../../core/format.js';
 import { formatTime } from '../format.js';
-import type { Cell, StyledText } from '../blocks.js';
+import { type StyledText, type Content, isSequence, type Block, type Table, type Row } from '../blocks.js';
 
 /** HTML that is already escaped. Only this module can create it. */
 class Markup {
+  readonly kind = 'markup';
   readonly #source: string;
 
   constructor(source: string) {
@@ -16,8 +17,6 @@ class Markup {
   }
 }
 export type { Markup };
-
-export type Content = Markup | Cell | readonly Content[];
 
 /**
  * A template tag that escapes every value except {@link Markup}. `undefined` and `false` render as nothing.
@@ -44,9 +43,36 @@ function escapeHtml(text: string): string {
 function render(value: Content): string {
   if (value === undefined || value === false) return '';
   if (typeof value !== 'object') return escapeHtml(String(value));
-  if (value instanceof Markup) return value.text;
-  return 'tag' in value ? styled(value).text : value.map(render).join('');
+  return isSequence(value) ? value.map(render).join('') : toMarkup(value).text;
 }
+
+function toMarkup(block: Block | StyledText): Markup {
+  switch (block.kind) {
+    case 'section': {
+      const role = block.style === 'alarm' ? 'alert' : undefined;
+      return element('section', { class: block.style, role }, html`<h2>${block.title}</h2>`, block.body);
+    }
+    case 'card':
+      return element('article', { class: 'card' }, html`<h3>${block.title}</h3>`, block.body);
+    case 'paragraph':
+      return html`<p>${block.body}</p>`;
+    case 'caption':
+      return html`<p class="meta">${block.body}</p>`;
+    case 'list':
+      return element('ul', { class: block.classes }, ...block.items.map((item) => html`<li>${item}</li>`));
+    case 'facts':
+      return element('dl', { class: 'facts' }, block.entries.map(fact));
+    case 'table':
+      return tableMarkup(block);
+    case 'styled':
+      return styled(block);
+    case 'markup':
+      return block instanceof Markup ? block : html`${block.text}`;
+  }
+}
+
+const fact = ([name, value]: readonly [string, Content]): Markup =>
+  element('div', {}, html`<dt>${name}</dt>`, html`<dd>${value}</dd>`);
 
 function styled({ text, tag, classes, anchor, note }: StyledText): Markup {
   const content = anchor === undefined ? text : html`<a href="#${anchor}">${text}</a>`;
@@ -63,19 +89,10 @@ export function element(tag: string, attributes: Attributes, ...children: Conten
   return new Markup(`<${tag}${pairs.join('')}>${render(children)}</${tag}>`);
 }
 
-/**
- * Renders rows, keyed by column title, as a table. Without rows, it renders nothing. Only the columns in `wrapping`
- * may wrap; the others stay on one line, and the table scrolls horizontally.
- */
-export function table<T extends Readonly<Record<string, Content>>>(
-  rows: readonly T[],
-  wrapping: readonly (keyof T)[] = [],
-): Content {
-  if (!rows[0]) return undefined;
-  const titles = Object.keys(rows[0]);
-  const cells = (row: T): Markup[] =>
+function tableMarkup({ titles, rows, wrapping }: Table): Markup {
+  const cells = (row: Row): Markup[] =>
     titles.map((title) => {
-      const cell: Content = row[title];
+      const cell = row[title];
       const content = typeof cell === 'number' ? formatCount(cell) : cell;
       return html`<td class="${wrapping.includes(title) && 'wide'}">${content}</td>`;
     });
@@ -93,41 +110,16 @@ export function table<T extends Readonly<Record<string, Content>>>(
   </div>`;
 }
 
-export const section = (title: Content, ...body: Content[]): Markup =>
-  element('section', {}, html`<h2>${title}</h2>`, body);
-
-/** A highlighted section. Each item that has content becomes a paragraph. */
-export function callout(kind: 'alarm' | 'notice', title: Content, ...items: Content[]): Markup {
-  const paragraphs = items.filter(Boolean).map((item) => html`<p>${item}</p>`);
-  const role = kind === 'alarm' ? 'alert' : undefined;
-  return element('section', { class: kind, role }, html`<h2>${title}</h2>`, paragraphs);
-}
-
-export const card = (title: string, status: StyledText, ...body: Content[]): Markup =>
-  element('article', { class: 'card' }, html`<h3>${title} ${status}</h3>`, body);
-
 export const details = (summary: string, body: Content, isOpen = false): Markup =>
   html`<details${isOpen && ' open'}><summary>${summary}</summary>${body}</details>`;
 
-export const caption = (content: Content): Markup => html`<p class="meta">${content}</p>`;
-
-/** Renders the items that have content as a list, or nothing if there are none. */
-export function list(items: readonly Content[], classes?: string): Content {
-  const entries = items.filter(Boolean).map((item) => html`<li>${item}</li>`);
-  return entries.length > 0 && element('ul', { class: classes }, entries);
-}
-
-/** Renders labeled values, omitting those that are undefined or false. */
-export function facts(
-  values: Readonly<Record<string, string | undefined | false>>,
-  classes = 'facts',
-): Markup {
-  const entries = Object.entries(values)
-    .filter(([, value]) => typeof value === 'string')
-    .map(([name, value]) => element('div', {}, html`<dt>${name}</dt>`, html`<dd>${value}</dd>`));
-  return element('dl', { class: classes }, entries);
-}
-
 export const time = (iso: string): Markup => html`<time datetime="${iso}">${formatTime(iso)}</time>`;
 
-export const ms = (figure: number | null): string => (figure === null ? 'unknown' : formatMs(figure));
+/** `tone` is the CSS class `good` or `bad`, or empty. */
+export function tile(name: string, value: string, note: string, tone = ''): Markup {
+  return html`<div class="tile ${tone}">
+    <p class="name">${name}</p>
+    <p class="value">${value}</p>
+    ${note !== '' && html`<p class="note">${note}</p>`}
+  </div>`;
+}

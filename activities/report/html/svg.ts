@@ -1,5 +1,6 @@
 import { scaleLinear } from 'd3-scale';
-import { type Content, element, html, type Markup } from './markup.js';
+import type { Content } from '../blocks.js';
+import { element, html, type Markup } from './markup.js';
 import type { Span } from '../format.js';
 
 /* Coordinates are in viewBox units, and colors come from CSS classes. */

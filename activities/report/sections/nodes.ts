@@ -1,11 +1,20 @@
-import { formatElapsed, formatGap, formatRole, sideLabel } from '../format.js';
+import { formatElapsed, formatGap, formatRole, formatVersions } from '../format.js';
 import { nodesByShard, shardsOf } from '../shards.js';
-import type { MigrationSummary, Summary } from '../summary-schema.js';
-import { bold, chip, lostCount, type Row } from '../blocks.js';
+import type { Summary } from '../summary-schema.js';
+import { bold, chip, lostCount, type Row, type Content, section, table, caption } from '../blocks.js';
+import { presentationOf } from '../kinds/registry.js';
 
-export function nodeTable(summary: Summary): Row[] {
-  const { migration, direction, asOf } = summary;
-  if (migration) return majorUpgradeNodeTable(summary.nodes, migration);
+export const nodesSection = (summary: Summary): Content =>
+  section('Nodes', presentationOf(summary).nodes ?? table(nodeTable(summary), ['Status']));
+
+export function shardsSection(summary: Summary): Content {
+  const explanation =
+    'The probe uses separate writers and a separate reader for each shard, so gaps are measured per shard.';
+  return section('Shards', caption(explanation), table(shardTable(summary)));
+}
+
+function nodeTable(summary: Summary): Row[] {
+  const { direction, asOf } = summary;
   const isSharded = shardsOf(summary).length > 0;
   return nodesByShard(summary).map((node) => ({
     ...(isSharded && { Shard: node.group }),
@@ -18,21 +27,8 @@ export function nodeTable(summary: Summary): Row[] {
   }));
 }
 
-/** Here, `roleBefore` is `source` or `destination`. */
-const majorUpgradeNodeTable = (nodes: Summary['nodes'], migration: MigrationSummary): Row[] =>
-  nodes.map((node) => ({
-    Node: bold(node.id),
-    Cluster: sideLabel(node.roleBefore),
-    'Cluster name': node.roleBefore === 'source' ? migration.source : migration.destination,
-    Version: formatVersions(node, 'forward'),
-    '':
-      node.roleBefore === migration.authority
-        ? chip('takes-writes', 'active cluster')
-        : migration.phase === 'accepted' && chip('', 'retired'),
-  }));
-
 /** The table is empty if shards were not probed separately. */
-export const shardTable = ({ writes }: Summary): Row[] =>
+const shardTable = ({ writes }: Summary): Row[] =>
   (writes?.groups ?? []).map((shard) => {
     const gap = formatGap(shard.longestGapMs, shard.longestGapDuring);
     return {
@@ -46,13 +42,6 @@ export const shardTable = ({ writes }: Summary): Row[] =>
         shard.longestReadGapMs === null ? 'unknown' : `${Math.round(shard.longestReadGapMs)} ms`,
     };
   });
-
-/** Formats a node's version change, such as `17.5 → 17.10`, or `back to 17.5` in a rollback. */
-function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
-  if (node.from === node.to) return node.to;
-  if (direction === 'forward') return `${node.from} → ${node.to}`;
-  return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
-}
 
 const formatRemarks = ({
   reason,

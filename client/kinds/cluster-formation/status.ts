@@ -11,11 +11,11 @@ import {
   type RunState,
   unknown,
 } from '../../../core/index.js';
-import { line, type ViewBlock, type ViewLine } from '../../../core/run/view-block.js';
+import { line, type ViewLine, blocksOf, textTable } from '../../../core/run/view-block.js';
 import { buildRunView } from '../../../core/run/view.js';
 import type { Paint } from '../../cli/cli.js';
 import { type FileOptions, stateWithFiles, withFiles } from '../../cli/options.js';
-import { renderView, linesOf } from '../../cli/run-frame.js';
+import { renderView } from '../../cli/run-frame.js';
 
 /**
  * `hosted` is true if the member is a node in the cluster file, and `started` if its process has ever joined
@@ -165,7 +165,7 @@ function appliedIndexOf({ view }: FormationView, member: Member): Observed<numbe
 }
 
 export function formationFrame(status: FormationStatus, paint: Paint): string {
-  const sections: ViewLine[][] = [
+  const blocks = blocksOf([
     headerLines(status),
     status.standalone ? standaloneLines(status.standalone) : [],
     [...memberLines(status), ...status.outside.map((node) => line(outsideLine(node)))],
@@ -174,14 +174,9 @@ export function formationFrame(status: FormationStatus, paint: Paint): string {
       line(`  Fix: ${o.remedy}`),
     ]),
     status.unknown.map((u) => line(`Could not determine the ${u.what}: ${u.reason}`, 'attention')),
-  ];
-  const blocks = sections.flatMap((lines): ViewBlock[] =>
-    lines.length > 0 ? [{ kind: 'lines', lines }] : [],
-  );
-  return renderView(
-    [...blocks, ...(status.run ? buildRunView(status.run, new Date().toISOString()) : [])],
-    paint,
-  );
+    ...(status.run ? buildRunView(status.run, new Date().toISOString()) : []),
+  ]);
+  return renderView(blocks, paint);
 }
 
 function headerLines(status: FormationStatus): ViewLine[] {
@@ -212,8 +207,7 @@ function memberLines({ mode, leader, term, members }: FormationStatus): ViewLine
   const leadership = line(`Leader      ${leader ?? 'unknown'}, term ${term ?? 'unknown'}`);
   if (members === null) return mode === 'cluster' ? [leadership] : [];
   const columns = ['member', 'node', 'managed', 'role', 'started', 'applied index'];
-  const rows = members.map((member) => ({ cells: memberRow(member), tone: 'plain' as const }));
-  return [leadership, ...linesOf({ kind: 'table', head: columns, rows })];
+  return [leadership, ...textTable(columns, members.map(memberRow))];
 }
 
 const memberRow = (m: MemberStatus): string[] => [

@@ -1,4 +1,4 @@
-import { describeValidation } from '../../../activities/report/kinds/major-upgrade/wording.js';
+import { describeValidation } from '../../../activities/report/kinds/major-upgrade/sections.js';
 import { type MajorUpgradeSelection, selectedMajorUpgrade } from '../../../adapters/spec/former-spellings.js';
 import { checkMajorUpgrade, checkMigration, loadSpecs } from '../../../adapters/spec/index.js';
 import type { Invocation } from '../../cli/cli.js';

@@ -61,7 +61,7 @@ function validationLines(validation: Validation): ViewLine[] {
   ];
 }
 
-const mismatchLabels: Readonly<Record<Mismatch['kind'], string>> = {
+export const mismatchLabels: Readonly<Record<Mismatch['kind'], string>> = {
   missing: 'exists only on the source',
   extra: 'exists only on the target',
   differs: 'differs',

@@ -94,9 +94,7 @@ it('rejects forged, replayed and self-signed approvals, and reports who was veri
   await earlier.pause({ by: 'root' });
   await (await clientOf('/no/such/key').get(earlier.cluster)).abort({ by: 'bob' });
   const report = renderText(summarize(await earlier.result()));
-  expect(report).toMatch(
-    /start by \[verified\] ann[^]*pause.* by \[verified\] ann[^]*abort.* by \[unverified\] bob/,
-  );
+  expect(report).toMatch(/start +\[verified\] ann[^]*pause.* \[verified\] ann[^]*abort.* \[unverified\] bob/);
 
   await clientOf(ann.file).start(input);
   const run = await clientOf().get(earlier.cluster);

@@ -68,7 +68,7 @@ describe.concurrent('an in-place major upgrade', () => {
     expect(changes(model)).toBe(allChanges);
     expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
     expect(state.nodes.map((n) => n.version)).toEqual(['2.3', '2.3', '2.3']);
-    expect(renderText(summarize(state))).toMatch(/measured .*predicted[^]*1\.kept[^]*cluster\.yaml/);
+    expect(renderText(summarize(state))).toMatch(/1\.kept[^]*cluster\.yaml[^]*Measured .*predicted/);
     expect(renderHtml(summarize(state), state)).toContain('Take a base backup');
     expect(() => buildDowngrade(state)).toThrow('restore a backup');
     expect((await upgraded(model)).plan?.kind).toBe('done');

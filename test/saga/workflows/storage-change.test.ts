@@ -91,7 +91,7 @@ describe.concurrent('R-MIG-6: a rolling storage change', () => {
       'fence b',
     ]);
     expect(storages(model)).toEqual(['new+fed', 'new+fed', 'new+fed']);
-    expect(renderText(summarize(await run.status()))).toMatch(/Compared +b .*entry 9: 5 keys/);
+    expect(renderText(summarize(await run.status()))).toMatch(/Compared\s+b .*entry 9: 5 keys/);
     await run.update('approve', { planHash: (await run.status()).plan?.hash });
     expect(await run.result()).toMatchObject({
       borrowed: [],

@@ -14,6 +14,7 @@ import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
 import { migratedRun } from '../report/migration-fixture.js';
 import { withOutcome, running } from '../../support/status.js';
+import { squeezed } from '../report/fixture.js';
 
 const example = (name: string): string =>
   fileURLToPath(new URL(`../../../docs/examples/postgres/${name}.yaml`, import.meta.url));
@@ -75,7 +76,7 @@ describe('R-MIG-3: validate', () => {
     const { code, stdout } = await rollgate(['validate', 'orders'], { client });
     expect(code).toBe(0);
     expect(stdout).toContain('no differences');
-    expect(stdout).toMatch(/9 rows.* 1 table/);
+    expect(squeezed(stdout)).toMatch(/ROWS TABLES .* no differences 9 1 /);
   });
 
   it('prints mismatched rows and columns and exits with 1', async () => {

@@ -14,7 +14,7 @@ import { renderText } from '../../../activities/report/text.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
-import { at, finishedRun } from '../report/fixture.js';
+import { at, finishedRun, squeezed } from '../report/fixture.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-switch-'));
 afterAll(() => {
@@ -132,7 +132,7 @@ describe('R-SWITCH-2: version switch output', () => {
     });
     const text = renderText(summary);
     expect(text).toContain('orders: postgres feature level 1 → 2  COMPLETED');
-    expect(text).toMatch(/by command, .* at [\d:.]+, .*0\/11/);
+    expect(squeezed(text)).toMatch(/by command Preconditions met: [\d:.]+ .*Log position: 0\/11/);
     const page = renderHtml(summary, switched());
     expect(page).toContain('rollgate · version switch');
     expect(page).toMatch(/Log position[^]*0\/11/);

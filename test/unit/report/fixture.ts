@@ -478,3 +478,6 @@ function buckets(): ProbeBucket[] {
     };
   });
 }
+
+/** Removes the alignment and line breaks of a text report. */
+export const squeezed = (text: string): string => text.replaceAll(/\s+/g, ' ');

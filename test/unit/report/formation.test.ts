@@ -5,7 +5,7 @@ import { placeMilestones } from '../../../activities/report/html/timeline/milest
 import { summarize } from '../../../activities/report/summarize.js';
 import { renderText } from '../../../activities/report/text.js';
 import { formedRun, seededRun } from './etcd-fixture.js';
-import { at, finishedRun } from './fixture.js';
+import { at, finishedRun, squeezed } from './fixture.js';
 import { withOutcome, running } from '../../support/status.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));
@@ -37,7 +37,7 @@ describe('R-FORM-3: summary.json of a cluster formation', () => {
   test('omits the mode if it was never read', () => {
     expect(summarize(unseen())).toMatchObject({ mode: undefined, checkpoint: undefined, checkpoints: [] });
     expect(summarize(unseen()).nodes[0]?.roleAfter).toBe('unknown');
-    expect(textOf(unseen())).toContain('mode unknown, checkpoint none');
+    expect(squeezed(textOf(unseen()))).toContain('Mode: unknown Checkpoint: none');
   });
 
   test('omits the formation fields for a rolling upgrade', () => {
@@ -69,18 +69,18 @@ describe('R-FORM-3: summary.txt of a cluster formation', () => {
   test('shows the goal, the state and the time of each checkpoint', () => {
     const text = textOf(formedRun());
     expect(text).toContain('config: etcd 3.6.16, convert etcd-1 to a cluster  COMPLETED');
-    expect(text).toMatch(/etcd-1 +standalone → voter +3\.6\.16 +complete/);
-    expect(text).toMatch(/etcd-2 +none → voter +3\.6\.16 +complete/);
-    expect(text).toContain('Formation  mode cluster, checkpoint member-added/etcd-3\n');
-    expect(text).toContain('             03:52:11.500  mode-preparing-written\n');
-    expect(text).toContain('             03:52:25.000  member-added/etcd-3\n');
+    expect(squeezed(text)).toContain('etcd-1 standalone → voter 3.6.16 3.6.16 complete');
+    expect(squeezed(text)).toContain('etcd-2 none → voter 3.6.16 3.6.16 complete');
+    expect(squeezed(text)).toContain('Mode: cluster Checkpoint: member-added/etcd-3');
+    expect(squeezed(text)).toContain('mode-preparing-written 03:52:11.500');
+    expect(squeezed(text)).toContain('member-added/etcd-3 03:52:25.000');
     expect(text).toContain('kept at /srv/config/etcd-1/data.standalone-1');
     expect(text).not.toContain('3.6.16 → 3.6.16');
   });
 
   test('shows a seed that is not serving yet and nodes that are not members', () => {
     const text = textOf(seededRun());
-    expect(text).toMatch(/etcd-1 +standalone → seeded +3\.6\.16 +upgrading/);
+    expect(squeezed(text)).toMatch(/etcd-1 standalone → seeded 3\.6\.16 \S+ upgrading/);
     expect(text).toMatch(/etcd-2 +none +3\.6\.16 +pending\n/);
     expect(text).toContain('not measured: the write probe did not run');
   });
@@ -148,7 +148,12 @@ describe('R-FORM-3: report.html of a cluster formation', () => {
 });
 
 describe('R-FORM-3: milestone labels', () => {
-  const mark = (at: string, name: string) => ({ at, name, kind: 'checkpoint', title: name }) as const;
+  const mark = (at: string, name: string) => ({
+    at,
+    name,
+    mark: { style: '', shape: '', legend: '' },
+    title: name,
+  });
   const spot = (iso: string): number => Number(iso);
 
   test('places labels without overlap', () => {

@@ -100,8 +100,9 @@ describe('R-PROOF-2: writes lost with the target cluster under an acknowledged r
   test('shows the loss at the top of summary.txt and report.html', () => {
     const run = lostRun(lost);
     const text = renderText(summarize(run)).split('\n');
-    expect(text[1]).toBe('!! 791 ACKNOWLEDGED WRITES WERE LOST (out of 94330)');
-    expect(text[3]).toMatch(new RegExp(`^!! .*${expected}$`));
+    expect(text[1]).toBe('!! 791 ACKNOWLEDGED WRITES WERE LOST');
+    expect(text[2]).toContain('791 of 94,330');
+    expect(text[4]).toMatch(new RegExp(`^!! .*${expected}.$`));
     const page = renderHtml(summarize(run), run);
     expect(page).toContain('791 acknowledged writes were lost');
     expect(page).toMatch(new RegExp(`<p>[^<]*${expected}.</p>`));

@@ -2,12 +2,12 @@ import { describe, expect, test } from 'vitest';
 import type { MigrationState, MigrationRunState, RunState, SideSwitch } from '../../../core/index.js';
 import { migrationDetails } from '../../../core/kinds/major-upgrade/view.js';
 import { renderHtml } from '../../../activities/report/html/run.js';
-import { activeClusterSpans } from '../../../activities/report/html/timeline/writes.js';
 import { summarize } from '../../../activities/report/summarize.js';
 import { Summary } from '../../../activities/report/summary-schema.js';
 import { renderText } from '../../../activities/report/text.js';
-import { at, finishedRun } from './fixture.js';
+import { at, finishedRun, squeezed } from './fixture.js';
 import { copyingRun, differingRun, migratedRun, mismatches, waitingRun } from './migration-fixture.js';
+import { migrationLanes } from '../../../activities/report/kinds/major-upgrade/timeline.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));
 const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
@@ -29,16 +29,16 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a major upgrade', () => {
         standby: { node: 'db-4', reached, indexes: { checked: 5, rebuilt: 2 } },
       });
     expect(migrationOf(from('flowing')).standby).toEqual({ node: 'db-4' });
-    expect(textOf(from('flowing'))).not.toContain('indexes:');
+    expect(textOf(from('flowing'))).not.toContain('Indexes:');
     for (const text of [textOf(from('checked')), htmlOf(from('checked'))])
       expect(text).toMatch(/standby on db-4[^]*indexes(:|<\/dt>\s*<dd>)\D*5\D+3\D+2\b/i);
   });
 
   test('R-MIG-2: the evidence claims a result for all clients only if it was verified', () => {
     const verified = withMigration(migratedRun(), { sourceVerifiedBy: 'audit' });
-    expect(textOf(verified)).toMatch(/all clients: .* cutover 2\n.*all clients: the WAL .*\n.*probe only/);
+    expect(textOf(verified)).toMatch(/all clients +.* cutover 2\n.*all clients +the WAL .*\n.*probe only/);
     const waived = withMigration(migratedRun(), { validations: [], foreignWrites: { source: ['<b>'] } });
-    expect(textOf(waived)).toMatch(/fence bypassed: .* <b>\n(.*not verified.*\n){4}/);
+    expect(textOf(waived)).toMatch(/fence bypassed +.* <b>\n(.*not verified.*\n){4}/);
     expect(htmlOf(waived)).toContain('accepted writes to &lt;b&gt;');
     expect(htmlOf(waived)).not.toContain('all clients');
   });
@@ -163,7 +163,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a major upgrade', () => {
 
   test('omits the major upgrade details for other runs', () => {
     expect(summarize(finishedRun()).migration).toBeUndefined();
-    expect(textOf(finishedRun())).not.toMatch(/^(Upgrade|Validation|Cutover) /m);
+    expect(textOf(finishedRun())).not.toMatch(/^(Major upgrade|Validations|Cutovers)/m);
     expect(htmlOf(finishedRun())).not.toMatch(
       /Major upgrade<|Validations<|Cutovers and rollbacks<|Data differences/,
     );
@@ -174,43 +174,36 @@ describe('R-MIG-1: summary.txt of a major upgrade', () => {
   test('shows the versions, the active cluster and the phase durations', () => {
     const text = textOf(migratedRun());
     expect(text).toContain('orders: postgres 17.10 → 18.4 on orders-18  COMPLETED');
-    expect(text).toMatch(/\na-1 +source +17\.10 +retired\n/);
-    expect(text).toMatch(/\nb-2 +target +18\.4 +active cluster\n/);
-    expect(text).toContain('Upgrade    phase accepted, active cluster orders-18 (target)\n');
-    expect(text).toContain('           copied: 1,450,000 rows, 94.0 MiB in 10.9 s, 5 chunks\n');
-    expect(text).toMatch(/03:52:14\.000 {2}bootstrapping +11\.1 s\n/);
-    expect(text).toMatch(/03:53:47\.000 {2}accepted\n/);
+    expect(text).toMatch(/ a-1 +source +orders +17\.10 +retired\n/);
+    expect(text).toMatch(/ b-2 +target +orders-18 +18\.4 +active cluster\n/);
+    expect(squeezed(text)).toContain('Phase: accepted Active cluster: orders-18 (target)');
+    expect(squeezed(text)).toContain('Copied: 1,450,000 rows, 94.0 MiB in 10.9 s, 5 chunks');
+    expect(squeezed(text)).toContain('bootstrapping 03:52:14.000 11.1 s');
+    expect(text).toMatch(/accepted +03:53:47\.000\n/);
     expect(text).not.toMatch(/pending|NaN|undefined/);
   });
 
-  test('shows one line per validation and cutover', () => {
+  test('shows one row per validation and cutover', () => {
     const text = textOf(migratedRun());
-    expect(text).toContain(
-      'Validation export  no differences: compared 1,450,000 rows in 3 tables at 0/300000E, writes paused for 0 ms\n',
-    );
-    expect(text).toContain(
-      'Cutover    orders → orders-18  done at 03:52:39.610  writes paused for 46 ms  probe write gap 81 ms\n' +
-        '           orders-18 → orders  done at 03:53:02.720  writes paused for 39 ms  probe write gap 58 ms\n',
+    expect(squeezed(text)).toContain('export no differences 1,450,000 3 0/300000E 0 ms');
+    expect(squeezed(text)).toMatch(
+      /orders → orders-18 completed 46 ms 81 ms 03:52:39\.610 .* orders-18 → orders completed 39 ms 58 ms 03:53:02\.720/,
     );
   });
 
   test('R-MIG-3: shows the differing rows and columns', () => {
     const text = textOf(differingRun());
-    expect(text).toContain('before-cutover-1  3 rows differ: compared 1,450,000 rows in 3 tables');
-    expect(text).toContain(
-      '"public"."orders" id=4711: values differ\n' +
-        '                 price: 1.10 on the source, 1.100 on the target\n' +
-        '                 note: NULL on the source, (empty) on the target\n',
-    );
-    expect(text).toContain('"public"."orders" id=4712: only on the source\n');
-    expect(text).toContain('id=4713, note=<b>made by hand</b>: only on the target\n');
+    expect(squeezed(text)).toContain('before-cutover-1 3 rows differ 1,450,000 3');
+    expect(squeezed(text)).toContain('"public"."orders" id=4711 differs price 1.10 1.100 note NULL (empty)');
+    expect(squeezed(text)).toContain('"public"."orders" id=4712 exists only on the source');
+    expect(squeezed(text)).toContain('id=4713, note=<b>made by hand</b> exists only on the target');
   });
 
   test('shows the source as active and the progress during the copy', () => {
     const text = textOf(copyingRun());
-    expect(text).toMatch(/\na-1 +source +17\.10 +active cluster\n/);
-    expect(text).toMatch(/\nb-1 +target +18\.4\n/);
-    expect(text).toContain('copied so far: 480,000 rows, 31.0 MiB, 2 of 5 chunks');
+    expect(text).toMatch(/ a-1 +source +orders +17\.10 +active cluster\n/);
+    expect(text).toMatch(/ b-1 +target +orders-18 +18\.4\n/);
+    expect(squeezed(text)).toContain('480,000 rows, 31.0 MiB so far, 2 of 5 chunks');
   });
 });
 
@@ -276,7 +269,7 @@ describe('R-MIG-1: report.html of a major upgrade', () => {
     expect(page).toContain('class="milestone given-up"');
     expect(page).toContain('>canceled<');
     expect(page).not.toContain('orders-18 is the active cluster');
-    expect(textOf(run)).toContain('Cutover    orders → orders-18  canceled\n');
+    expect(squeezed(textOf(run))).toContain('orders → orders-18 canceled');
   });
 
   test('tells the approver how the step can be rolled back', () => {
@@ -323,10 +316,10 @@ describe('R-MIG-1: report.html of a major upgrade', () => {
 });
 
 test('R-MIG-1: the active cluster changes at each cutover and rollback', () => {
-  expect(activeClusterSpans(migrationOf(migratedRun()), at(0), at(99))).toEqual([
-    { side: 'source', from: at(0), to: at(28.61) },
-    { side: 'destination', from: at(28.61), to: at(51.72) },
-    { side: 'source', from: at(51.72), to: at(61.33) },
-    { side: 'destination', from: at(61.33), to: at(99) },
+  expect(migrationLanes(migrationOf(migratedRun()), at(0), at(99))[1]?.spans).toMatchObject([
+    { label: 'orders', from: at(0), to: at(28.61) },
+    { label: 'orders-18', from: at(28.61), to: at(51.72) },
+    { label: 'orders', from: at(51.72), to: at(61.33) },
+    { label: 'orders-18', from: at(61.33), to: at(99) },
   ]);
 });

@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { endedAtOf, type RunState } from '../../../core/index.js';
 import { renderPipelineHtml } from '../../../activities/report/html/pipeline.js';
 import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
-import { renderPipelineText } from '../../../activities/report/pipeline-text.js';
+import { renderPipelineText } from '../../../activities/report/text.js';
 import { type StageState, summarizePipeline } from '../../../activities/report/summarize-pipeline.js';
 import { summarize } from '../../../activities/report/summarize.js';
-import { at, failedRun } from './fixture.js';
+import { at, failedRun, squeezed } from './fixture.js';
 import {
   betweenStages,
   completedPipeline,
@@ -157,7 +157,7 @@ describe('R-PROOF-2: pipeline totals', () => {
     });
     const text = renderPipelineText(summary);
     expect(text).toContain('stage orders-17.10 are missing');
-    expect(text.slice(0, text.indexOf('======'))).not.toContain('longest write gap');
+    expect(text.slice(0, text.indexOf('======'))).not.toContain('Longest write gap');
     expect(htmlOf(state)).toContain('stage orders-17.10 are missing');
   });
 
@@ -173,19 +173,19 @@ describe('R-PROOF-2: pipeline totals', () => {
 describe('R-PROOF-1: summary.txt of a pipeline', () => {
   test('starts with an overview of all stages and rollbacks', () => {
     const text = textOf(rolledBackPipeline());
-    expect(text).toContain('orders: postgres pipeline orders-18 to orders-18  ROLLED-BACK');
-    expect(text).toMatch(
-      /^1 +orders-17\.10 +rolling upgrade +17\.10 +completed +45\.1 s +48213 +0 +431 ms$/m,
+    expect(squeezed(text)).toMatch(
+      /^orders: postgres 17\.10, then orders-18 ROLLED-BACK .* pipeline orders-18 /,
     );
-    expect(text).toMatch(
-      /^2 +orders-to-18 +major upgrade +orders-18 +rolled-back +25\.0 s +21450 +0 +12 ms$/m,
+    expect(squeezed(text)).toContain('1 orders-17.10 completed 17.10 rolling upgrade 45.1 s 48,213 0 431 ms');
+    expect(squeezed(text)).toContain(
+      '2 orders-to-18 rolled-back orders-18 major upgrade 25.0 s 21,450 0 12 ms',
     );
-    expect(text).toMatch(
-      /^1 +orders-17\.10 \(rollback\) +rolling upgrade +back to 17\.5 +rolled-back .* 47002 /m,
+    expect(squeezed(text)).toContain(
+      '1 orders-17.10 (rollback) rolled-back back to 17.5 rolling upgrade 45.1 s 47,002',
     );
-    expect(text).toMatch(/^Failure +orders-to-18: COPIES_DIFFER: /m);
-    expect(text).toContain(
-      'acknowledged 116665, lost 0, longest write gap 431 ms (orders-17.10, during switchover',
+    expect(squeezed(text)).toContain('orders-to-18: COPIES_DIFFER: ');
+    expect(squeezed(text)).toMatch(
+      /Acknowledged: 116,665 Lost: 0 .* 431 ms \(orders-17\.10, during switchover/,
     );
     expect(text).not.toContain('!!');
   });
@@ -198,34 +198,37 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
       'Part 3 of 3: stage 1 of 2, rolling upgrade orders-17.10 (rollback)\n',
     ]);
     expect(parts[2]).toContain('orders: postgres 17.5 → 17.10  COMPLETED');
-    expect(parts[4]).toMatch(/^Cause +COPIES_DIFFER in validate\/cutover: 3 rows /m);
+    expect(parts[4]).toMatch(/triggered by COPIES_DIFFER\n +3 rows [^]* in step validate\/cutover/);
     expect(parts[4]).toContain('before-cutover-1  3 rows differ');
     expect(parts[6]).toMatch(/a-1 +.*back to 17\.5/);
   });
 
   test('R-PROOF-2: shows a lost write from any chapter first', () => {
     const lines = textOf(lossy()).split('\n');
-    expect(lines.slice(1, 4)).toEqual([
-      '!! in stage orders-17.10',
-      '!! 1 ACKNOWLEDGED WRITE WAS LOST (out of 21007)',
-      '!!   writer 3, seq 2601',
+    expect(lines.slice(1, 5)).toEqual([
+      '!! 1 ACKNOWLEDGED WRITE WAS LOST',
+      '!! In stage orders-17.10:',
+      expect.stringContaining('1 of 21,007'),
+      expect.stringContaining('writer 3, seq 2601'),
     ]);
   });
 
   test('shows stages that are pending, not started or waiting', () => {
-    expect(textOf(betweenStages())).toMatch(/^2 +orders-to-18 +major upgrade +orders-18 +pending$/m);
+    expect(squeezed(textOf(betweenStages()))).toContain('2 orders-to-18 pending orders-18 major upgrade');
     const { pipeline, ...failed } = betweenStages();
     const ended: StageState = {
       ...withOutcome(failed, 'failed', endedAtOf(failed)),
       pipeline: { ...pipeline, outcome: 'failed' },
     };
-    expect(textOf(ended)).toMatch(/^2 +orders-to-18 +major upgrade +orders-18 +not started$/m);
-    expect(textOf(waitingPipeline())).toMatch(/^Waiting +for approval of cutover .* orders-to-18 /m);
+    expect(squeezed(textOf(ended))).toContain('2 orders-to-18 not started orders-18 major upgrade');
+    expect(squeezed(textOf(waitingPipeline()))).toMatch(
+      /Waiting for approval In stage orders-to-18: [^:]*\(cutover\)/,
+    );
   });
 
   test('shows the failure policy and the point of no return', () => {
     expect(textOf(waitingPipeline('stay'))).toContain('(onFailure: stay)');
-    expect(textOf(waitingPipeline())).toContain('(onFailure: rollback)\n');
+    expect(textOf(waitingPipeline())).toContain('(onFailure: rollback).\n');
     expect(textOf(completedPipeline())).toContain('Stage orders-to-18 and all earlier stages');
   });
 });
@@ -271,7 +274,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     for (const title of ['Timeline', 'Nodes', 'Write probe results', 'Plan', 'Temporary changes']) {
       for (const chapter of chapters) expect(chapter).toContain(`<h2>${title}`);
     }
-    expect(chapters[0]).toContain('Switchover a-1 → a-2: done');
+    expect(chapters[0]).toContain('Switchover a-1 → a-2: completed');
     expect(chapters[1]).toContain('triggered by COPIES_DIFFER');
     expect(chapters[1]).toContain('Data differences');
     expect(chapters[2]).toContain('<span class="versions">back to 17.5');
@@ -298,13 +301,13 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     const alarm = html.indexOf('role="alert"');
     expect(alarm).toBeGreaterThan(0);
     expect(alarm).toBeLessThan(html.indexOf('Key figures'));
-    expect(html.slice(alarm, alarm + 400)).toMatch(/href="#chapter-1">orders-17\.10<\/a>: 1 of 21,007/);
+    expect(html.slice(alarm, alarm + 400)).toMatch(/href="#chapter-1">orders-17\.10<\/a>.* 1 of 21,007/);
     expect(htmlOf(rolledBackPipeline())).not.toContain('role="alert"');
   });
 
   test('shows a pending approval and its stage above the stage table', () => {
     const html = htmlOf(waitingPipeline());
-    const box = html.indexOf('Waiting for approval in <a href="#chapter-2">orders-to-18</a>');
+    const box = html.indexOf('Waiting for approval</h2><p>In stage <b><a href="#chapter-2">orders-to-18</a>');
     expect(box).toBeGreaterThan(0);
     expect(box).toBeLessThan(html.indexOf('<h2>Stages'));
   });

@@ -4,7 +4,7 @@ import { renderHtml } from '../../../activities/report/html/run.js';
 import { nodeSpans } from '../../../activities/report/html/timeline/nodes.js';
 import { summarize } from '../../../activities/report/summarize.js';
 import { renderText } from '../../../activities/report/text.js';
-import { at, failedRun, finishedRun, runInProgress } from './fixture.js';
+import { at, failedRun, finishedRun, runInProgress, squeezed } from './fixture.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));
 const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
@@ -18,19 +18,19 @@ describe('R-PROOF-1: summary.txt', () => {
   test('describes a successful run', () => {
     const text = textOf(finishedRun());
     expect(text).toContain('orders: postgres 17.5 → 17.10  COMPLETED');
-    expect(text).toContain(
-      'acknowledged 48213, lost 0, longest write gap 431 ms (during switchover/default)',
+    expect(squeezed(text)).toMatch(
+      /Acknowledged: 48,213 Lost: 0 .* Longest write gap: 431 ms \(during switchover\/default\)/,
     );
-    expect(text).toMatch(/pg-1 +primary → replica +17\.5 → 17\.10 +complete/);
-    expect(text).toMatch(/fenced at 0\/70001C8.*candidate .*0\/70001C8/);
-    expect(text).toMatch(/Temporary +no /);
+    expect(squeezed(text)).toContain('pg-1 primary → replica 17.5 → 17.10 17.10 complete');
+    expect(squeezed(text)).toContain('fenced at: 0/70001C8 Candidate replayed up to: 0/70001C8');
+    expect(squeezed(text)).toContain('Temporary changes None.');
     expect(text).not.toContain('!!');
   });
 
   test('reports the client pause at the proxy separately from the write gap', () => {
     const run = finishedRun();
     const held = { ...run, switchovers: run.switchovers.map((h) => ({ ...h, clientsWaitedMs: 2631 })) };
-    expect(textOf(held)).toMatch(/pg-1 → pg-2 .*write gap 431 ms {2}clients .* 2631 ms/);
+    expect(squeezed(textOf(held))).toContain('Write gap: 431 ms Client pause: at most 2631 ms');
     expect(htmlOf(held)).toContain('<dt>Client pause');
     expect(htmlOf(run)).not.toContain('<dt>Client pause');
     expect(htmlOf(held)).toMatch(/Key figures[^]*at the proxy[^]*Switchover/);
@@ -59,26 +59,27 @@ describe('R-PROOF-1: summary.txt', () => {
 
   test('R-PROOF-2: shows a lost write first', () => {
     const text = textOf(failedRun());
-    expect(text.split('\n')[1]).toBe('!! 1 ACKNOWLEDGED WRITE WAS LOST (out of 21007)');
+    expect(text.split('\n')[1]).toBe('!! 1 ACKNOWLEDGED WRITE WAS LOST');
+    expect(text).toContain('1 of 21,007');
     expect(text).toContain('writer 3, seq 2601');
     expect(text).toContain('WRITES_LOST');
-    expect(text).toMatch(/^Cleanup +ACTION REQUIRED: .*synchronous_standby_names on pg-1/m);
-    expect(text).toMatch(/^Temporary .*\(empty\)\. Manual cleanup: \S/m);
+    expect(squeezed(text)).toMatch(/Action required .*synchronous_standby_names on pg-1/);
+    expect(squeezed(text)).toMatch(/Temporary changes .*\(empty\) .*How to restore: \S/);
   });
 
   test('R-PROOF-2: reports the linearizability result', () => {
     const line = (checked: Linearizability) => textOf(checkedRun(checked));
     const base = { operations: 31_204, registers: 3 };
-    expect(line({ verdict: 'linearizable', ...base })).toContain(
-      'linearizable: yes, 31,204 operations on 3 registers',
+    expect(squeezed(line({ verdict: 'linearizable', ...base }))).toContain(
+      'Linearizable: yes, 31,204 operations on 3 registers',
     );
-    expect(line({ verdict: 'unchecked', ...base, reason: 'no program' })).toContain(
-      'linearizable: not checked: no program',
+    expect(squeezed(line({ verdict: 'unchecked', ...base, reason: 'no program' }))).toContain(
+      'Linearizable: not checked: no program',
     );
     const violated = line({ verdict: 'violated', ...base, registers: 1, reason: 'register 0: no order' });
     expect(violated.split('\n')[1]).toBe('!! THE HISTORY OF WRITES AND READS IS NOT LINEARIZABLE');
-    expect(violated).toContain(
-      'linearizable: VIOLATED, 31,204 operations on 1 register: register 0: no order',
+    expect(squeezed(violated)).toContain(
+      'Linearizable: VIOLATED, 31,204 operations on 1 register: register 0: no order',
     );
     expect(textOf(finishedRun())).not.toMatch(/linearizable/i);
   });
@@ -86,14 +87,14 @@ describe('R-PROOF-1: summary.txt', () => {
   test("ends a request without a reason with the requester's name", () => {
     const run = finishedRun();
     const text = textOf({ ...run, decisions: run.decisions.map((d) => ({ ...d, reason: '' })) });
-    expect(text).toMatch(/resume by \[unverified\] mira$/m);
+    expect(text).toMatch(/resume +\[unverified\] mira$/m);
   });
 
   test('reports no measurements without probe results', () => {
     const run = finishedRun();
     const text = textOf({ ...run, writes: undefined });
     expect(text).toContain('not measured: the probe results are unavailable');
-    expect(text).not.toMatch(/lost 0|gap \d/);
+    expect(text).not.toMatch(/Lost:|gap: +\d/);
   });
 
   test('R-PROOF-2: reports unobserved periods and no write gap for them', () => {
@@ -101,8 +102,8 @@ describe('R-PROOF-1: summary.txt', () => {
     const unprobed = { ms: 2000, from: at(28), to: at(30) };
     const state = { ...run, writes: run.writes && { ...run.writes, unobserved: [unprobed] } };
     const text = textOf(state);
-    expect(text).toContain(
-      'NOT OBSERVED for 2.0 s starting at 2026-03-04 03:52:39 UTC (during switchover/default)',
+    expect(squeezed(text)).toContain(
+      'not running for 2.0 s starting at 2026-03-04 03:52:39 UTC (during switchover/default)',
     );
     expect(summarize(state).switchovers[0]?.writeGapMs).toBeUndefined();
     expect(htmlOf(state)).toContain('Measurements are incomplete');
@@ -128,8 +129,8 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(text).toContain('RUNNING (rolling)');
     expect(text).toContain('last updated 2026-03-04 03:52:31');
     expect(text).toContain('not measured yet');
-    expect(text).toMatch(/^Temporary .*drain .*pg-3.* drained/m);
-    expect(text).toMatch(/Next +rollgate watch orders/);
+    expect(squeezed(text)).toMatch(/Temporary changes .*drain .*pg-3.* drained/);
+    expect(squeezed(text)).toContain('To continue rollgate watch orders');
   });
 });
 
@@ -200,7 +201,7 @@ describe('R-PROOF-1: report.html', () => {
     for (const part of [
       'pg-2 rejoining, 8.0 s',
       'class="lag-line"',
-      'Switchover pg-1 → pg-2: done',
+      'Switchover pg-1 → pg-2: completed',
       'started at 03:52:39.710',
       'Write gap of 431 ms during switchover/default',
       'worker killed with SIGKILL during the drain of a replica',

@@ -3,12 +3,11 @@ import type { RunState, WriteLedger } from '../../../core/index.js';
 import { buildRunView, writesText } from '../../../core/run/view.js';
 import { renderHtml } from '../../../activities/report/html/run.js';
 import { PipelineSummary } from '../../../activities/report/pipeline-schema.js';
-import { formatLongestGap } from '../../../activities/report/pipeline-text.js';
 import { summarizePipeline } from '../../../activities/report/summarize-pipeline.js';
 import { summarize } from '../../../activities/report/summarize.js';
 import { Summary } from '../../../activities/report/summary-schema.js';
-import { renderText } from '../../../activities/report/text.js';
-import { at, finishedRun } from './fixture.js';
+import { renderText, renderPipelineText } from '../../../activities/report/text.js';
+import { at, finishedRun, squeezed } from './fixture.js';
 import { completedPipeline } from './pipeline-fixture.js';
 import { shardedRun } from './shards-fixture.js';
 
@@ -61,11 +60,11 @@ describe('R-OWN-3: reports of sharded clusters', () => {
 
   test('shows results per shard in summary.txt', () => {
     const text = renderText(summarize(shardedRun(14)));
-    expect(text).toContain('!! 14 in shard b\n');
-    expect(text).toContain('longest write gap 5000 ms (in shard b, during replace/c2)');
-    expect(text).toMatch(/^a +16071 +0 +1 +431 ms \(during switchover\/a\) +60 ms$/m);
-    expect(text).toMatch(/shard a: a1 → a2 .* write gap 431 ms/);
-    expect(text.match(/(?<=^[abc] +)[abc]\d/gm)).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
+    expect(text).toContain('!! 14 in shard b.\n');
+    expect(squeezed(text)).toContain('Longest write gap: 5000 ms (in shard b, during replace/c2)');
+    expect(squeezed(text)).toContain('a 2 16,071 0 1 431 ms (during switchover/a) 60 ms');
+    expect(squeezed(text)).toMatch(/shard a: a1 → a2 (?:(?!shard).)* Write gap: 431 ms/);
+    expect(text.match(/(?<=^ +[abc] +)[abc]\d/gm)).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
   });
 
   test('shows results per shard in report.html', () => {
@@ -104,9 +103,7 @@ describe('R-OWN-3: reports of sharded clusters', () => {
     const pipeline = PipelineSummary.parse(
       summarizePipeline({ ...completedPipeline(), writes: shardedRun().writes }),
     );
-    expect(pipeline.writes && formatLongestGap(pipeline, pipeline.writes)).toMatch(
-      /^5000 ms \(.*, in shard b, /,
-    );
+    expect(renderPipelineText(pipeline)).toMatch(/gap: +5000 ms \(.*, in shard b, /);
   });
 
   test('does not mention shards for a single group', () => {

@@ -4,7 +4,7 @@ import { renderHtml } from '../../../activities/report/html/run.js';
 import { summarize } from '../../../activities/report/summarize.js';
 import { renderText } from '../../../activities/report/text.js';
 import { raised, switchedRun } from './etcd-fixture.js';
-import { at, finishedRun } from './fixture.js';
+import { at, finishedRun, squeezed } from './fixture.js';
 import { running } from '../../support/status.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));
@@ -40,39 +40,36 @@ describe('R-SWITCH-2: reports of version switches', () => {
 
   test('R-SWITCH-1: shows the time, nodes and preconditions in summary.txt', () => {
     const text = textOf(switchedRun());
-    expect(text).toContain('Level      3.5 → 3.6  reached at 03:52:54.000, reported by pg-1, pg-2, pg-3\n');
-    expect(text).toContain(
-      '           raised automatically by upgrading the last node, preconditions met at 03:52:41.100\n',
+    expect(squeezed(text)).toContain('Reached on all nodes: 03:52:54.000 UTC Reported by: pg-1, pg-2, pg-3');
+    expect(squeezed(text)).toContain(
+      '3.5 → 3.6 completed Method: takes effect when the last node is upgraded Preconditions met: 03:52:41.100',
     );
-    expect(text).toContain(
-      '             03:52:40.950  cluster-healthy  pg-1, pg-2, pg-3 answer and serve\n' +
-        '             03:52:40.950  all-on-target    pg-2, pg-3 report their target version\n',
+    expect(squeezed(text)).toContain(
+      'cluster-healthy pg-1, pg-2, pg-3 answer and serve 03:52:40.950 all-on-target pg-2, pg-3 report their target version 03:52:40.950',
     );
-    expect(textOf(finishedRun())).not.toMatch(/level/i);
+    expect(textOf(finishedRun())).not.toMatch(/level|version switch/i);
   });
 
   test('reports a level that was not reached and preconditions that were not met', () => {
     const run = switchedRun(downgrade);
-    expect(textOf({ ...run, status: running() })).toContain('3.5  not reached yet\n');
-    expect(textOf(run)).toMatch(
-      /Level +3\.6 → 3\.5 {2}NOT REACHED\n +lowered by command, preconditions met at/,
+    expect(squeezed(textOf({ ...run, status: running() }))).toContain(
+      'Reached on all nodes: not reached yet',
     );
+    expect(squeezed(textOf(run))).toMatch(/3\.6 → 3\.5 preconditions met Method: downgrade .* NOT REACHED/);
     const open = { ...raised, at: undefined, clearedAt: undefined, nodesAtLevel: [] };
-    expect(textOf(switchedRun(open))).toMatch(
-      /NOT REACHED\n +raised automatically by upgrading the last node, preconditions not met\n/,
-    );
+    expect(squeezed(textOf(switchedRun(open)))).toMatch(/preconditions not met .* NOT REACHED/);
     const page = htmlOf(switchedRun(open));
     expect(page).toContain('>preconditions not met<');
     expect(page).not.toMatch(/class="milestone|chip w-reached/);
-    expect(htmlOf(switchedRun(downgrade))).toMatch(/chip w-cleared[^]*lowered by command[^]*not observed/);
+    expect(htmlOf(switchedRun(downgrade))).toMatch(/chip w-cleared[^]*downgrade[^]*NOT REACHED/);
   });
 
   test('names the shard in a sharded cluster', () => {
     const run = switchedRun();
     const [first, ...rest] = run.nodes;
     if (!first) throw new Error('the fixture has nodes');
-    expect(textOf({ ...run, nodes: [{ ...first, group: 'other' }, ...rest] })).toContain(
-      '3.5 → 3.6 in shard default  reached at',
+    expect(squeezed(textOf({ ...run, nodes: [{ ...first, group: 'other' }, ...rest] }))).toContain(
+      '3.5 → 3.6 in shard default completed',
     );
   });
 
@@ -99,7 +96,7 @@ describe('R-PROOF-1: reports of backups', () => {
     const run = switchedRun();
     expect(summarize(run).backups).toEqual(run.backups);
     const text = textOf(run);
-    expect(text).toMatch(/Backups +before-start {2}revision 770, 772 keys {2}236\.0 KiB {2}at 03:52:11\.600/);
+    expect(squeezed(text)).toContain('before-start 236.0 KiB 03:52:11.600 Contents: revision 770, 772 keys');
     const page = htmlOf(run);
     for (const { name, path, sha256 } of run.backups) {
       for (const part of [name, path, sha256]) {
@@ -115,7 +112,7 @@ describe('R-ROLL-7: a switchover by leadership transfer', () => {
   test('is reported without a fencing phase', () => {
     expect(summarize(switchedRun()).switchovers[0]).toMatchObject({ how: 'transfer', fencedAt: undefined });
     const text = textOf(switchedRun());
-    expect(text).toContain('transferred at 03:52:40.140 (no node was stopped)');
+    expect(squeezed(text)).toContain('(no node was stopped) New leader since: 03:52:40.140');
     expect(text).not.toContain('fenced at');
     const page = htmlOf(switchedRun());
     expect(page).toMatch(/and transfer <b>1\.1 s[^]*Verification <b>760 ms/);

@@ -1,15 +1,9 @@
 import { type ScaleTime, scaleUtc } from 'd3-scale';
 import { stepName } from '../../../../core/plan/step-name.js';
-import {
-  formatClock,
-  formatElapsed,
-  formatTime,
-  type Span,
-  switchoverLabels,
-  wasFenced,
-} from '../../format.js';
+import { formatClock, formatElapsed, formatTime, wasFenced } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
-import { type Content, html, type Markup } from '../markup.js';
+import type { Content } from '../../blocks.js';
+import { html, type Markup } from '../markup.js';
 import {
   extent,
   labeledBar,
@@ -22,6 +16,8 @@ import {
   tooltip,
   verticalLine,
 } from '../svg.js';
+import type { StatusSpan } from '../../kinds/kind.js';
+import { switchoverResults } from '../../../../core/run/wording.js';
 
 /** The scale covers at least one second. */
 export function timeScale(from: string, to: string, leftEdge: number): ScaleTime<number, number> {
@@ -78,14 +74,6 @@ export function stepBar(step: Summary['steps'][number], x: TimeToX, end: string)
   return labeledBar(`step ${result ?? 'running'}`, box, stepName(id), title);
 }
 
-interface StatusSpan extends Span {
-  readonly label: string;
-  /** A class from `styles/status.css`. */
-  readonly color: string;
-  /** Replaces the label in the tooltip. */
-  readonly title?: string;
-}
-
 export function statusLane(spans: readonly StatusSpan[], x: TimeToX, top: number): Content {
   const bars = spans.map((span) => {
     const box = { ...extent(x, span, span.color === 's-failed' ? 4 : 1.5), y: top + 4, height: barHeight };
@@ -120,7 +108,7 @@ export function switchoverBand(
   const box = { ...extent(x, { from: s.startedAt, to: s.endedAt ?? end }, 3), y: top, height: bottom - top };
   return svgGroup(
     'switchover',
-    rect(box, `Switchover ${s.from} → ${s.to ?? '?'}: ${switchoverLabels[s.result]}`),
+    rect(box, `Switchover ${s.from} → ${s.to ?? '?'}: ${switchoverResults[s.result]}`),
     marks.map(
       (m) => m.at && verticalLine(x(m.at), top, bottom, m.name, `${m.label} at ${formatClock(m.at)}`),
     ),

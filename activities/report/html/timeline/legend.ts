@@ -1,40 +1,34 @@
 import { nodeStatuses, type RunState } from '../../../../core/index.js';
-import { sideLabel, wasFenced } from '../../format.js';
+import { wasFenced } from '../../format.js';
 import { gapsOf, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
-import { bold } from '../../blocks.js';
-import { type Content, html, list, type Markup } from '../markup.js';
+import { bold, type Content, list } from '../../blocks.js';
+import { html, type Markup } from '../markup.js';
 import { legendEntry } from '../svg.js';
 import { eventLegendEntry, failuresOf } from './axis.js';
-import { milestoneShapes, milestonesOf } from './milestones.js';
+import { milestonesOf } from './milestones.js';
 import { nodeSpans } from './nodes.js';
-import { activeClusterSpans, noticeableGaps, noticeableMs } from './writes.js';
+import { noticeableGaps, noticeableMs } from './writes.js';
+import { presentationOf } from '../../kinds/registry.js';
+import type { Lane } from '../../kinds/kind.js';
 
 /** Lists only the colors and marks that this run's chart contains. */
 export function timelineLegend(summary: Summary, state: RunState): Markup {
-  const { migration } = summary;
+  const { lanes } = presentationOf(summary);
+  const writesLane = lanes?.find((lane) => lane.colorsWrites);
   const groups = {
     Steps: stepEntries(summary),
-    Nodes: migration ? [] : nodeEntries(summary, state),
-    Phases: unique(migration?.phases.map((p) => p.phase) ?? []).map((phase) =>
-      legendEntry(`span m-${phase}`, phaseLabels[phase] ?? phase),
-    ),
+    Nodes: lanes ? [] : nodeEntries(summary, state),
+    ...Object.fromEntries(lanes?.filter((l) => l !== writesLane).map((l) => [l.name, laneEntries(l)]) ?? []),
     Switchover: switchoverEntries(summary),
     Events: eventEntries(summary),
-    Writes: [...rateEntries(summary, state), ...gapEntries(summary)],
+    Writes: [...(writesLane ? laneEntries(writesLane) : rateEntries(state)), ...gapEntries(summary)],
   };
   const rows = Object.entries(groups)
     .filter(([, entries]) => entries.length > 0)
     .map(([name, entries]) => [bold(name), list(entries, 'legend')]);
   return html`<div class="legend-groups" role="group" aria-label="Legend">${rows}</div>`;
 }
-
-const phaseLabels: Readonly<Partial<Record<string, string>>> = {
-  bootstrapping: 'bootstrapping (initial copy)',
-  'dual-writing': 'dual-writing (replicating to the target)',
-  'cut-back': 'cut-back (rolled back)',
-  accepted: 'accepted (finalized)',
-};
 
 const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
 
@@ -71,21 +65,10 @@ function switchoverEntries({ switchovers }: Summary): Markup[] {
   return entries;
 }
 
-const milestoneLabels = {
-  cleared: 'Version switch preconditions met',
-  reached: 'Feature level reached on all nodes',
-  checkpoint: 'Cluster formation checkpoint',
-  cutover: 'Cutover to the target',
-  'cut-back': 'Rollback to the source',
-  'given-up': 'Cutover or rollback canceled',
-  equal: 'Validation found no differences',
-  differs: 'Validation found differences',
-} as const;
-
 function eventEntries(summary: Summary): Content[] {
   return [
-    ...unique(milestonesOf(summary).map((m) => m.kind)).map((kind) =>
-      legendEntry(`milestone ${kind}`, milestoneLabels[kind], html`<path d="${milestoneShapes[kind]}" />`),
+    ...unique(milestonesOf(summary).map((m) => m.mark)).map(({ style, legend, shape }) =>
+      legendEntry(`milestone ${style}`, legend, html`<path d="${shape}" />`),
     ),
     summary.decisions.length > 0 && eventLegendEntry('decision', 'Request, such as an approval or a pause'),
     failuresOf(summary).length > 0 && eventLegendEntry('failure', 'Failure'),
@@ -93,13 +76,13 @@ function eventEntries(summary: Summary): Content[] {
   ].filter(Boolean);
 }
 
-function rateEntries({ migration, run, asOf }: Summary, { writes }: RunState): Markup[] {
-  const hasRate = writes !== undefined && writes.buckets.length > 0;
-  if (!migration) return hasRate ? [legendEntry('rate', 'Acknowledged probe writes per second')] : [];
-  return unique(activeClusterSpans(migration, run.startedAt, asOf).map((span) => span.side)).map((side) =>
-    legendEntry(`span a-${side}`, `Writes go to ${migration[side]} (${sideLabel(side)})`),
-  );
+function laneEntries({ spans }: Lane): Markup[] {
+  const legends = new Map(spans.map(({ color, legend }) => [color, legend]));
+  return [...legends].map(([color, legend]) => legendEntry(`span ${color}`, legend));
 }
+
+const rateEntries = ({ writes }: RunState): Markup[] =>
+  writes && writes.buckets.length > 0 ? [legendEntry('rate', 'Acknowledged probe writes per second')] : [];
 
 function gapEntries(summary: Summary): Markup[] {
   const { writes } = summary;

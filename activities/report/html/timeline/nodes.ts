@@ -3,7 +3,8 @@ import { area, curveMonotoneX } from 'd3-shape';
 import type { NodeStatus, RunState } from '../../../../core/index.js';
 import { msBetween, type Span } from '../../format.js';
 import { withStructuredFields } from '../../legacy-events.js';
-import { type Content, html, type Markup } from '../markup.js';
+import type { Content } from '../../blocks.js';
+import { html, type Markup } from '../markup.js';
 import { svgText, type TimeToX } from '../svg.js';
 import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
 

@@ -1,9 +1,10 @@
 import { gapsOf, nodesByShard, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
-import type { Content } from '../markup.js';
+import type { Content } from '../../blocks.js';
 import type { TimeToX } from '../svg.js';
 import { laneHeight, lanesTop, separator } from './axis.js';
 import { gapBars } from './writes.js';
+import { presentationOf } from '../../kinds/registry.js';
 
 const headerHeight = 28;
 
@@ -16,8 +17,7 @@ interface Lanes {
 
 export function layOutLanes(summary: Summary): Lanes {
   const ids = shardsOf(summary);
-  // A major upgrade does not change node statuses, so it has lanes for its phases and active cluster instead.
-  const nodes = (summary.migration ? [] : nodesByShard(summary)).map((node, i) => ({
+  const nodes = (presentationOf(summary).lanes ? [] : nodesByShard(summary)).map((node, i) => ({
     node,
     top: lanesTop + i * laneHeight + (ids.indexOf(node.group) + 1) * headerHeight,
   }));

@@ -14,21 +14,27 @@ import {
   timeScale,
   width,
   writesHeight,
+  statusLane,
 } from './axis.js';
 import { timelineLegend } from './legend.js';
 import { milestonesHeight, milestonesLane, milestonesOf, placeMilestones } from './milestones.js';
 import { nodeLane } from './nodes.js';
 import { layOutLanes, shardHeader } from './shards.js';
-import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
+import { writesLane } from './writes.js';
+import { presentationOf } from '../../kinds/registry.js';
+
+const kindLaneHeight = 36;
 
 /** The lane labels are HTML, so that they stay visible while the SVG scrolls. */
 function timeline(summary: Summary, state: RunState): Markup {
   const end = summary.run.endedAt ?? summary.asOf;
   const scale = timeScale(summary.run.startedAt, end, left);
   const x: TimeToX = (iso) => scale(Date.parse(iso));
-  const { migration } = summary;
+  const { lanes = [], milestones: kindMilestones } = presentationOf(summary);
+  const milestonesName = kindMilestones ? 'Progress' : 'Level';
   const { nodes, shards, end: nodesEnd } = layOutLanes(summary);
-  const lanesEnd = nodesEnd + (migration ? 2 * migrationLaneHeight : 0);
+  const laneTop = (index: number): number => nodesEnd + index * kindLaneHeight;
+  const lanesEnd = laneTop(lanes.length);
   const milestones = placeMilestones(milestonesOf(summary), x);
   const milestonesTop = lanesEnd + 8;
   const eventsTop = milestones.length > 0 ? milestonesTop + milestonesHeight(milestones) : lanesEnd + 6;
@@ -45,13 +51,8 @@ function timeline(summary: Summary, state: RunState): Markup {
     { y: stepsTop + 13, name: 'Steps', note: '' },
     ...shards.map(({ id, top }) => ({ y: top + 15, name: `Shard ${id}`, note: '', isShard: true })),
     ...nodes.map(({ node, top }) => ({ y: top + 18, name: node.id, note: formatRole(node) })),
-    ...(migration
-      ? [
-          { y: lanesTop + 18, name: 'Phases', note: '' },
-          { y: lanesTop + migrationLaneHeight + 18, name: 'Active', note: 'cluster' },
-        ]
-      : []),
-    ...(milestones.length > 0 ? [{ y: milestonesTop + 10, name: milestonesName(summary), note: '' }] : []),
+    ...lanes.map(({ name, note }, i) => ({ y: laneTop(i) + 18, name, note })),
+    ...(milestones.length > 0 ? [{ y: milestonesTop + 10, name: milestonesName, note: '' }] : []),
     { y: eventsTop + 14, name: 'Events', note: '' },
     {
       y: writesTop + 14,
@@ -70,7 +71,7 @@ function timeline(summary: Summary, state: RunState): Markup {
         ${summary.switchovers.map((s) => switchoverBand(s, x, end, bandOf(s.group)))}${shards.map((shard) => shardHeader(summary, shard, x))}
         ${summary.steps.map((s) => stepBar(s, x, end))}
         ${nodes.map(({ node, top }) => nodeLane(state, node.id, { top, x, end, maxLag }))}
-        ${migration && migrationLanes(migration, x, summary.run.startedAt, end)}
+        ${lanes.map(({ spans }, i) => statusLane(spans, x, laneTop(i)))}
         ${milestones.length > 0 && milestonesLane(milestones, x, milestonesTop)}
         ${eventsLane(summary, x, eventsTop, bottom)} ${writesLane(summary, state, x, writesTop)}
       </svg>
@@ -84,10 +85,6 @@ function timeline(summary: Summary, state: RunState): Markup {
       </div>
     </div>
   </div>`;
-}
-
-function milestonesName({ seed, migration }: Summary): string {
-  return migration || seed !== undefined ? 'Progress' : 'Level';
 }
 
 export function timelineSection(summary: Summary, state: RunState): Markup | undefined {

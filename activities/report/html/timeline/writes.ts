@@ -1,13 +1,13 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveStepAfter } from 'd3-shape';
-import { type ProbeBucket, receiverOf, type RunState, type Side } from '../../../../core/index.js';
+import type { ProbeBucket, RunState } from '../../../../core/index.js';
 import { formatClock, formatDuring, msBetween, type Span } from '../../format.js';
-import { phaseSpans } from '../../kinds/major-upgrade/wording.js';
 import type { WriteGap } from '../../shards.js';
-import type { MigrationSummary, Summary } from '../../summary-schema.js';
-import { type Content, html, type Markup } from '../markup.js';
+import type { Summary } from '../../summary-schema.js';
+import { html, type Markup } from '../markup.js';
 import { extent, rect, svgGroup, svgText, type TimeToX } from '../svg.js';
-import { lanesTop, left, right, separator, statusLane, writesHeight } from './axis.js';
+import { left, right, separator, writesHeight } from './axis.js';
+import { presentationOf } from '../../kinds/registry.js';
 
 export const noticeableMs = 50;
 
@@ -36,10 +36,12 @@ export function writesLane(summary: Summary, state: RunState, x: TimeToX, top: n
     .y0(floor)
     .y1((p) => y(p.rate))
     .curve(curveStepAfter);
-  const areas = summary.migration
-    ? activeClusterSpans(summary.migration, summary.run.startedAt, writes.endedAt).map(
-        (span) => html`<path class="rate a-${span.side}" d="${shape(pointsWithin(points, span)) ?? ''}" />`,
-      )
+  const spans = presentationOf(summary).lanes?.find((lane) => lane.colorsWrites)?.spans;
+  const areas = spans
+    ? spans.map(({ from, color }, i) => {
+        const within = pointsWithin(points, { from, to: spans[i + 1]?.from ?? writes.endedAt });
+        return html`<path class="rate ${color}" d="${shape(within) ?? ''}" />`;
+      })
     : html`<path class="rate" d="${shape(points) ?? ''}" />`;
   // This lane sums all shards, so gaps of individual shards are drawn in their own lanes.
   const gaps = writes.groups ? [] : (summary.writes?.gaps ?? []);
@@ -69,7 +71,7 @@ interface RatePoint {
 }
 
 /** Clips a step curve to a time span, so that the color changes at the cutover and not at the next sample. */
-function pointsWithin(points: readonly RatePoint[], { from, to }: ActiveSpan): RatePoint[] {
+function pointsWithin(points: readonly RatePoint[], { from, to }: Span): RatePoint[] {
   const pointAt = (at: string): RatePoint => ({
     at,
     rate: points.findLast((p) => Date.parse(p.at) <= Date.parse(at))?.rate ?? 0,
@@ -87,37 +89,4 @@ function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
     // Count the partial last bucket as a full second, which avoids a false spike.
     return { at: b.at, rate: (b.acknowledged * 1000) / (i === buckets.length - 1 ? Math.max(1000, ms) : ms) };
   });
-}
-
-export const migrationLaneHeight = 36;
-
-export function migrationLanes(migration: MigrationSummary, x: TimeToX, start: string, end: string): Content {
-  const phases = phaseSpans(migration, end).map((span) => ({
-    from: span.from,
-    to: span.to ?? end,
-    label: span.phase,
-    color: `m-${span.phase}`,
-  }));
-  const sides = activeClusterSpans(migration, start, end).map(({ side, from, to }) => ({
-    from,
-    to,
-    label: migration[side],
-    color: `a-${side}`,
-    title: `${migration[side]} is the active cluster`,
-  }));
-  return [statusLane(phases, x, lanesTop), statusLane(sides, x, lanesTop + migrationLaneHeight)];
-}
-
-type ActiveSpan = Span & { readonly side: Side };
-
-/**
- * Returns the periods in which each cluster accepted writes. The source is active first, and each completed
- * cutover or rollback starts a new period.
- */
-export function activeClusterSpans({ switches }: MigrationSummary, start: string, end: string): ActiveSpan[] {
-  const changes = switches.flatMap((s): { side: Side; at: string }[] =>
-    s.openedAt === undefined ? [] : [{ side: receiverOf(s.direction), at: s.openedAt }],
-  );
-  const points: { side: Side; at: string }[] = [{ side: 'source', at: start }, ...changes];
-  return points.map(({ side, at }, i) => ({ side, from: at, to: points[i + 1]?.at ?? end }));
 }

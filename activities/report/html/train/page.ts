@@ -18,19 +18,10 @@ import {
   sumProbeResults,
 } from '../../../../core/train/view.js';
 import { clusterStatusLabels, shortList } from '../../../../core/train/text.js';
-import { chip } from '../../blocks.js';
-import { durationTile, keyFigures, lostTile, periodText, tile } from '../overview.js';
-import {
-  callout,
-  caption,
-  type Content,
-  details,
-  html,
-  type Markup,
-  section,
-  table,
-  time,
-} from '../markup.js';
+import { chip, callout, caption, type Content, section, table } from '../../blocks.js';
+import { durationTile, keyFigures, lostTile } from '../overview.js';
+import { periodText } from '../../format.js';
+import { tile, details, html, type Markup, time } from '../markup.js';
 import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
 import { describeGoal, wordsOf } from '../../../../core/train/operation.js';
@@ -78,7 +69,7 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
   );
 }
 
-function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCluster[]): Markup | false {
+function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCluster[]): Content {
   const affected = clusters.filter((c) => (c.lost ?? 0) > 0).map((c) => c.name);
   const where =
     affected.length > 0
@@ -133,7 +124,7 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
   return keyFigures([upgraded, measured, durationTile({ startedAt, endedAt: progress.endedAt }, asOf)]);
 }
 
-function wavesSection(train: Train, clusters: readonly ShownCluster[]): Markup {
+function wavesSection(train: Train, clusters: readonly ShownCluster[]): Content {
   const waves = new Map(Object.entries(train.progress.waves));
   const rows = train.spec.waves.map((wave) => {
     const members = clusters.filter((c) => c.wave === wave.name);
@@ -195,7 +186,7 @@ function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content
  */
 const maxExpanded = 30;
 
-function clustersSection(train: Train, clusters: readonly ShownCluster[]): Markup {
+function clustersSection(train: Train, clusters: readonly ShownCluster[]): Content {
   const tableOf = (members: readonly ShownCluster[]): Content => {
     const rows = members.map((cluster) => clusterRow(train, cluster));
     return table(rows, ['Status']);

@@ -2,7 +2,8 @@ import type { RunState } from '../../../../core/index.js';
 import { isInProgress, getOwn, type Train, type TrainSpan } from '../../../../core/train/state.js';
 import type { ShownCluster } from '../../../../core/train/view.js';
 import { formatElapsed, formatSpan, formatTime } from '../../format.js';
-import { type Content, html, list, type Markup } from '../markup.js';
+import { type Content, list } from '../../blocks.js';
+import { html, type Markup } from '../markup.js';
 import { extent, fitLabel, rect, svgText, swatch, type TimeToX } from '../svg.js';
 import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 

@@ -1,27 +1,34 @@
-import { describeMembership } from '../../../../core/kinds/cluster-growth/membership.js';
-import { describeExpansion } from '../../../../core/kinds/cluster-growth/seed.js';
 import { counted, formatBytes, formatCount, formatMs } from '../../../../core/format.js';
-import { cutoverTakeoverText, indexesText } from '../../../../core/kinds/major-upgrade/view.js';
-import { formatClock, formatElapsed, sideLabel } from '../../format.js';
 import {
-  differenceLabels,
-  describeEvidence,
-  formatCell,
-  formatEquality,
-  formatKey,
-  formatLossWindow,
-  formatCutover,
-  cutoverLabels,
-  phaseSpans,
-} from './wording.js';
-import type { MigrationSummary, Summary } from '../../summary-schema.js';
-import { bold, chip, code } from '../../blocks.js';
-import { caption, card, type Content, facts, html, list, type Markup, section, table } from '../../html/markup.js';
+  cutoverTakeoverText,
+  indexesText,
+  mismatchLabels,
+} from '../../../../core/kinds/major-upgrade/view.js';
+import { formatClock, formatElapsed, formatValue } from '../../format.js';
+import { describeEvidence, formatEquality, formatLossWindow, formatCutover, phaseSpans } from './wording.js';
+import type { MigrationSummary } from './schema.js';
+import type { Summary } from '../../summary-schema.js';
+import {
+  bold,
+  chip,
+  code,
+  caption,
+  card,
+  type Content,
+  facts,
+  list,
+  section,
+  table,
+  paragraph,
+} from '../../blocks.js';
+import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
+import type { Validation } from '../../../../core/kinds/major-upgrade/migration.js';
+import { summarizeValidation } from './summarize.js';
+import { toText } from '../../plain-text.js';
 
-export function migrationSection(summary: Summary): Content {
-  const { migration, run, asOf } = summary;
-  if (!migration) return undefined;
-  const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
+export function migrationSections(migration: MigrationSummary, summary: Summary): Content {
+  const { run, asOf } = summary;
+  const { phase, authority, source, destination, copy, standby, cuts } = migration;
   const lost = formatLossWindow(migration);
   const evidence = describeEvidence(summary).map(([scope, finding]) => ({
     Scope: bold(scope),
@@ -29,7 +36,7 @@ export function migrationSection(summary: Summary): Content {
   }));
   const overview = facts({
     Phase: phase,
-    'Active cluster': `${migration[authority]} (${sideLabel(authority)})`,
+    'Active cluster': `${migration[authority]} (${sideName(authority)})`,
     Source: source,
     Target: destination,
     Copied: copy && formatCopy(copy),
@@ -41,22 +48,23 @@ export function migrationSection(summary: Summary): Content {
     Started: formatClock(span.from),
     Duration: span.to && formatElapsed(span.from, span.to),
   }));
-  const mismatched = cuts.filter((cut) => cut.mismatches > 0);
   return [
-    evidence.length > 0 && section('Evidence', table(evidence, ['Finding'])),
-    section('Major upgrade', overview, lost && html`<p><b>Target lost:</b> ${lost}.</p>`, table(phases)),
-    cuts.length > 0 && validationsSection(cuts),
-    switches.length > 0 && cutoversSection(migration),
-    mismatched.length > 0 && section('Data differences', mismatched.map(differencesCard)),
+    section('Evidence', table(evidence, ['Finding'])),
+    section('Major upgrade', overview, paragraph(lost && [bold('Target lost:'), ' ', lost]), table(phases)),
+    validationsSection(cuts),
+    cutoversSection(migration),
+    differencesSection(cuts),
   ];
 }
 
 function formatCopy({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
   const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
-  return ms === undefined ? `${amount} so far, ${done} of ${ranges} chunks` : `${amount} in ${formatMs(ms)}`;
+  return ms === undefined
+    ? `${amount} so far, ${done} of ${ranges} chunks`
+    : `${amount} in ${formatMs(ms)}, ${counted(ranges, 'chunk')}`;
 }
 
-function validationsSection(validations: MigrationSummary['cuts']): Markup {
+function validationsSection(validations: MigrationSummary['cuts']): Content {
   const rows = validations.map((v) => ({
     Validation: bold(v.name),
     Result: chip(v.mismatches === 0 ? 'v-pass' : 'v-hold', formatEquality(v)),
@@ -72,7 +80,7 @@ function validationsSection(validations: MigrationSummary['cuts']): Markup {
   return section('Validations', caption(explanation), table(rows));
 }
 
-function cutoversSection(migration: MigrationSummary): Markup {
+function cutoversSection(migration: MigrationSummary): Content {
   const rows = migration.switches.map((cutover) => ({
     Direction: bold(formatCutover(cutover, migration)),
     Result: chip(
@@ -87,22 +95,27 @@ function cutoversSection(migration: MigrationSummary): Markup {
   }));
   const explanation =
     'The write pause starts when writes are blocked on one cluster and ends when the other cluster accepts writes. The probe write gap is the longest interval between two acknowledged probe writes during the operation, including the time to reconnect.';
-  const takeovers = migration.switches.flatMap(({ takeover, startedAt }) =>
-    takeover
-      ? [
-          caption(
-            `In the operation that started at ${formatClock(startedAt)}, ${cutoverTakeoverText(takeover)}.`,
-          ),
-        ]
-      : [],
+  const takeovers = migration.switches.map(({ takeover, startedAt }) =>
+    paragraph(
+      takeover &&
+        `In the operation that started at ${formatClock(startedAt)}, ${cutoverTakeoverText(takeover)}.`,
+    ),
   );
-  return section('Cutovers and rollbacks', table(rows), ...takeovers, caption(explanation));
+  return section('Cutovers and rollbacks', table(rows, ['Validation']), takeovers, caption(explanation));
 }
 
 const formatMeasuredMs = (figure: number | undefined): string =>
   figure === undefined ? 'not measured' : `${Math.round(figure)} ms`;
 
-function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
+const differencesSection = (validations: MigrationSummary['cuts']): Content =>
+  section('Data differences', validations.filter((v) => v.mismatches > 0).map(differencesCard));
+
+export function describeValidation(validation: Validation): string {
+  const results = [summarizeValidation(validation)];
+  return toText([validationsSection(results), differencesSection(results)]);
+}
+
+function differencesCard(validation: MigrationSummary['cuts'][number]): Content {
   const counts = validation.differing.map(({ table: name, rows }) => [
     code(name),
     `: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
@@ -112,7 +125,7 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
     (columns.length > 0 ? columns : [undefined]).map((column, i) => ({
       Table: i === 0 && code(name),
       Row: i === 0 && code(formatKey(key)),
-      Difference: i === 0 && differenceLabels[kind],
+      Difference: i === 0 && mismatchLabels[kind],
       Column: column && code(column.name),
       'Source value': column && code(formatCell(column.source)),
       'Target value': column && code(formatCell(column.destination)),
@@ -122,41 +135,21 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
   return card(validation.name, result, list(counts), table(lines, ['Row', 'Source value', 'Target value']));
 }
 
-export function formationSection(summary: Summary): Markup | undefined {
-  const {
-    seed,
-    stages,
-    expansion,
-    mode,
-    checkpoint,
-    checkpoints = [],
-    snapshot,
-    keptStandalone,
-    run,
-  } = summary;
-  if (seed === undefined) return undefined;
-  const rows = checkpoints.map(({ name, at }, i) => ({
-    Checkpoint: code(name),
-    Time: formatClock(at),
-    Duration: formatElapsed(checkpoints[i - 1]?.at ?? run.startedAt, at),
-  }));
-  return section(
-    'Cluster formation',
-    facts({
-      'Seed node': seed,
-      Mode: mode ?? 'unknown',
-      Checkpoint: checkpoint ?? 'none',
-      'Requested stages': stages?.join(', '),
-      Progress: expansion && describeExpansion(expansion),
-      Snapshot: snapshot && `${snapshot.content}, ${formatBytes(snapshot.bytes)}`,
-      'Content hash': snapshot?.hash,
-    }),
-    table(rows),
-    snapshot && caption(html`Snapshot SHA-256: ${code(snapshot.sha256)}`),
-    keptStandalone &&
-      caption(html`The original data of the standalone node is kept at ${code(keptStandalone)}.`),
-  );
-}
+const cutoverLabels: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
+  'in-progress': 'in progress',
+  done: 'completed',
+  undone: 'canceled',
+};
 
-export const membershipSection = ({ membership }: Summary): Markup | undefined =>
-  membership && section('Members', list(describeMembership(membership)));
+/** Formats a row's key as `id=7, part=2`. For a table without a key, `key` contains all columns. */
+const formatKey = (key: Readonly<Record<string, string | null>>): string =>
+  Object.entries(key)
+    .map(([name, value]) => `${name}=${formatCell(value)}`)
+    .join(', ');
+
+/**
+ * Formats a column value, distinguishing NULL from an empty string. `undefined` means that values were not
+ * requested.
+ */
+const formatCell = (value: string | null | undefined): string =>
+  value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);

@@ -1,31 +1,9 @@
-import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../../../../core/format.js';
-import { receiverOf, senderOf, type Validation } from '../../../../core/index.js';
-import { asynchronousText, cutoverTakeoverText, indexesText } from '../../../../core/kinds/major-upgrade/view.js';
-import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from '../../format.js';
-import { summarizeValidation } from '../../summarize-writes.js';
-import type { MigrationSummary, Summary } from '../../summary-schema.js';
-
-export function migrationLines({ migration, run, asOf }: Summary): string[] {
-  if (!migration) return [];
-  const { phase, authority, copy, standby } = migration;
-  const spans = phaseSpans(migration, run.endedAt ?? asOf);
-  const lost = formatLossWindow(migration);
-  return [
-    `phase ${phase}, active cluster ${migration[authority]} (${sideLabel(authority)})`,
-    ...(lost === undefined ? [] : [lost]),
-    ...(copy ? [copyLine(copy)] : []),
-    ...(standby ? [`target cluster seeded from the physical standby on ${standby.node}`] : []),
-    ...(standby?.indexes ? [`indexes: ${indexesText(standby.indexes)}`] : []),
-    ...aligned(spans.map((s) => ['', formatClock(s.from), s.phase, s.to ? formatElapsed(s.from, s.to) : ''])),
-  ];
-}
-
-function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
-  const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
-  return ms === undefined
-    ? `copied so far: ${amount}, ${done} of ${ranges} chunks`
-    : `copied: ${amount} in ${formatMs(ms)}, ${counted(ranges, 'chunk')}`;
-}
+import { counted, plural } from '../../../../core/format.js';
+import { receiverOf, senderOf } from '../../../../core/index.js';
+import { asynchronousText } from '../../../../core/kinds/major-upgrade/view.js';
+import { formatTime } from '../../format.js';
+import type { MigrationSummary } from './schema.js';
+import type { Summary } from '../../summary-schema.js';
 
 /** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
 export function describeEvidence({ migration, writes }: Summary): (readonly [string, string])[] {
@@ -68,51 +46,11 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
   ];
 }
 
-export const validationLines = ({ migration }: Summary): string[] =>
-  (migration?.cuts ?? []).flatMap(validationText);
-
-const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
-  `${result.name}  ${formatEquality(result)}: compared ${counted(result.rows, 'row')} in ${counted(result.tables, 'table')} at ${result.position}, writes paused for ${formatMs(result.writePauseMs)}`,
-  ...result.differing.map(
-    ({ table, rows }) =>
-      `  ${table}: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
-  ),
-  ...result.differences.flatMap((d) => [
-    `    ${d.table} ${formatKey(d.key)}: ${differenceLabels[d.kind]}`,
-    ...d.columns.map((c) =>
-      c.source === undefined && c.destination === undefined
-        ? `      ${c.name}`
-        : `      ${c.name}: ${formatCell(c.source)} on the source, ${formatCell(c.destination)} on the target`,
-    ),
-  ]),
-];
-
-export function cutoverLines({ migration }: Summary): string[] {
-  if (!migration) return [];
-  return migration.switches.flatMap((s) => [
-    [
-      `${formatCutover(s, migration)}  ${cutoverLabels[s.result]}${s.openedAt === undefined ? '' : ` at ${formatClock(s.openedAt)}`}`,
-      ...(s.writeGapMs === undefined ? [] : [`writes paused for ${Math.round(s.writeGapMs)} ms`]),
-      ...(s.measuredGapMs === undefined ? [] : [`probe write gap ${Math.round(s.measuredGapMs)} ms`]),
-    ].join('  '),
-    ...(s.takeover ? [`  ${cutoverTakeoverText(s.takeover)}`] : []),
-  ]);
-}
-
-export const describeValidation = (validation: Validation): string =>
-  validationText(summarizeValidation(validation)).join('\n');
-
 /** Formats the direction of a cutover or rollback, as in `orders → orders-18`. */
 export const formatCutover = (
   { direction }: MigrationSummary['switches'][number],
   pair: MigrationSummary,
 ): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
-
-export const cutoverLabels: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
-  'in-progress': 'in progress',
-  done: 'done',
-  undone: 'canceled',
-};
 
 /**
  * Describes the writes lost with a target cluster that was declared lost, and the acknowledged risk that
@@ -127,32 +65,11 @@ export function formatLossWindow({ lossWindow, source, destination }: MigrationS
       : lost === 0
         ? `No acknowledged probe writes are missing on ${source}`
         : `${counted(lost, 'acknowledged probe write')} ${plural(lost, 'is', 'are')} missing on ${source}`;
-  return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}`;
+  return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}.`;
 }
 
 export const formatEquality = ({ mismatches }: MigrationSummary['cuts'][number]): string =>
   mismatches === 0 ? 'no differences' : counted(mismatches, 'row differs', 'rows differ');
-
-/** Formats a row's key as `id=7, part=2`. For a table without a key, `key` contains all columns. */
-export const formatKey = (key: Readonly<Record<string, string | null>>): string =>
-  Object.entries(key)
-    .map(([name, value]) => `${name}=${formatCell(value)}`)
-    .join(', ');
-
-/**
- * Formats a column value, distinguishing NULL from an empty string. `undefined` means that values were not
- * requested.
- */
-export const formatCell = (value: string | null | undefined): string =>
-  value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);
-
-export const differenceLabels: Readonly<
-  Record<MigrationSummary['cuts'][number]['differences'][number]['kind'], string>
-> = {
-  missing: 'only on the source',
-  extra: 'only on the target',
-  differs: 'values differ',
-};
 
 interface PhaseSpan {
   readonly phase: MigrationSummary['phase'];

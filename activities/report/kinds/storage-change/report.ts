@@ -1,0 +1,8 @@
+import type { KindReport } from '../kind.js';
+import type { StorageRunState } from '../../../../core/run/state.js';
+import { section, list } from '../../blocks.js';
+import { storageComparisons } from '../../../../core/kinds/storage-change/kind.js';
+
+export const storageChangeReport: KindReport<StorageRunState> = {
+  present: ({ gates }) => ({ sections: section('Compared', list(storageComparisons(gates))) }),
+};

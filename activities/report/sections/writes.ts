@@ -1,0 +1,47 @@
+import { type Row, type Content, section, paragraph, facts, table } from '../blocks.js';
+import { formatCount, counted } from '../../../core/format.js';
+import type { Summary } from '../summary-schema.js';
+import { whyNotMeasured, formatGap, formatClock, formatDuring } from '../format.js';
+
+export const writeCounts = (
+  w: Readonly<Record<'acknowledged' | 'lost' | 'unknown' | 'resurrected', number>>,
+): Row => ({
+  Acknowledged: formatCount(w.acknowledged),
+  Lost: formatCount(w.lost),
+  'Outcome unknown': `${formatCount(w.unknown)} (no response)`,
+  'Rejected but present': formatCount(w.resurrected),
+});
+
+export function writesSection({ writes: w, measurement }: Summary): Content {
+  if (!w) return section('Write probe results', paragraph(`Writes were ${whyNotMeasured(measurement)}.`));
+  const totals = facts({
+    ...writeCounts(w),
+    'Longest write gap': formatGap(w.longestGapMs, w.longestGapDuring, w.longestGapGroup),
+    'Longest read gap': formatGap(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup),
+    'Slowest probe write': formatGap(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup),
+    Reads: formatCount(w.reads),
+    Linearizable: w.linearizability && formatLinearizability(w.linearizability),
+  });
+  const gaps = w.gaps.slice(0, 5).map((gap) => ({
+    'Write gap': `${Math.round(gap.ms)} ms`,
+    Started: formatClock(gap.from),
+    When: formatDuring(gap.during, gap.group),
+  }));
+  return section('Write probe results', totals, table(gaps, ['When']));
+}
+
+/** Formats the result of the linearizability check, such as `yes, 31,204 operations on 3 registers`. */
+function formatLinearizability(
+  checked: NonNullable<NonNullable<Summary['writes']>['linearizability']>,
+): string {
+  const reason = checked.reason === undefined ? '' : `: ${checked.reason}`;
+  const amount = `${counted(checked.operations, 'operation')} on ${counted(checked.registers, 'register')}`;
+  switch (checked.verdict) {
+    case 'linearizable':
+      return `yes, ${amount}`;
+    case 'violated':
+      return `VIOLATED, ${amount}${reason}`;
+    case 'unchecked':
+      return `not checked${reason}`;
+  }
+}
