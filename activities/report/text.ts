@@ -9,7 +9,7 @@ import {
   stagesSection,
   totalsSection,
   type StageRow,
-} from './pipeline-text.js';
+} from './sections/pipeline.js';
 import { resumeSection, runHeading, resultSections, type Heading } from './sections/run.js';
 import { type Content, list } from './blocks.js';
 import { alarms, notices } from './sections/notices.js';

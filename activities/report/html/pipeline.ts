@@ -15,7 +15,7 @@ import {
   stageWaits,
   stagesSection,
   totalsSection,
-} from '../pipeline-text.js';
+} from '../sections/pipeline.js';
 import type { StageState } from '../summarize-pipeline.js';
 import type { Summary } from '../summary-schema.js';
 import { durationTile, statusLines, keyFigures, lostTile, pageHeader } from './overview.js';

@@ -1,7 +1,7 @@
-import { counted, formatMs, capitalized } from '../../core/format.js';
-import { formatDuring, formatElapsed, kindTitle } from './format.js';
-import type { PipelineSummary } from './pipeline-schema.js';
-import type { Summary } from './summary-schema.js';
+import { counted, formatMs, capitalized } from '../../../core/format.js';
+import { formatDuring, formatElapsed, kindTitle } from '../format.js';
+import type { PipelineSummary } from '../pipeline-schema.js';
+import type { Summary } from '../summary-schema.js';
 import {
   bold,
   chip,
@@ -15,12 +15,12 @@ import {
   list,
   facts,
   caption,
-} from './blocks.js';
-import type { Heading } from './sections/run.js';
-import { kindNamed } from '../../core/kinds/registry.js';
-import { alarms, approvalNotice } from './sections/notices.js';
-import { writeCounts } from './sections/writes.js';
-import { presentationOf } from './kinds/registry.js';
+} from '../blocks.js';
+import type { Heading } from './run.js';
+import { kindNamed } from '../../../core/kinds/registry.js';
+import { alarms, approvalNotice } from './notices.js';
+import { writeCounts } from './writes.js';
+import { presentationOf } from '../kinds/registry.js';
 
 /*
  * A chapter is printed as "Part N". Stages are numbered in planned order and chapters in execution order, so
