@@ -122,7 +122,7 @@ function unobservedNotice({ writes }: Summary): Content {
   if (!writes || writes.unobserved.length === 0) return undefined;
   const periods = writes.unobserved.map(
     (gap) =>
-      `The write probe was not running for ${formatMs(gap.ms)} starting at ${formatTime(gap.from)} UTC (${formatDuring(gap.during)}).`,
+      `NOT OBSERVED for ${formatMs(gap.ms)} starting at ${formatTime(gap.from)} UTC (${formatDuring(gap.during)}): the write probe was not running.`,
   );
   const consequence = 'This report does not include write gaps that occurred while the probe was stopped.';
   return callout('notice', 'Measurements are incomplete', ...periods, consequence);

@@ -103,7 +103,7 @@ describe('R-PROOF-1: summary.txt', () => {
     const state = { ...run, writes: run.writes && { ...run.writes, unobserved: [unprobed] } };
     const text = textOf(state);
     expect(squeezed(text)).toContain(
-      'not running for 2.0 s starting at 2026-03-04 03:52:39 UTC (during switchover/default)',
+      'NOT OBSERVED for 2.0 s starting at 2026-03-04 03:52:39 UTC (during switchover/default)',
     );
     expect(summarize(state).switchovers[0]?.writeGapMs).toBeUndefined();
     expect(htmlOf(state)).toContain('Measurements are incomplete');
