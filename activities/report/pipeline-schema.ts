@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { Count, type DeepReadonly, Ms, Summary, Time } from './summary-schema.js';
+import { Count, type DeepReadonly, Ms, Time } from './schema-values.js';
+import { Summary } from './summary-schema.js';
 import { allKinds } from '../../core/kinds/registry.js';
 
 /* A chapter is the summary of one executed stage of a pipeline, or of its rollback. */

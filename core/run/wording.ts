@@ -3,6 +3,7 @@ import type { Verdict } from '../gates/gate.js';
 import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
 import type { StoredBackup } from '../ports/backup-tool.js';
+import type { SwitchoverRecord, SwitchRecord } from './state.js';
 
 /** Completes "the run …". */
 export const outcomeTexts: Readonly<Record<Ending, string>> = {
@@ -60,3 +61,17 @@ export const changeText = ({ node, text, isSentence }: NodeChange): string =>
 
 export const describeBackup = ({ label, finishedAt }: StoredBackup): string =>
   `${label === undefined ? 'A backup' : `Backup ${label}`} of the new version finished at ${finishedAt}`;
+
+export const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = {
+  'in-progress': 'in progress',
+  done: 'completed',
+  restored: 'not completed (primary unchanged)',
+  failed: 'failed',
+};
+
+export const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
+  'by-command': 'by command',
+  'by-last-node': 'takes effect when the last node is upgraded',
+  lower: 'downgrade',
+  cancel: 'canceling a downgrade',
+};

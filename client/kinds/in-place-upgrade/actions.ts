@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { messageOf, RollgateError } from '../../../core/errors.js';
 import { changedCluster } from '../../../core/kinds/in-place-upgrade/cluster-changes.js';
 import type { InPlaceRunSpec } from '../../../core/kinds/in-place-upgrade/types.js';
-import { renderClusterFile } from '../../../activities/report/cluster-file.js';
+import { renderClusterFile } from '../../../activities/report/kinds/in-place-upgrade/cluster-file.js';
 import type { Invocation } from '../../cli/cli.js';
 import { exitCodes } from '../../cli/print-error.js';
 import { documentFromFlags } from '../../cli/document-from-flags.js';

@@ -1,4 +1,4 @@
-import { describeValidation } from '../../../activities/report/migration-text.js';
+import { describeValidation } from '../../../activities/report/kinds/major-upgrade/sections.js';
 import { type MajorUpgradeSelection, selectedMajorUpgrade } from '../../../adapters/spec/former-spellings.js';
 import { checkMigration } from '../../shorthands.js';
 import { loadSpecs } from '../../../adapters/spec/index.js';
