@@ -115,6 +115,11 @@ const acceptLookup = {
   message: 'Report the risk in `acceptAs`, or call `isAcknowledged` from core/risks.ts.',
 };
 
+const exportAll = {
+  selector: 'ExportAllDeclaration[source.value=/^\\.\\./]',
+  message: 'List the public exports explicitly.',
+};
+
 export default tseslint.config(
   { ignores: ['dist', 'node_modules', 'artifacts', '.cache', 'test/histories', 'test/releases/*/**'] },
   ...tseslint.configs.strictTypeChecked.map((c) => ({
@@ -170,6 +175,10 @@ export default tseslint.config(
     rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
   },
   {
+    files: ['client/*.ts', 'worker/index.ts'],
+    rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup, exportAll] },
+  },
+  {
     files: ['**/*.cts'],
     rules: { '@typescript-eslint/no-require-imports': ['error', { allowAsImport: true }] },
   },
@@ -201,7 +210,13 @@ export default tseslint.config(
   {
     // Workflow code is replayed: it must not read a clock, perform I/O or load Zod (as `core/index.ts` does).
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/**/spec.ts', 'core/spec-*.ts', 'core/api/requests.ts', 'core/kinds/documents.ts', 'core/index.ts'],
+    ignores: [
+      'core/**/spec.ts',
+      'core/spec-*.ts',
+      'core/api/requests.ts',
+      'core/kinds/documents.ts',
+      'core/index.ts',
+    ],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',

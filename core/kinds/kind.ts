@@ -104,10 +104,7 @@ export interface PlanLayout {
   /** Replaces the statement that every step can be rolled back. */
   readonly rollback?: string;
   readonly columns: readonly (readonly [head: string, cell: (node: PlanNode) => string])[];
-  /**
-   * Recognizes a plan of this kind by its nodes. A plan that no kind recognizes is shown as a rolling
-   * upgrade.
-   */
+  /** Recognizes a plan whose kind is not stated, as in the pipeline plans of earlier releases. */
   matches?(nodes: readonly PlanNode[]): boolean;
 }
 
@@ -119,6 +116,8 @@ interface StageDescriptor<S extends RunState> {
    * the rollback of earlier stages have this method.
    */
   keeps?(plan: Plan): string | undefined;
+  /** Returns whether the rollback of this stage left the cluster unfit for rolling back earlier stages. */
+  blocksRollback?(state: S): boolean;
   /** Returns the version that the stage installs, whose artifacts the other stages then also check. */
   installs?(spec: S['spec']): string;
   /** Returns the target for the table of stages. */

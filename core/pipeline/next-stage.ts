@@ -36,12 +36,8 @@ export function nextStage(state: RunState): NextStage | undefined {
 
 /** Whether the stage was rolled back, or its plan was refused before it changed anything. */
 const leftNothing = (state: RunState): boolean =>
-  (outcomeOf(state) === 'rolled-back' && !leftNodeEmpty(state)) ||
+  (outcomeOf(state) === 'rolled-back' && !kindOf(state).stage?.blocksRollback?.(state)) ||
   (outcomeOf(state) === 'failed' && state.plan?.kind === 'refused' && state.leftUndone.length === 0);
-
-/** An interrupted rebuild leaves its node without data, so the other nodes cannot be restarted safely. */
-const leftNodeEmpty = ({ kind, leftUndone }: RunState): boolean =>
-  kind === 'ClusterGrowth' && leftUndone.some(({ what }) => what !== 'report');
 
 /** A completed stage whose plan was not `possible` had nothing to do. */
 const isUndoable = (state: RunState): state is StageRunState =>
@@ -72,7 +68,7 @@ export function stageText(state: RunState): string | undefined {
   const stage = pipeline.stages[index];
   if (!stage) return undefined;
   // The targets of these kinds are actions.
-  const separator = stage.kind === 'ClusterGrowth' || stage.kind === 'Maintenance' ? ':' : ' to';
+  const separator = kindNamed(stage.kind)?.plan.heading[1] === ' to' ? ' to' : ':';
   const before = chaptersOf(state)
     .slice(0, -1)
     .map((chapter) => `${chapterName(chapter, pipeline)} ${outcomeOf(chapter)}`);

@@ -28,6 +28,7 @@ export function planPipeline(stages: readonly ObservedStage[], digest: PlanFacts
     stages: planned.map(({ name, kind, plan }) => ({
       name,
       plan,
+      operation: kind,
       rollback: describeStageRollback(kind, plan),
     })),
     pointOfNoReturn: irreversible[0],

@@ -1,5 +1,5 @@
 import type { PlanLayout } from '../kinds/kind.js';
-import { runKinds, allKinds } from '../kinds/registry.js';
+import { runKinds, allKinds, kindNamed } from '../kinds/registry.js';
 import { aligned, joinSections } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
 import type { PipelineSpec } from '../pipeline/spec.js';
@@ -39,9 +39,9 @@ export function describePipelinePlan(
         : []),
     ],
     kind === 'possible' ? field('Rollback', rollbacks) : [],
-    ...stages.flatMap(({ name, plan }, i) => [
+    ...stages.flatMap(({ name, plan, operation = '' }, i) => [
       [`Stage ${i + 1}: ${name}${i === 0 ? '' : ' (assumes that the earlier stages complete)'}`],
-      ...sectionsOf(plan, inferLayout(plan), verbose),
+      ...sectionsOf(plan, kindNamed(operation)?.plan ?? inferLayout(plan), verbose),
     ]),
     verboseHint(kind, verbose),
   ]);
@@ -52,7 +52,7 @@ const sectionsOf = (plan: Plan, layout: PlanLayout, verbose: boolean): string[][
   nodeTable(plan, layout),
   ...plan.refusals.map(describeRefusal),
   ...(verbose ? plan.steps.map((step, i) => describeStep(step, i, plan)) : [stepList(plan)]),
-  summary(plan, verbose),
+  summary(plan, layout, verbose),
 ];
 
 const verboseHint = (kind: Plan['kind'], verbose: boolean): string[] =>
@@ -133,7 +133,7 @@ function describeStep(step: PlanStep, index: number, { rollback }: Plan): string
   ];
 }
 
-function summary(plan: Plan, verbose: boolean): string[] {
+function summary(plan: Plan, layout: PlanLayout, verbose: boolean): string[] {
   const risks = plan.windows.map((w) => `${w.name}: ${verbose ? w.risk : abridged(w.risk)}`);
   const notes = plan.notes
     .filter((note) => verbose || plan.routineNotes?.includes(note) !== true)
@@ -146,7 +146,7 @@ function summary(plan: Plan, verbose: boolean): string[] {
     ...field('Approvals', [
       approvals.length > 0 ? `required before ${approvals.join(', ')}` : 'none required',
     ]),
-    ...field('Point of no return', [pointOfNoReturn(plan)]),
+    ...field('Point of no return', [pointOfNoReturn(plan, layout)]),
     ...(plan.safety?.unverified ?? []).flatMap((entry) => field('Not verified', [entry])),
     ...notes,
   ];
@@ -158,11 +158,11 @@ function summary(plan: Plan, verbose: boolean): string[] {
 const abridged = (risk: string): string =>
   risk.length <= 200 ? risk : `${risk.slice(0, 180).replace(/\s+\S*$/, '')} … (see --verbose)`;
 
-function pointOfNoReturn(plan: Plan): string {
+function pointOfNoReturn(plan: Plan, layout: PlanLayout): string {
   if (plan.pointOfNoReturn !== undefined) return stepName(plan.pointOfNoReturn);
   return plan.rollback === 'unknown'
     ? 'unknown, because the adapter does not declare releases.reversible. Treat the upgrade as irreversible.'
-    : (inferLayout(plan).rollback ?? 'none; every step can be rolled back');
+    : (layout.rollback ?? 'none; every step can be rolled back');
 }
 
 const field = (label: string, values: readonly string[]): string[] =>

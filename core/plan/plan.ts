@@ -229,6 +229,8 @@ export interface PipelinePlan {
   readonly stages: readonly {
     readonly name: string;
     readonly plan: Plan;
+    /** The kind of run. Workers of earlier releases omit it. */
+    readonly operation?: string;
     /** A description of whether the stage can be rolled back. It is omitted if the stage has no steps. */
     readonly rollback?: string;
   }[];

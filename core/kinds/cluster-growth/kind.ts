@@ -87,6 +87,8 @@ export const clusterGrowth = {
   ],
   stage: {
     isUndoable: ({ nodes }) => nodes.some((n) => n.joins === 'add'),
+    // An interrupted rebuild leaves its node without data, so the other nodes cannot be restarted safely.
+    blocksRollback: ({ leftUndone }) => leftUndone.some(({ what }) => what !== 'report'),
     keeps({ nodes }) {
       const kept = nodes.flatMap(({ id, joins, role }) => {
         if (role === 'standalone') return `the conversion of ${id}`;
