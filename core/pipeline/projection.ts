@@ -41,14 +41,10 @@ export interface Projection {
 export const projectCluster = (projection: Projection, facts: PlanFacts): PlanFacts =>
   projectVersion(projection, projectMembers(projection, facts));
 
-function projectMembers(
-  { joined = [], cures = [], restarted = [] }: Projection,
-  facts: PlanFacts,
-): PlanFacts {
+function projectMembers(projection: Projection, facts: PlanFacts): PlanFacts {
+  const { joined = [], cures = [] } = projection;
   const { view, cluster } = facts;
-  // A blocker about differing settings can name either node, so any restart may resolve it.
-  const remains = ({ code, node = '', resolvedByRestart }: Obstacle): boolean =>
-    !cures.includes(code) && !joined.includes(node) && !(resolvedByRestart && restarted.length > 0);
+  const remains = remainsAfter(projection);
   const becomesSynchronous = view.obstacles.some(
     (o) => o.acceptAs === 'asynchronous-replication' && cures.includes(o.code),
   );
@@ -134,3 +130,9 @@ export interface ObservedStage {
   /** Plans the stage on the expected result of the earlier stages, and predicts its own result. */
   planAfter(before: Projection): { readonly plan: Plan; readonly after: Projection };
 }
+
+// A blocker about differing settings can name either node, so any restart may resolve it.
+export const remainsAfter =
+  ({ joined = [], cures = [], restarted = [] }: Projection) =>
+  ({ code, node = '', resolvedByRestart }: Obstacle): boolean =>
+    !cures.includes(code) && !joined.includes(node) && !(resolvedByRestart && restarted.length > 0);

@@ -3,7 +3,7 @@ import { fields, flag, listOf, number, word, words } from '../../inventory/rules
 import type { Grant } from '../../inventory/policy/grant.js';
 import type { InPlaceTarget } from '../../../core/kinds/in-place-upgrade/activities.js';
 import type { Requirements } from '../../inventory/policy/requirements.js';
-import { planInPlaceUpgrade } from '../../../core/kinds/in-place-upgrade/plan.js';
+import { planInPlaceUpgrade, inPlaceStage } from '../../../core/kinds/in-place-upgrade/plan.js';
 import { inspectInPlace } from './checks.js';
 import { createInPlaceActivities } from './activities.js';
 import type { InPlaceLayout } from '../../../core/ports/in-place.js';
@@ -19,6 +19,17 @@ export const plannedUpgrade =
 
 export const inPlaceActivities = {
   plan: async (deps, spec, ctx) => planInPlaceUpgrade(await inspectInPlace(deps, spec, ctx)),
+  async inspectStage({ deps, ctx, members }, { cluster, inPlace }) {
+    const current = await members();
+    // The growth stage checks the proxies for the members and the joining nodes together.
+    const inspected = current.nodes.length < cluster.nodes.length ? { ...current, routing: [] } : cluster;
+    const seen = await inspectInPlace(deps, { cluster: inspected, inPlace }, ctx);
+    return inPlaceStage({
+      ...seen,
+      facts: { ...seen.facts, cluster },
+      pause: { ...seen.pause, isSupported: deps.router(cluster).hold !== undefined },
+    });
+  },
   activities: createInPlaceActivities,
   document: {
     method: word,

@@ -101,6 +101,12 @@ export const inPlaceUpgrade = {
     const backup = state.backupRequest?.known;
     return `Approving permanently deletes the data of the previous version. ${backup ? describeBackup(backup) : 'Take a new base backup first'}.`;
   },
+  stage: {
+    isUndoable: () => false,
+    to: ({ inPlace }) => inPlace.to,
+    aim: (to) => to,
+    undo: ({ inPlace }) => (inPlace.stage === 'opened' ? 'none' : undefined),
+  },
   afterEnd: (state) => ({
     reason: whyIrreversible(state),
     remedy:

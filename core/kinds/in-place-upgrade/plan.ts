@@ -17,6 +17,7 @@ import type { InPlaceUpgradeSpec } from './spec.js';
 import { findNode, type NodeId, type Obstacle } from '../../view.js';
 import { isOfMajor } from './state.js';
 import { inPlaceSteps } from './steps.js';
+import { type ObservedStage, projectCluster, remainsAfter } from '../../pipeline/projection.js';
 
 export interface InPlacePlanInput {
   readonly facts: PlanFacts;
@@ -118,3 +119,19 @@ const clientImpact = ({ inPlace, pause }: InPlacePlanInput): string[] => [
     ? 'Clients of the connection pooler are paused, and other connections are closed.'
     : 'No proxy can pause clients, so they receive errors until the cutover finishes.',
 ];
+
+export const inPlaceStage = ({ inspection, ...seen }: InPlacePlanInput): ObservedStage => ({
+  name: seen.inPlace.name,
+  kind: 'InPlaceUpgrade',
+  planAfter: (before) => ({
+    plan: planInPlaceUpgrade({
+      ...seen,
+      facts: projectCluster(before, seen.facts),
+      inspection: inspection && {
+        ...inspection,
+        obstacles: inspection.obstacles.filter(remainsAfter(before)),
+      },
+    }),
+    after: {},
+  }),
+});

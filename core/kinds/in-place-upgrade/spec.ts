@@ -65,4 +65,12 @@ export const inPlaceDocument = {
     'Performs an in-place major upgrade: stops the cluster and converts its data files with pg_upgrade.',
   collection: 'inPlaceUpgrades',
   example: 'postgres/in-place.yaml',
+  whyNotStage: (_, isLast) =>
+    isLast
+      ? undefined
+      : {
+          message:
+            'must be the last stage, because method pg-upgrade changes the cluster file that later stages would need',
+          remedy: 'Move the later stages before it, or run them afterward with the updated cluster file.',
+        },
 } as const satisfies RunDocument<InPlaceUpgradeSpec>;

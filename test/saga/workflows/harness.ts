@@ -439,6 +439,15 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         if (verb === 'add' || verb === 'rebuild')
           return { cluster, growth: ClusterGrowthSpec.parse({ ...common, [verb]: nodes, ...others.growth }) };
         if (verb === 'restart') return { cluster, maintenance: MaintenanceSpec.parse(common) };
+        if (verb === 'major') {
+          const fields = {
+            method: 'pg-upgrade',
+            to: '2',
+            cutover: { approval: false },
+            approveFinalize: false,
+          };
+          return { cluster, inPlace: InPlaceUpgradeSpec.parse({ ...common, ...fields }) };
+        }
         if (verb === 'storage') {
           const fields = {
             to: { engine: 'new' },

@@ -290,3 +290,25 @@ describe.concurrent('an in-place major upgrade', () => {
     }
   });
 });
+
+describe.concurrent('an in-place upgrade as the last stage of a pipeline', () => {
+  const piped = async (model: Model) =>
+    (await harness.pipe(model, ['1.1', 'major'], { pipeline: { onFailure: 'rollback' } })).result();
+
+  it('makes the earlier stages permanent', async () => {
+    expect((await piped(new InPlaceModel())).pipeline).toMatchObject({
+      outcome: 'completed',
+      pointOfNoReturn: 'major',
+    });
+  });
+
+  it('rolls back the earlier stages if the conversion fails', async () => {
+    const model = new InPlaceModel();
+    model.onEffect = failing(['convert']);
+    expect((await piped(model)).pipeline?.stages.map((s) => s.outcome)).toEqual([
+      'rolled-back',
+      'rolled-back',
+    ]);
+    expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
+  });
+});

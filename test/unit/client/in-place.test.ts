@@ -14,6 +14,7 @@ import { checkCluster, parseSpecs } from '../../../adapters/spec/index.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended, plan } from '../../support/client/run-states.js';
+import { checkRun, checkPipeline } from '../../../adapters/spec/choose.js';
 
 const file = inCheckout('docs/examples/postgres/cluster.yaml');
 const example = inCheckout('docs/examples/postgres/in-place.yaml');
@@ -115,4 +116,19 @@ it('an inventory admits the upgraded definition only in the steps of the run tha
   const rejection = { code: 'NOT_IN_INVENTORY' };
   await expect(admit(upgraded, 'plan')).rejects.toMatchObject(rejection);
   await expect(admit(upgraded, 'step', nothingPinned)).rejects.toMatchObject(rejection);
+});
+
+it('is a valid pipeline stage only in the last position', () => {
+  const { name } = checkRun(parseSpecs([source(file), source(example)]), 'InPlaceUpgrade').inPlace;
+  const parse = (...stages: string[]) => {
+    const text = JSON.stringify({
+      apiVersion: 'rollgate/v1',
+      kind: 'Pipeline',
+      metadata: { name: 'p' },
+      spec: { cluster: 'orders', stages },
+    });
+    return checkPipeline(parseSpecs([source(file), source(example), { file: 'pipeline.json', text }]));
+  };
+  expect(parse(name).stages).toMatchObject([{ inPlace: { name } }]);
+  expect(() => parse(name, name)).toThrow('spec.stages[0]');
 });
