@@ -13,6 +13,7 @@ import type { RunSpec } from '../../core/run/documents.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
 import type { ActivityDependencies } from '../effect.js';
 import { merge, type Merged } from '../../core/kinds/kind.js';
+import { switchoverActivities } from './switchover/kind.js';
 
 export const kindActivities = {
   RollingUpgrade: upgradeActivities,
@@ -24,6 +25,7 @@ export const kindActivities = {
   StorageMigration: migrationActivities,
   InPlaceUpgrade: inPlaceActivities,
   NodeDrain: drainActivities,
+  Switchover: switchoverActivities,
 } satisfies { [K in KindName]: KindActivities<RunStates[K]['spec']> };
 
 export const allKindActivities: readonly KindActivities[] = Object.values(kindActivities);

@@ -11,11 +11,14 @@ import { switchCodes } from './version-switch/codes.js';
 import { growthCodes } from './cluster-growth/codes.js';
 import { storageCodes } from './storage-change/codes.js';
 import { inPlaceCodes } from './in-place-upgrade/codes.js';
+import { switchoverCommands } from './switchover/commands.js';
+import { switchoverCodes } from './switchover/codes.js';
 
 /** The help lists the commands in this order. */
 export const kindCommands = [
   upgradeCommands,
   migrationCommands,
+  switchoverCommands,
   maintenanceCommands,
   growthCommands,
   storageCommands,
@@ -26,6 +29,7 @@ export const kindCommands = [
 export const kindCodes = {
   ...majorUpgradeCodes,
   ...taskCodes,
+  ...switchoverCodes,
   ...switchCodes,
   ...growthCodes,
   ...storageCodes,

@@ -12,6 +12,7 @@ import type { RunRequest } from './document.js';
 import { ClusterSpec } from '../spec.js';
 import { PipelineSpec } from '../pipeline/spec.js';
 import { ReleaseTrainSpec } from '../train/spec.js';
+import { switchoverDocument } from './switchover/spec.js';
 
 /* The part of the registry that needs Zod, and that workflow code therefore cannot load. */
 
@@ -26,6 +27,7 @@ export const runDocuments = {
   Maintenance: maintenanceDocument,
   StorageMigration: migrationDocument,
   InPlaceUpgrade: inPlaceDocument,
+  Switchover: switchoverDocument,
 } satisfies Record<DocumentedKind, unknown>;
 
 export type DocumentedKind = Exclude<KindName, keyof typeof runRequests>;

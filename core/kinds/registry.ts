@@ -20,6 +20,7 @@ import type { StorageReadingActivities, StorageChangingActivities } from './stor
 import type { InPlaceReadingActivities, InPlaceChangingActivities } from './in-place-upgrade/activities.js';
 import type { MigrationReadingActivities, MigrationChangingActivities } from './major-upgrade/activities.js';
 import type { SwitchChangingActivities } from './version-switch/activities.js';
+import { switchover } from './switchover/kind.js';
 
 export const runKinds = {
   RollingUpgrade: rollingUpgrade,
@@ -31,6 +32,7 @@ export const runKinds = {
   StorageMigration: storageMigration,
   InPlaceUpgrade: inPlaceUpgrade,
   NodeDrain: nodeDrain,
+  Switchover: switchover,
 } as const satisfies { [K in KindName]: RunKind<RunStates[K]> };
 
 export type KindReadingActivities = FormationReadingActivities &

@@ -8,4 +8,5 @@ export * from './major-upgrade/major-upgrade.js';
 export * from './node-drain/node-drain.js';
 export * from './rolling-upgrade/rolling-upgrade.js';
 export * from './storage-change/storage-change.js';
+export * from './switchover/switchover.js';
 export * from './version-switch/version-switch.js';

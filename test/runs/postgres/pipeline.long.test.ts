@@ -62,7 +62,7 @@ it('R-SWITCH-5: one rollback returns a grown, upgraded and converted cluster to 
 });
 
 it('a pipeline grows a server, applies a minor release and upgrades the cluster in place', async () => {
-  const shape = { nodes: 1, synchronous: null, artifacts: ['17.10', '18.4'] };
+  const shape = { nodes: 1, synchronous: null, artifacts: ['17.10', '18.4'] } as const;
   await runOn(
     {
       make: async (where) => withSpareNodes(await createSampleCluster({ ...where, ...shape }), add),

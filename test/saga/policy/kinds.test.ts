@@ -1,6 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { awaitedApproval, currentFailure, outcomeOf, phaseOf, type RunState } from '../../../core/index.js';
-import * as spec from '../../../client/core.js';
 import { guardPolicy } from '../../../activities/inventory/policy/guard.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';
@@ -8,6 +7,8 @@ import { Model, modelDependencies } from '../../fakes/model.js';
 import { startGuarded, type WorkflowType } from '../../support/policy/guarded-run.js';
 import { createKey } from '../../support/policy/keys.js';
 import { InPlaceModel } from '../../fakes/model-in-place.js';
+import { SwitchoverSpec } from '../../../core/kinds/switchover/spec.js';
+import * as spec from '../../../client/core.js';
 
 const bob = createKey('bob');
 const policy: spec.ClusterSpec['policy'] = {
@@ -166,6 +167,11 @@ it.each<[string, () => Promise<Run>, string[]]>([
   [
     'a rolling restart',
     () => start('maintenance', { maintenance: spec.MaintenanceSpec.parse({ ...common, switchBack: true }) }),
+    ['settlePrimary'],
+  ],
+  [
+    'a switchover',
+    () => start('switchover', { switchover: SwitchoverSpec.parse(common) }),
     ['settlePrimary'],
   ],
   ['cluster growth', startGrowth, ['settlePrimary']],

@@ -212,3 +212,11 @@ describe.concurrent('R-ROLL-7: a leader that is upgraded while it is stopped', (
     expect(model.node('a').running).toBe(false);
   });
 });
+
+it('a switchover restarts only the leader, and cannot choose its successor', async () => {
+  const model = electing();
+  const refused = await (await harness.switchOver(model, { to: 'b' })).result();
+  expect(refused.plan?.refusals).toMatchObject([{ code: 'SWITCHOVER_UNSUPPORTED' }]);
+  expectEnd(model, await (await harness.switchOver(model)).result());
+  expect([stopped(model), model.primary?.id]).toEqual(['a', 'c']);
+});

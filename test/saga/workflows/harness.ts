@@ -44,6 +44,9 @@ import {
 import { createHookActivities } from '../../../activities/hooks/activities.js';
 import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { QuerySafeWorker } from '../../../worker/late-queries.js';
+import type { RunKinds } from '../../../core/kinds/registry.js';
+import type { KindName } from '../../../core/kinds/states.js';
+import { SwitchoverSpec } from '../../../core/kinds/switchover/spec.js';
 
 /*
  * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
@@ -70,6 +73,7 @@ export interface Harness {
   changeStorage(model: Model, storageChange?: Record<string, unknown>): Promise<TestRun>;
   maintain(model: Model, maintenance?: Record<string, unknown>): Promise<TestRun>;
   upgradeInPlace(model: Model, inPlace?: Record<string, unknown>): Promise<TestRun>;
+  switchOver(model: Model, switchover?: Record<string, unknown>): Promise<TestRun>;
   /** Starts a run that drains a node and waits for `rejoin`. */
   drain(model: Model, node: string, drain?: Record<string, unknown>): Promise<TestRun>;
   /** Starts a migration from the model's source to its target, by default without approvals. */
@@ -128,17 +132,7 @@ const longTimeouts = {
   maxObservationAge: '1m',
 };
 
-type WorkflowType =
-  | 'nodeDrain'
-  | 'clusterGrowth'
-  | 'storageChange'
-  | 'maintenance'
-  | 'inPlaceUpgrade'
-  | 'rollingUpgrade'
-  | 'versionSwitch'
-  | 'clusterFormation'
-  | 'storageMigration'
-  | 'pipeline';
+type WorkflowType = RunKinds[KindName]['workflow'] | 'pipeline';
 
 /** Executes workflows, either in this process or on a Temporal server with an in-process worker. */
 interface Engine {
@@ -384,6 +378,17 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
       });
       return start('inPlaceUpgrade', cluster, { cluster, inPlace });
     },
+    switchOver: async (model, fields = {}) => {
+      const cluster = clusterOf(model);
+      const switchover = SwitchoverSpec.parse({
+        name: 'w',
+        cluster: cluster.name,
+        poll: '10ms',
+        ...longTimeouts,
+        ...fields,
+      });
+      return start('switchover', cluster, { cluster, switchover });
+    },
     drain: async (model, node, drain = {}) => {
       const cluster = clusterOf(model);
       return start('nodeDrain', cluster, {
@@ -439,6 +444,8 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         if (verb === 'add' || verb === 'rebuild')
           return { cluster, growth: ClusterGrowthSpec.parse({ ...common, [verb]: nodes, ...others.growth }) };
         if (verb === 'restart') return { cluster, maintenance: MaintenanceSpec.parse(common) };
+        if (verb === 'promote')
+          return { cluster, switchover: SwitchoverSpec.parse({ ...common, to: nodes[0] }) };
         if (verb === 'major') {
           const fields = {
             method: 'pg-upgrade',

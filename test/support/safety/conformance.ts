@@ -295,3 +295,25 @@ export function guardsReloadAfterDrain(create: CreateSubject): void {
       },
     }));
 }
+
+export function switchesOver(system: string, create: CreateSubject): void {
+  it(`switchover: moves the primary role of ${system} once, although the worker crashes`, () =>
+    play(create, {
+      kind: 'switchover',
+      stopsBefore: ({ primary }) => [before('settlePrimary', primary)],
+      async during(context) {
+        const { sample } = context;
+        await approve(context);
+        const state = await context.until('the run has ended', (s) =>
+          ['ended', 'blocked'].includes(s.status.kind),
+        );
+        const to = system === 'vault' ? expect.not.stringContaining(sample.primary) : replicaOf(sample);
+        expect(state, runLog(state)).toMatchObject({
+          status: { outcome: 'completed' },
+          switchovers: [{ from: sample.primary, to, result: 'done' }],
+          writes: { lost: 0 },
+          leftUndone: [],
+        });
+      },
+    }));
+}

@@ -9,6 +9,7 @@ import { startInPlace } from '../../../lab/scenario/crash/postgres-in-place.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';
 import { type Application, idsOf, type Subject } from './subject.js';
+import { SwitchoverSpec } from '../../../core/kinds/switchover/spec.js';
 
 export const replicaOf = (subject: Application): string =>
   idsOf(subject).findLast((id) => id !== subject.primary) ?? expect.unreachable();
@@ -45,6 +46,14 @@ export const kinds = {
     client.startMaintenance({
       cluster: subject.cluster,
       maintenance: MaintenanceSpec.parse(fields(subject, approvals)),
+    }),
+  switchover: (client, subject, approvals) =>
+    client.startRun({
+      cluster: subject.cluster,
+      switchover: SwitchoverSpec.parse({
+        ...fields(subject, approvals),
+        to: subject.cluster.system === 'vault' ? undefined : replicaOf(subject),
+      }),
     }),
   drain: (client, subject) =>
     client.drain({

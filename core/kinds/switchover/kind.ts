@@ -1,0 +1,47 @@
+import { all, optional, text } from '../../api/shapes.js';
+import type { SwitchoverRunSpec, SwitchoverRunState } from './types.js';
+import { describeSelection } from './selection.js';
+import { sharedSteps, reversible } from '../../safety/kinds.js';
+import { commonColumns, type RunKind } from '../kind.js';
+import { choosesPrimary } from '../../plan/capabilities.js';
+
+const target = (spec: SwitchoverRunSpec): string => describeSelection(spec.switchover);
+const goal = (to: string): string => `switchover to ${to}`;
+
+export const switchover = {
+  name: 'Switchover',
+  title: 'switchover',
+  workflow: 'switchover',
+  planWorkflow: 'planSwitchover',
+  planActivity: 'makeSwitchoverPlan',
+  document: 'switchover',
+  option: '--switchover',
+  shape: all(optional(text), 'to', 'from'),
+  safety: { ...sharedSteps, proof: reversible },
+  target,
+  formatTarget: goal,
+  start: (spec) => ({
+    target: goal(target(spec)),
+    aim: goal(target(spec)),
+    memo: { switchover: spec.switchover.name },
+  }),
+  plan: {
+    heading: ['Switchover of', ' to'],
+    done: 'the primary does not need to change',
+    rollback: 'none; a rollback switches back, unless the system elects its own leader',
+    columns: [...commonColumns, ['role', (n) => n.role], ['version', (n) => n.from]],
+  },
+  aim: ({ direction, spec }) => `${direction === 'forward' ? '' : 'rollback of the '}${goal(target(spec))}`,
+  undo: ({ plan, switchovers }) =>
+    choosesPrimary(plan?.means) && switchovers.some(({ result }) => result !== 'restored')
+      ? 'switches back to the original primary'
+      : 'ends the run, and leaves the primary role where it is',
+  canSkip: ({ step }) => step?.startsWith('check/') === true,
+  afterEnd: () => ({ remedy: 'To move the primary role again, run: rollgate switchover FILE --to NODE' }),
+  stage: {
+    isUndoable: () => false,
+    keeps: () => 'does not switch back after the stage has completed',
+    to: target,
+    aim: goal,
+  },
+} as const satisfies RunKind<SwitchoverRunState>;
