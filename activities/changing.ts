@@ -26,7 +26,6 @@ import { awaitSafeToStop, requireServing } from './node-safety.js';
 import { withProbeRetries } from './probe-host.js';
 import { checkNodeFacts } from './safety/nodes.js';
 
-/** The default time for a node to transfer its leaderships to other nodes. */
 const leadershipTransferMs = 30_000;
 
 /**

@@ -81,8 +81,7 @@ export async function lockData(
 }
 
 /**
- * Releases the run's locks. With `timersOnly`, which is used during long waits, it keeps them and only
- * restarts the package update timers.
+ * `timersOnly`, which is used during long waits, keeps the locks and only restarts the package update timers.
  */
 export async function unlockData(
   deps: ActivityDependencies,

@@ -24,11 +24,7 @@ import { startHeartbeats } from './heartbeats.js';
 import { createProgressReporter } from './progress.js';
 import type { CheckedActivities } from '../core/run/all-activities.js';
 
-/*
- * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
- * of its input and an `EffectContext`. The wrappers here add heartbeats, cancellation, fencing tokens and
- * error conversion.
- */
+/* An effect is the body of an activity, written as a plain function of its input and an `EffectContext`. */
 
 const inProgress = new AsyncLocalStorage<EffectContext>();
 
@@ -177,7 +173,6 @@ function rethrowAsCanceled(error: unknown, signal: AbortSignal | undefined): nev
   throw isAbort ? new CancelledFailure('the activity was canceled while waiting') : error;
 }
 
-/** Waits, and throws `CancelledFailure` if the activity is canceled. */
 export const sleep = (ms: number, signal: AbortSignal): Promise<void> =>
   delay(ms, signal).catch((error: unknown) => rethrowAsCanceled(error, signal));
 

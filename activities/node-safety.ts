@@ -15,10 +15,7 @@ import type { Activities } from '../core/run/all-activities.js';
 
 /* The last checks before an activity stops a node or routes clients to it. Each uses a fresh observation. */
 
-/**
- * Waits until commits no longer depend on the node. Another node may be briefly unavailable because of a
- * service restart or a dropped connection.
- */
+/** Waits because another node may be briefly unavailable after a service restart or a dropped connection. */
 export async function awaitSafeToStop(
   system: DataSystem,
   { cluster, node, accept, timeoutMs }: Parameters<Activities['stopNode']>[0],

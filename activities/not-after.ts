@@ -55,7 +55,6 @@ const unchangedChecks: UnchangedChecks = {
   restartPrimary: isPrimaryUnchanged,
 };
 
-/** Returns whether the process that the workflow observed is still the running primary. */
 export async function isPrimaryUnchanged(
   { system }: Dependencies,
   { cluster, node, startedAt }: PrimaryRestartInput,

@@ -53,7 +53,6 @@ const targetsOf = ({ name }: ClusterSpec, stages: readonly StageSpec[]): string[
     stage.cluster.name === name ? (kindOfSpec(stage).stage?.installs?.(stage) ?? []) : [],
   );
 
-/** Returns one growth with the nodes of all, and with the settings of the last. */
 function combine(growths: readonly ClusterGrowthSpec[]): ClusterGrowthSpec | undefined {
   const last = growths.at(-1);
   const add = [...new Set(growths.flatMap((growth) => growth.add))];

@@ -150,8 +150,8 @@ function switchoverKind({ switchover }: DataSystem, cluster: ClusterSpec): Offer
 }
 
 /**
- * Returns the replication groups with an interrupted switchover. A fully reachable group with a primary is
- * skipped, because a fenced primary that was started outside rollgate runs as a standby.
+ * A fully reachable group with a primary is skipped, because a fenced primary that was started outside
+ * rollgate runs as a standby.
  */
 async function findInterruptedGroups(
   { switchover }: DataSystem,
@@ -242,7 +242,7 @@ export async function checkEmpty(
   return empty;
 }
 
-/** The hash function for plans. It is passed to the planners because `core` cannot import `node:crypto`. */
+/** This function is passed to the planners because `core` cannot import `node:crypto`. */
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 /**

@@ -124,8 +124,7 @@ export const withoutRedundant = (view: ClusterView, obstacles: readonly Obstacle
   });
 
 /**
- * Repeats the preflight checks for a step's activities. The plan's results may be hours old, or predate a
- * software installation.
+ * The plan's results may be hours old, or predate a software installation.
  * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
  */
 export async function requirePreflight(

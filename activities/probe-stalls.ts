@@ -23,9 +23,8 @@ export const createProbeStallActivities = (
 });
 
 /**
- * Polls the probe until its stall differs from `known`. This fails on any host but the probe's, and Temporal
- * retries it until a worker on that host takes it. The result is `pass` if writes have resumed, or
- * `unwatched` if the probe is not running.
+ * This fails on any host but the probe's, and Temporal retries it until a worker on that host takes it. The
+ * result is `pass` if writes have resumed, or `unwatched` if the probe is not running.
  */
 async function watchProbe(
   { probe }: ActivityDependencies,

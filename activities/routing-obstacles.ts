@@ -4,7 +4,6 @@ import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
 
 /**
- * An error is returned as a blocker.
  * @param migrates Whether the run is a major upgrade, in which case `cluster` has the nodes of both clusters.
  */
 export async function checkRouting(
@@ -25,8 +24,8 @@ export async function checkRouting(
 const isLoginFailure = ({ code }: Obstacle): boolean => code === 'ROUTER_NO_LOGIN';
 
 /**
- * Runs a routing check, but counts login failures only for `nodes`. A router must be configured for every
- * node, yet cannot log in to one that is not running.
+ * Login failures count only for `nodes`. A router must be configured for every node, yet cannot log in to one
+ * that is not running.
  */
 export async function withLoginsAt(
   nodes: readonly NodeId[],

@@ -5,9 +5,8 @@ import type { AttemptStatus, ReadAttemptStatus } from '../activities/switchover/
 import { workerIdentity, workerName } from '../adapters/temporal/worker-identity.js';
 
 /*
- * Writes are blocked between fencing and promotion, so if the worker that runs `settlePrimary` stops sending
- * heartbeats, a backup worker takes over before Temporal would retry the activity. The same applies to
- * `fenceSide`, the cutover of a major upgrade, which counts as a switchover here.
+ * Backup workers monitor both `settlePrimary` and `fenceSide`, the cutover of a major upgrade, which counts
+ * as a switchover here.
  */
 
 type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
@@ -25,15 +24,11 @@ const backupActivities = ['standBy', 'standByCutover'];
 const maxBackupWorkers = 3;
 
 /**
- * Returns a worker's private task queue. On the shared queue, all backup tasks could go to the worker that
- * crashes.
+ * Each worker has a private queue. On the shared queue, all backup tasks could go to the worker that crashes.
  */
 export const backupQueue = (taskQueue: string, identity: string): string =>
   `${taskQueue}-stand-by-${workerName(identity)}`;
 
-/**
- * Returns the private queues of the workers that polled most recently, or none if there is only one worker.
- */
 export async function listBackupQueues(
   connection: Connection,
   namespace: string,

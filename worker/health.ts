@@ -3,8 +3,8 @@ import { createServer, type Server } from 'node:http';
 import { messageOf, RollgateError } from '../core/index.js';
 
 /**
- * Answers every request with 200 if `isRunning` is true, and with 503 otherwise. Unlike the metrics, which a native
- * thread serves, a response shows that the worker's event loop is not blocked.
+ * Unlike the metrics, which a native thread serves, a response shows that the worker's event loop is not
+ * blocked.
  */
 export async function serveHealth(address: string, isRunning: () => boolean): Promise<Server> {
   const server = createServer((_request, response) => void response.writeHead(isRunning() ? 200 : 503).end());

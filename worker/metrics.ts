@@ -78,7 +78,7 @@ export async function publishMetrics(
 const count = (states: States, state: string): number =>
   [...states.values()].filter((s) => s === state).length;
 
-/** Returns a function that sets current states to 1 and previous ones to 0. The SDK cannot delete a series. */
+/** Previous states are set to 0, because the SDK cannot delete a series. */
 function stateSetter(gauge: MetricGauge, nameKey: string, stateKey: string): (states: States) => void {
   let previous: States = new Map();
   return (states) => {

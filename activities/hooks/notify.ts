@@ -25,7 +25,7 @@ export const createNotify =
   };
 
 /**
- * Builds a Slack message. Escaping prevents markup such as `<!channel>` from taking effect. See
+ * Escaping prevents markup such as `<!channel>` from taking effect. See
  * https://api.slack.com/reference/surfaces/formatting#escaping.
  */
 function slackPayload({ text, commands = [] }: Message): { text: string; mrkdwn: false } {
@@ -36,10 +36,7 @@ function slackPayload({ text, commands = [] }: Message): { text: string; mrkdwn:
   };
 }
 
-/**
- * Returns the signature headers defined by https://www.standardwebhooks.com. A key with the prefix `whsec_`
- * is base64-encoded.
- */
+/** See https://www.standardwebhooks.com. */
 function signatureHeaders(secret: string, id: string, body: string): Record<string, string> {
   const key = secret.startsWith('whsec_') ? Buffer.from(secret.slice('whsec_'.length), 'base64') : secret;
   const timestamp = String(Math.floor(Date.now() / 1000));

@@ -32,10 +32,7 @@ const QueryResponse = z.union([
 
 const unknown = (observed: string): MetricVerdict => ({ verdict: 'unknown', observed });
 
-/**
- * Evaluates a query on the Prometheus server at `server`. A single recent number is compared with the limits. An error,
- * an empty or stale result, several series or NaN yields `unknown`.
- */
+/** An error, an empty or stale result, several series or NaN yields `unknown`. */
 export async function queryMetric(
   server: string,
   metric: MetricQuery,
@@ -59,7 +56,7 @@ export async function queryMetric(
   }
 }
 
-/** Creates the function with which trains poll their metrics. It repeats a failed result until `Retry-After` expires. */
+/** A failed result is repeated until `Retry-After` expires. */
 export function createMetric(secrets: SecretResolver): TrainPorts['metric'] {
   const throttled = new Map<string, MetricVerdict>();
   return async (check, signal) => {

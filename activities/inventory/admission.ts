@@ -104,7 +104,6 @@ function expectedCluster(
 const onlyAddsDigest = ({ sha256, ...rest }: ArtifactSpec, trusted: ArtifactSpec | undefined): boolean =>
   Sha256.safeParse(sha256).success && isDeepStrictEqual(rest, trusted);
 
-/** Returns the path of the first difference between two JSON values, or undefined if they are equal. */
 function firstDifference(a: unknown, b: unknown, path: string): string | undefined {
   const areLists = Array.isArray(a) && Array.isArray(b);
   if (!areLists && !(isRecord(a) && isRecord(b))) return a === b ? undefined : path;

@@ -10,9 +10,9 @@ import { type Definitions, definitionsOf } from './definitions.js';
 export type ReadInventory = () => Promise<Definitions>;
 
 /**
- * Loads an inventory directory. The returned function compares the contents of the files on every call, because
- * file system events and modification times miss replaced symbolic links and network mounts. If the files have
- * become invalid, it logs the problems once and returns the last valid definitions.
+ * The returned function compares the contents of the files on every call, because file system events and
+ * modification times miss replaced symbolic links and network mounts. If the files have become invalid, it
+ * logs the problems once and returns the last valid definitions.
  * @throws `SPEC_INVALID` or `SPEC_UNREADABLE` if the directory is invalid at startup.
  */
 export async function openDirectory(

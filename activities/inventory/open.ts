@@ -18,7 +18,6 @@ interface InventoryOptions {
   readonly logger: Logger;
 }
 
-/** Returns undefined if the worker has no inventory. */
 export async function openInventory(options: InventoryOptions): Promise<Inventory | undefined> {
   const { clusters, inventoryKey, artifacts, plugins, logger } = options;
   if (clusters !== undefined)

@@ -4,8 +4,8 @@ import { unexpectedInput } from './rejections.js';
 import { fingerprintOf, type KeyedSealer } from './sealer.js';
 
 /*
- * A pin contains the definitions that a run was planned with. The run passes it to every activity, so that any
- * worker with the same key accepts those definitions after the files have changed. It is valid for only that run.
+ * A pin lets any worker with the same key accept a run's definitions after the files have changed. It is
+ * valid for only that run.
  */
 
 const purposeOf = (firstRunId: string): string => `pin/${firstRunId}`;

@@ -39,11 +39,9 @@ export function createSealer(key: string): KeyedSealer {
   };
 }
 
-/** Returns the fingerprint of the key that a token claims to be sealed with. */
 export const fingerprintOf = (token: unknown): string | undefined =>
   typeof token === 'string' ? /^[0-9a-f]{8}(?=\.)/.exec(token)?.[0] : undefined;
 
-/** Loads the key from a secret reference, or else from the artifacts directory, where it is generated once. */
 export async function loadSealer(
   reference: string | undefined,
   artifacts: string,

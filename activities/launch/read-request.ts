@@ -58,7 +58,6 @@ export function readRequest(operation: Operation, request: unknown): RequestPart
   return { options, sources, spec: fields.every(([, value]) => isDocument(value)) ? undefined : spec };
 }
 
-/** Validates the parts of an input that are not documents. */
 export function parseFields<T>(operation: Operation, schema: z.ZodType<T>, value: unknown): T {
   const result = schema.safeParse(value);
   if (result.success) return result.data;

@@ -32,10 +32,7 @@ export interface ResolveContext {
 const describeRun = (input: (RunSpec & { expectPlan?: string }) | PipelineInput): RunStart =>
   'pipeline' in input ? pipelineRun(input) : runStartOf(input);
 
-/**
- * Converts the input of a workflow to the run or release train that it requests.
- * @throws `SPEC_INVALID` if the input is invalid or names an unknown cluster.
- */
+/** @throws `SPEC_INVALID` if the input is invalid or names an unknown cluster. */
 export function resolveRequest(
   operation: Operation,
   request: unknown,

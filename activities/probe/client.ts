@@ -71,7 +71,6 @@ export async function runClient(loop: ClientLoop): Promise<void> {
   closeQuietly(client, loop);
 }
 
-/** Awaits a request for at most `ms`. If the client throws, the outcome of the request is unknown. */
 export async function awaitOutcome(
   attempt: Promise<AttemptOutcome>,
   ms: number,
@@ -114,8 +113,8 @@ const heartbeatPath = (layout: ProbeLayout, session: number): string =>
   join(layout.sessions, `${session}.beat`);
 
 /**
- * Opens the heartbeat file, which is overwritten in place. All heartbeats have the same length, so no part of
- * the previous one remains.
+ * The file is overwritten in place. All heartbeats have the same length, so no part of the previous one
+ * remains.
  */
 export function openHeartbeat(layout: ProbeLayout, session: number) {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
@@ -126,7 +125,7 @@ export function openHeartbeat(layout: ProbeLayout, session: number) {
   };
 }
 
-/** Returns the session's latest heartbeat, or `undefined` if the session never opened its journals. */
+/** Returns `undefined` if the session never opened its journals. */
 export async function readHeartbeat(
   layout: ProbeLayout,
   session: number,

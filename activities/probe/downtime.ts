@@ -43,7 +43,6 @@ export function statsFor(groupStats: readonly GroupStats[], client: number): Gro
 export const formatWait = (wait: Wait) => ({ ...spanToGap(wait), client: `writer-${wait.client}` });
 const groupLabel = ({ group }: GroupStats): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
 
-/** Returns the longest gaps across all groups, longest first. */
 const longestGaps = (groupStats: readonly GroupStats[], kind: 'writes' | 'reads'): Gap[] =>
   groupStats
     .flatMap((stats) => stats[kind].longest.map((span) => ({ span, stats })))

@@ -8,8 +8,6 @@ import { ifExists } from '../../adapters/util/errors.js';
 import type { Assignment } from './groups.js';
 import { isRecord } from '../../core/api/shapes.js';
 
-/* The files through which workers communicate with the probe. */
-
 export interface ProbeLayout {
   readonly directory: string;
   readonly config: string;
@@ -27,7 +25,6 @@ export interface ProbeLayout {
   readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
 }
 
-/** @throws INTERNAL if the run ID is not safe to use as a file name. */
 export function probeLayout(artifacts: string, runId: string): ProbeLayout {
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/.test(runId)) {
     throw new RollgateError(
@@ -57,7 +54,7 @@ export function probeLayoutAt(directory: string): ProbeLayout {
 /** The cluster is already parsed. The schema for users' files would reject its durations, which are now numbers. */
 const ParsedCluster = z.custom<ClusterSpec>((value) => isRecord(value) && Array.isArray(value['nodes']));
 
-/** The configuration of the probe process. It contains references to secrets, never their values. */
+/** The configuration contains references to secrets, never their values. */
 export const ProbeConfig = z.object({
   runId: z.string().min(1),
   cluster: ParsedCluster,
@@ -89,7 +86,6 @@ async function replaceFile(path: string, text: string): Promise<void> {
   await rename(tempPath, path);
 }
 
-/** @throws PROBE_FAILED if the file is missing or invalid. */
 export async function readConfig(layout: ProbeLayout): Promise<ProbeConfig> {
   try {
     return ProbeConfig.parse(JSON.parse(await readFile(layout.config, 'utf8')));

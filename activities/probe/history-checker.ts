@@ -130,7 +130,7 @@ async function runChecker(
 
 type CheckerProcess = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** Returns the error if `spawn` throws. Other startup failures arrive through the `error` event. */
+/** `spawn` throws only some startup failures. The others arrive through the `error` event. */
 function spawnChecker(binary: string, timeoutMs: number): CheckerProcess | Error {
   try {
     return spawn(binary, ['-timeout', `${timeoutMs}ms`], {

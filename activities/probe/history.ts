@@ -26,7 +26,6 @@ export interface History {
   readonly operations: AsyncIterable<Operation>;
 }
 
-/** Decides whether a history is linearizable, or returns `unchecked` with a reason. */
 export type HistoryChecker = (history: History, ctx: EffectContext) => Promise<Linearizability>;
 
 /** The journals of all probe clients. Each can be iterated repeatedly. */
@@ -109,8 +108,8 @@ async function* readAttempts(batches: StepBatches): AsyncGenerator<Attempt> {
 const sessionGapMs = 1;
 
 /**
- * Creates a common clock for all sessions. The wall clock may have been set back between sessions. Because a
- * session starts only after the previous process has exited, its times are shifted to preserve that order.
+ * The wall clock may have been set back between sessions. Because a session starts only after the previous
+ * process has exited, its times are shifted to preserve that order.
  */
 export function createSessionClock() {
   const offsets = new Map<number, number>();

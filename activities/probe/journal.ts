@@ -8,7 +8,7 @@ import { RollgateError } from '../../core/index.js';
  * session in the same file. A crash can leave a torn (partially written) line at the end of a session.
  */
 
-/** A journal line. `at` is in fractional epoch milliseconds on the probe's clock. */
+/** `at` is in fractional epoch milliseconds on the probe's clock. */
 export type JournalEntry =
   | { readonly kind: 'session'; readonly session: number; readonly next: number; readonly at: number }
   | {

@@ -101,10 +101,7 @@ function summarizeGroups(
   });
 }
 
-/**
- * Returns the period in which the lost writes were acknowledged. Losses are rare, so this rereads the
- * journals instead of keeping all times in memory.
- */
+/** Losses are rare, so this rereads the journals instead of keeping all times in memory. */
 async function lostBetween(
   { writers }: ProbeRecord,
   keys: KeyTable,

@@ -16,7 +16,6 @@ export const lengthOf = ({ from, to }: Span): number => to - from;
 
 export const maxReportedGaps = 20;
 
-/** Collects the {@link maxReportedGaps} longest spans, longest first. */
 export function createLongest() {
   const spans: Span[] = [];
   return {

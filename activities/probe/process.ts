@@ -191,8 +191,8 @@ function reasonToStop(layout: ProbeLayout): string | undefined {
 }
 
 /**
- * Fails if an earlier session's journal is missing. Sequence numbers would restart at 1 and collide with keys
- * in the cluster.
+ * Without an earlier session's journal, sequence numbers would restart at 1 and collide with keys in the
+ * cluster.
  */
 async function requireJournals(layout: ProbeLayout, session: number, writers: number): Promise<void> {
   const journals = Array.from({ length: writers }, (_, writer) => layout.writer(writer));

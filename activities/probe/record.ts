@@ -40,10 +40,7 @@ export async function readRecord(
   return { writers: journals, readers, groups, seenAlive, running, until: stopped };
 }
 
-/**
- * Returns the replication groups that have acknowledged no write in a session. The session must have opened
- * its journals.
- */
+/** The session must have opened its journals. */
 export async function groupsWithoutWrites(layout: ProbeLayout, session: number): Promise<GroupId[]> {
   const { writers, groups } = await readConfig(layout);
   if (!groups) return [];

@@ -115,7 +115,6 @@ interface HeartbeatDetails {
   readonly place: ProbeLocation;
 }
 
-/** @throws PROBE_FAILED if the probe's files are on another host. */
 function localLayout({ host, directory }: { host?: string; directory: string }, runId: string): ProbeLayout {
   if (host === undefined || host === hostname()) return probeLayout(directory, runId);
   throw new RollgateError(
@@ -208,7 +207,7 @@ function signalProbe({ pid }: Session, signal: 'SIGTERM' | 'SIGKILL'): void {
   }
 }
 
-/** Creates a file unless it exists. Returns false if its directory is missing. */
+/** Returns false if the directory is missing. */
 async function createFile(path: string, content: string): Promise<boolean> {
   try {
     await writeFile(path, content, { flag: 'wx', mode: 0o600 });

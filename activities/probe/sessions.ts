@@ -36,7 +36,6 @@ const remoteTimeoutMs = 10_000;
 
 const claimPath = (layout: ProbeLayout, session: number): string => join(layout.sessions, `${session}.json`);
 
-/** Returns the numbers of all sessions, oldest first. */
 export async function sessionNumbers(layout: ProbeLayout): Promise<number[]> {
   const names = (await ifExists(readdir(layout.sessions))) ?? [];
   return names

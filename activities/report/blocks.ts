@@ -47,18 +47,15 @@ export interface StyledText {
 
 export const isSequence = (content: Content): content is readonly Content[] => Array.isArray(content);
 
-/** A caption alone does not count as content. */
 function hasContent(content: Content): boolean {
   if (isSequence(content)) return content.some(hasContent);
   if (typeof content === 'object') return content.kind !== 'caption';
   return content !== undefined && content !== false && content !== '';
 }
 
-/** A section without content is omitted, as are empty callouts, lists and tables. */
 export const section = (title: Content, ...body: Content[]): Content =>
   hasContent(body) && { kind: 'section', title, body };
 
-/** A highlighted section. Each item becomes a paragraph. */
 export const callout = (style: Section['style'], title: Content, ...items: Content[]): Content =>
   hasContent(items) && { kind: 'section', style, title, body: items.map(paragraph) };
 
@@ -81,7 +78,6 @@ export const facts = (values: Row): Content => ({
   entries: Object.entries(values).filter(([, value]) => hasContent(value)),
 });
 
-/** The first row determines the columns. */
 export const table = <T extends Row>(
   rows: readonly T[],
   wrapping: readonly (keyof T & string)[] = [],
@@ -91,7 +87,7 @@ export const bold = (text: string): StyledText => ({ kind: 'styled', text, tag: 
 
 export const code = (text: string): StyledText => ({ kind: 'styled', text, tag: 'code' });
 
-/** A status label. `color` is a class from `html/styles/status.css`. */
+/** `color` is a class from `html/styles/status.css`. */
 export const chip = (color: string, text: string, note?: string): StyledText => ({
   kind: 'styled',
   text,

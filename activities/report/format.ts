@@ -30,31 +30,22 @@ export interface Span {
 
 export const formatElapsed = (from: string, to: string): string => formatMs(msBetween(from, to));
 
-/** The times of a run, pipeline, train or step. `endedAt` is absent while it is in progress. */
 export type Period = Pick<Summary['run'], 'startedAt' | 'endedAt'>;
 
-/** Formats a gap with the step in which it occurred: `431 ms (during switchover/default)`. */
 export const formatGap = (ms: number | null, step: string | null, group?: string): string =>
   ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
 
-/** Describes when something occurred, such as `between steps` or `in shard b, during switchover/b`. */
 export const formatDuring = (step: string | null, group?: string): string =>
   `${group === undefined ? '' : `in shard ${group}, `}${step === null || step === betweenSteps ? betweenSteps : `during ${stepName(step)}`}`;
 
-/**
- * Formats a role change as `primary → replica`. A non-member that the run never touched keeps the role
- * `none`.
- */
+/** A non-member that the run never touched keeps the role `none`. */
 export function formatRole(node: Summary['nodes'][number]): string {
   const { roleBefore, roleAfter } = node;
   const untouched = roleBefore === 'none' && roleAfter === 'unknown' && node.startedAt === undefined;
   return untouched || roleAfter === roleBefore ? roleBefore : `${roleBefore} → ${roleAfter}`;
 }
 
-/**
- * Returns whether the old primary was stopped before the promotion. Plans that record no method date from
- * when fencing was the only one.
- */
+/** Plans that record no method date from when fencing was the only one. */
 export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
   how === undefined || how === 'fence';
 
@@ -80,7 +71,6 @@ export const betweenSteps = 'between steps';
 
 export const ms = (figure: number | null): string => (figure === null ? 'unknown' : formatMs(figure));
 
-/** Formats a node's version change, such as `17.5 → 17.10`, or `back to 17.5` in a rollback. */
 export function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
   if (node.from === node.to) return node.to;
   if (direction === 'forward') return `${node.from} → ${node.to}`;

@@ -4,7 +4,6 @@ import { textTable } from '../../core/run/view-block.js';
 
 const maxTableWidth = 120;
 
-/** Renders content as text, with a blank line between its top-level blocks. */
 export const toText = (content: Content): string => joinSections(partsOf(content).map(textLines));
 
 const partsOf = (content: Content): Content[] => (isSequence(content) ? content.flatMap(partsOf) : [content]);

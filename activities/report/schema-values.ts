@@ -1,6 +1,5 @@
 import { z } from 'zod';
 
-/** A time in ISO 8601 format, in UTC. */
 export const Time = z.iso.datetime();
 
 export const Count = z.int().min(0);

@@ -3,7 +3,7 @@ import { presentationOf } from './kinds/registry.js';
 
 export type WriteGap = NonNullable<Summary['writes']>['gaps'][number];
 
-/** Returns the shard IDs, or an empty list if the report should not mention shards. */
+/** The list is empty if the report should not mention shards. */
 export function shardsOf(summary: Summary): string[] {
   const groups = [...new Set(summary.nodes.map((n) => n.group))];
   return groups.length > 1 && !presentationOf(summary).lanes ? groups : [];
@@ -14,21 +14,17 @@ export function nodesByShard(summary: Summary): Summary['nodes'] {
   return summary.nodes.toSorted((a, b) => shards.indexOf(a.group) - shards.indexOf(b.group));
 }
 
-/** Returns a group's longest write gaps. The list is empty if shards were not probed separately. */
+/** The list is empty if shards were not probed separately. */
 export function gapsOf(summary: Summary, group: string): readonly WriteGap[] {
   const { writes } = summary;
   if (shardsOf(summary).length === 0) return writes?.gaps ?? [];
   return writes?.groups?.find((g) => g.id === group)?.gaps ?? [];
 }
 
-/** Formats a switchover as `pg-1 → pg-2` or `shard b: b1 → b2`. */
 export const formatSwitchover = (s: Summary['switchovers'][number], summary: Summary): string =>
   `${shardsOf(summary).length > 0 ? `shard ${s.group}: ` : ''}${s.from} → ${s.to ?? '?'}`;
 
-/**
- * Formats a switchover's write gap as `431 ms` or `at most 12 ms`. Returns `undefined` if it was not
- * measured.
- */
+/** Returns `undefined` if the gap was not measured. */
 export function formatSwitchoverGap({
   writeGapMs,
   writeGapAtMostMs,

@@ -13,7 +13,7 @@ import { longest } from './summarize-writes.js';
 import { summarize } from './summarize.js';
 import type { Summary } from './summary-schema.js';
 
-/** The state of a run that is one stage of a pipeline. It includes the states of the earlier stages. */
+/** The state of a stage includes the states of the earlier stages. */
 export type StageState = RunState & { readonly pipeline: PipelineState };
 
 export const isStage = (state: RunState): state is StageState => state.pipeline !== undefined;

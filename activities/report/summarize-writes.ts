@@ -68,8 +68,8 @@ export function summarizeWrites(
 }
 
 /**
- * Returns a group's longest write gaps. With many groups, each keeps only a short list, so the list for the
- * whole run may contain more of them.
+ * With many groups, each keeps only a short list of gaps, so the list for the whole run may contain more of
+ * them.
  */
 function groupGaps({ id, writeGaps }: GroupLedger, writes: WriteLedger): readonly Gap[] {
   const runGaps = writes.writeGaps.filter((g) => g.group === id);
@@ -77,9 +77,8 @@ function groupGaps({ id, writeGaps }: GroupLedger, writes: WriteLedger): readonl
 }
 
 /**
- * Returns the write gap that a switchover caused in its group. In a sharded cluster, only the shard's own
- * gaps count, because the buckets combine all shards. If no recorded gap overlaps the switchover, the
- * shortest recorded gap is an upper bound.
+ * In a sharded cluster, only the shard's own gaps count, because the buckets combine all shards. If no
+ * recorded gap overlaps the switchover, the shortest recorded gap is an upper bound.
  */
 export function gapOfSwitchover(
   switchover: SwitchoverRecord,
@@ -99,9 +98,7 @@ export function gapOfSwitchover(
   return gap ? { writeGapMs: gap.ms } : { writeGapAtMostMs: gaps.at(-1)?.ms };
 }
 
-/**
- * Returns whether the probe was stopped during part of the span, in which case the longest gap is unknown.
- */
+/** If the probe was stopped during part of the span, the longest gap is unknown. */
 const isUnobserved = (span: Span, { unobserved = [] }: WriteLedger): boolean =>
   unobserved.some((g) => overlapMs(g, span) > 0);
 
@@ -129,7 +126,6 @@ export function gapDuring(
   return overlapping.length === 0 ? undefined : Math.max(...overlapping.map((b) => b.longestGapMs));
 }
 
-/** Returns the ID of the step that overlaps the span the most. A step in progress extends to `asOf`. */
 function findStep(span: Span, steps: readonly StepProgress[], asOf: string): string {
   let best: { id: string; overlap: number } | undefined;
   for (const step of steps) {
@@ -141,7 +137,7 @@ function findStep(span: Span, steps: readonly StepProgress[], asOf: string): str
   return best?.id ?? betweenSteps;
 }
 
-/** Returns the overlap of two spans, which is negative if they are disjoint. */
+/** The result is negative if the spans are disjoint. */
 function overlapMs(a: Span, b: Span): number {
   return Math.min(Date.parse(a.to), Date.parse(b.to)) - Math.max(Date.parse(a.from), Date.parse(b.from));
 }

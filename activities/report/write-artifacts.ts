@@ -13,10 +13,8 @@ import { chaptersOf } from '../../core/pipeline/chapter.js';
 import { kindReportOf } from './kinds/registry.js';
 
 /**
- * Writes `summary.json`, `summary.txt` and `report.html` to `<directory>/<run ID>/`. Each file is replaced
- * atomically, so this can be called repeatedly during a run. For a pipeline stage, the report covers the
- * whole pipeline and uses the pipeline's run ID.
- * @returns The report directory and the paths of the files.
+ * Each file is replaced atomically, so this can be called repeatedly during a run. For a pipeline stage, the
+ * report covers the whole pipeline.
  * @throws `INTERNAL` if the run ID is not a plain file name.
  */
 export async function writeArtifacts(
@@ -29,7 +27,6 @@ export async function writeArtifacts(
   });
 }
 
-/** Atomically writes a release train's `report.html` to `<directory>/<train ID>/`. */
 export const writeTrainReport = (
   train: Train,
   directory: string,

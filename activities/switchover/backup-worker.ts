@@ -13,11 +13,7 @@ import { type ActivityDependencies, effect, sleep, withToken } from '../effect.j
 import { settlePrimary } from './settle-primary.js';
 import { type Journal, reportOf } from './journal.js';
 
-/*
- * A backup worker monitors a switchover that another worker performs, and completes it if that worker stops
- * sending heartbeats. Temporal needs about two seconds to reassign the activity, which is too long while
- * writes are blocked.
- */
+/* Temporal needs about two seconds to reassign an activity, which is too long while writes are blocked. */
 
 /**
  * The first attempt of the switchover, as Temporal reports it. Times are in milliseconds on Temporal's clock.
@@ -34,8 +30,8 @@ interface RunningAttempt {
 }
 
 /**
- * The status of the monitored attempt. `queued` means that no worker is running it. `over` means that it has
- * finished, is being canceled, was superseded by a retry, or runs on this same worker.
+ * `queued` means that no worker is running the attempt. `over` means that it has finished, is being canceled,
+ * was superseded by a retry, or runs on this same worker.
  */
 export type AttemptStatus = RunningAttempt | 'queued' | 'over';
 export type ReadAttemptStatus = () => Promise<AttemptStatus>;
@@ -88,7 +84,6 @@ export async function standBy(
   return { ...result, ...attempt.workers };
 }
 
-/** Returns the attempt once it is unresponsive and `isUrgent` is true, or `undefined` if it is over first. */
 export async function awaitTakeover(
   readStatus: ReadAttemptStatus,
   isUrgent: () => Promise<boolean>,
@@ -102,7 +97,6 @@ export async function awaitTakeover(
   }
 }
 
-/** Returns the attempt once it has sent no heartbeat for `ms`, or `undefined` if it is over first. */
 async function awaitSilence(
   ms: number,
   readStatus: ReadAttemptStatus,

@@ -4,10 +4,7 @@ import type { Attempt } from '../../core/switchover/state.js';
 import { execute, type SwitchoverDeps } from './commands.js';
 import { recordEvent, reportOf } from './journal.js';
 
-/**
- * Runs one attempt of the state machine in `core/switchover/reducer.ts`, which makes every decision.
- * `progress` is saved in the Temporal heartbeat, from which a retry receives it as `ctx.resumed`.
- */
+/** `progress` is saved in the Temporal heartbeat, from which a retry receives it as `ctx.resumed`. */
 export async function runSwitchover(deps: SwitchoverDeps, attempt: Attempt): Promise<ReconcileResult> {
   const { ctx, journal } = deps;
   const startedAt = performance.now();

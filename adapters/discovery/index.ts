@@ -136,7 +136,6 @@ function flagDuplicateIds(destination: Discovered, source: Discovered): Discover
   return { ...destination, decide };
 }
 
-/** Lists the hosts, other than those of the nodes, from which clients are connected. */
 export function externalClients({ nodes }: DiscoveredCluster): string[] {
   const hosts = [...loopback, ...nodes.map(({ address }) => hostPart(address))];
   return [...new Set(nodes.flatMap((node) => node.clients ?? []))].filter(

@@ -28,7 +28,6 @@ export async function inspectHost(
   }
 }
 
-/** Adds the versions of one host to `artifacts`, and returns a review item for each conflict. */
 export function mergeArtifacts(
   artifacts: Record<string, ArtifactSpec>,
   added: FoundHost['artifacts'],

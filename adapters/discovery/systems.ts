@@ -3,7 +3,6 @@ import type { DiscoveryRequest, AddressDiscovery } from '../systems/discovery.js
 import { builtInSystems } from '../registry/systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
-/** @throws USAGE if no system recognizes the address. */
 export async function discoveryFor({
   url,
   tls,

@@ -52,7 +52,7 @@ export async function digestDirectory(path: string, onProgress?: () => void): Pr
 export const sha256Hex = (content: string | Buffer): string =>
   createHash('sha256').update(content).digest('hex');
 
-/** Computes the digest from a listing, which may come from a remote host. Paths are sorted bytewise. */
+/** The listing may come from a remote host. */
 export function digestEntries(entries: readonly DigestedEntry[]): string {
   const hash = createHash('sha256');
   const sorted = [...entries].sort((a, b) => Buffer.compare(Buffer.from(a.path), Buffer.from(b.path)));
@@ -61,10 +61,7 @@ export function digestEntries(entries: readonly DigestedEntry[]): string {
   return hash.digest('hex');
 }
 
-/**
- * Hashes the inode, mode, size and timestamps of every entry, to detect changes without reading any content.
- * The hash includes `ctime`, which cannot be set back.
- */
+/** Detects changes without reading any content. The hash includes `ctime`, which cannot be set back. */
 export async function fingerprintDirectory(path: string): Promise<string> {
   const root = await realpath(path);
   const entries = await listTree(root, '');
@@ -125,7 +122,7 @@ async function linkContent(root: string, path: string): Promise<string> {
   return `${target}\0${await hashFile(resolved)}`;
 }
 
-/** Hashes a file through one reused buffer. For small files, a stream would cost more than the hash. */
+/** For small files, a stream would cost more than the hash. */
 async function hashFile(path: string): Promise<string> {
   const hash = createHash('sha256');
   const file = await open(path, 'r');

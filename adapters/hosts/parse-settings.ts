@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import { type NodeSpec, RollgateError } from '../../core/index.js';
 
-/** @throws SPEC_INVALID */
 export function parseHostSettings<T>(schema: z.ZodType<T>, node: NodeSpec): T {
   const parsed = schema.safeParse(node.host);
   if (parsed.success) return parsed.data;

@@ -5,11 +5,11 @@ export function pathRefused(node: string, problem: string, remedy: string): Roll
   return new RollgateError('HOST_PATH_REFUSED', `node ${node}: ${problem}`, remedy);
 }
 
-/** Returns true if `path` is relative and has no empty, `.` or `..` component. Symbolic links are not checked. */
+/** Symbolic links are not checked. */
 export const isNormalizedRelative = (path: string): boolean =>
   !path.includes('\0') && path.split('/').every((part) => !['', '.', '..'].includes(part));
 
-/** Both paths must already be resolved. A directory is within itself. */
+/** Both paths must already be resolved. */
 export const isWithin = (path: string, directory: string): boolean =>
   path === directory || path.startsWith(directory + sep);
 
@@ -18,10 +18,6 @@ export interface DataDirectory {
   readonly dataDir: string;
 }
 
-/**
- * Validates the suffix with which a data directory is moved aside.
- * @throws HOST_PATH_REFUSED
- */
 export function requireSuffix({ node, dataDir }: DataDirectory, suffix: string): void {
   // The prefix `rollgate-` is reserved for incomplete copies, which rollgate deletes.
   if (!/^[A-Za-z0-9][A-Za-z0-9.-]{0,99}$/.test(suffix) || suffix.startsWith('rollgate-')) {

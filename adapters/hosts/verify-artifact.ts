@@ -41,7 +41,6 @@ export async function checkRunnable(
   );
 }
 
-/** @throws ARTIFACT_ABSENT */
 export function requireDirectory(
   node: string,
   version: string,

@@ -1,7 +1,6 @@
 import type { ZodType } from 'zod';
 import { RollgateError } from '../../core/index.js';
 
-/** The host or router implementations that plugins provide, keyed by `kind`. */
 export type PluginKinds<T> = Readonly<
   Record<string, { readonly settings: ZodType; readonly create: () => T }>
 >;

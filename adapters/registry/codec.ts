@@ -16,12 +16,7 @@ const CodecExport = z.union([
   Codec.transform((codec) => [codec]),
 ]);
 
-/**
- * Loads the operator's payload codecs, which encode (usually encrypt) the run data that Temporal stores.
- *
- * @param file The module's path relative to the current directory, or its `file:` URL.
- * @throws PLUGIN_REFUSED if the module cannot be loaded or its default export contains no codec.
- */
+/** @param file The module's path relative to the current directory, or its `file:` URL. */
 export async function loadCodec(file: string): Promise<PayloadCodec[]> {
   const codecs = CodecExport.safeParse(await loadModule('codec', file));
   if (codecs.success) return codecs.data;

@@ -91,9 +91,7 @@ function whyInvalid(plugin: unknown): string | undefined {
   return undefined;
 }
 
-/**
- * Adds a plugin to those already loaded. A plugin cannot replace a reserved name or another plugin's name.
- */
+/** A plugin cannot replace a reserved name or another plugin's name. */
 function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
   // Systems and host kinds that were built in later are not reserved, because existing plugins may have their names.
   const hosts = { local: true, installed: true, ...loaded.hosts, ...loaded.hostKinds };

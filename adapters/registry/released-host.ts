@@ -206,7 +206,7 @@ const portMethods: Readonly<Record<MethodName, PortMethod>> = {
 
 const methodsOf = (object: object): Methods => object as Methods;
 
-/** Binds a plugin's `Host` to a node. A port is present if the plugin has any of its methods. */
+/** A port is present if the plugin has any of its methods. */
 export function fromReleasedHost(host: Host, node: NodeSpec): NodeHost {
   const ports: Partial<Record<PortName, object>> = { lifecycle: { usesServiceConfig: host.startsAsBefore } };
   for (const [name, [port, method]] of Object.entries(portMethods)) {

@@ -31,10 +31,7 @@ const builtInRouters = (
   command: () => (settings) => createCommandRouter(routingSettings.command.parse(settings), scriptsOn),
 });
 
-/**
- * Several `routing` entries are combined into one router. The lookup throws SPEC_INVALID for an unknown kind
- * or invalid settings.
- */
+/** The lookup throws SPEC_INVALID for an unknown kind or invalid settings. */
 export function createRouters(
   pluginKinds: PluginKinds<RouterFactory> = {},
 ): (cluster: ClusterSpec) => Router {

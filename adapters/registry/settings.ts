@@ -12,8 +12,8 @@ import { ValkeySettings } from '../systems/valkey/settings.js';
 import { VaultSettings } from '../systems/vault/settings.js';
 
 /*
- * The settings schemas of the built-in systems, hosts and routers. This module loads no implementation or
- * database driver, so that the client can validate cluster files quickly.
+ * This module loads no implementation or database driver, so that the client can validate cluster files
+ * quickly.
  */
 
 export const systemSettings = {

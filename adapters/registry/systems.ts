@@ -30,10 +30,7 @@ export const builtInSystems: Readonly<Record<SystemName, Registration>> = {
   vault: { create: createVaultSystem, discovery: vaultDiscovery },
 };
 
-/**
- * Returns a lookup from `spec.system` in a cluster file to the implementation, which is created on first use
- * and cached. The lookup throws SPEC_INVALID for an unknown system.
- */
+/** Each system is created on first use and cached. The lookup throws SPEC_INVALID for an unknown system. */
 export function createSystems(deps: SystemDependencies, plugins: Systems = {}): (name: string) => DataSystem {
   const factories = new Map([
     ...Object.entries(builtInSystems).map(([name, { create }]) => [name, create] as const),

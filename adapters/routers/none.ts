@@ -1,8 +1,8 @@
 import type { Router } from '../../core/index.js';
 
 /**
- * Creates the router for a cluster without a proxy. Clients find the primary themselves, for example with
- * libpq's `target_session_attrs`, so nodes cannot be drained.
+ * Clients find the primary themselves, for example with libpq's `target_session_attrs`, so nodes cannot be
+ * drained.
  */
 export const createNoRouter = (): Router => ({
   drain: () => Promise.resolve(),

@@ -75,10 +75,7 @@ function requireOutput(router: string, { code, stdout, stderr }: ScriptResult): 
   );
 }
 
-/**
- * Returns a watchdog name that is unique to a cluster and its router settings. Changed settings need a new
- * name, because an armed watchdog keeps its original arguments.
- */
+/** Changed settings need a new name, because an armed watchdog keeps its original arguments. */
 export const routerWatchdogName = (cluster: string, settings: unknown): string =>
   `clients-${cluster}-${createHash('sha256').update(JSON.stringify(settings)).digest('hex').slice(0, 8)}`;
 

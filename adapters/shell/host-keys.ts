@@ -9,8 +9,8 @@ import { buildInvocation } from './invocation.js';
 import type { HostConnection } from './settings.js';
 
 /*
- * Reads and records SSH host keys. It uses `ssh` instead of `ssh-keyscan`, so that the ports, aliases and jump
- * hosts in the SSH configuration apply.
+ * This module uses `ssh` instead of `ssh-keyscan`, so that the ports, aliases and jump hosts in the SSH
+ * configuration apply.
  */
 
 type SshConnection = Extract<HostConnection, { kind: 'ssh' }>;
@@ -22,7 +22,6 @@ export interface HostKey {
   readonly entry: string;
 }
 
-/** Runs `true` on a host with additional `ssh` options. `failure` is set if that does not succeed. */
 export function trySsh(
   connection: SshConnection,
   options: readonly string[] = [],

@@ -157,7 +157,6 @@ export function createScripts(): ScriptsForHost {
   };
 }
 
-/** Adds the command that fixes a common SSH login failure to the error message. */
 function withSshHint(error: ConnectionLost, destination: string): ConnectionLost {
   const hints: readonly (readonly [RegExp, string])[] = [
     [

@@ -10,7 +10,7 @@ export const AbsolutePath = z
     'an absolute path that is not / and does not contain ".."',
   );
 
-/** A user name, such as `postgres`. As with `useradd`, the name can end in `$`. */
+/** As with `useradd`, the name can end in `$`. */
 export const UserName = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]*\$?$/, 'a user name');
 
 /**

@@ -14,7 +14,7 @@ const cancelScript = loadScript(import.meta.url, './cancel-watchdog.sh');
 export const logoutCheckScript = loadScript(import.meta.url, './survives-logout.sh');
 
 /**
- * Arms a watchdog. If it is already armed, only its deadline changes.
+ * If the watchdog is already armed, only its deadline changes.
  * @returns false if the action is currently running.
  * @throws Error if the script fails or the host does not respond.
  */

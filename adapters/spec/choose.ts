@@ -48,10 +48,6 @@ function selectDocument<D>(
   return document;
 }
 
-/**
- * Returns the only cluster in the files.
- * @throws `USAGE` with the given remedy unless there is exactly one.
- */
 export function checkCluster({ clusters }: Specs, remedy: string): ClusterSpec {
   const [cluster, ...others] = [...clusters.values()];
   if (cluster && others.length === 0) return cluster;
@@ -147,7 +143,6 @@ function hintFor(specs: Specs, missing: Requestable): string {
   return hint === undefined ? '' : ` ${hint}`;
 }
 
-/** Maps the name of each document of this kind or one of its variants to its exact kind. */
 export const kindsByName = (specs: Specs, kind: Requestable): Map<string, Requestable> =>
   new Map(
     variantsOf(kind).flatMap((variant) =>
@@ -155,7 +150,7 @@ export const kindsByName = (specs: Specs, kind: Requestable): Map<string, Reques
     ),
   );
 
-/** Selects a run or a pipeline. Unlike `checkRun`, it includes the variants of the kind. */
+/** Unlike `checkRun`, this function includes the variants of the kind. */
 export function selectOperation(
   specs: Specs,
   kind: DocumentedKind | 'Pipeline',

@@ -100,10 +100,7 @@ function documentSchema(kind: Kind, spec: ZodType, metadata: z.ZodRawShape = {})
     .describe(description);
 }
 
-/**
- * Returns the settings schemas of plugins. The cast is safe, because the plugin loader requires a literal
- * `kind`.
- */
+/** The cast is safe, because the plugin loader requires a literal `kind`. */
 const settingsOf = (
   parts: Readonly<Record<string, Pick<Plugins['hosts'][string], 'settings'>>>,
 ): KindSettings[] => Object.values(parts).map(({ settings }) => settings as KindSettings);
@@ -126,7 +123,6 @@ export interface SourceDocument {
   readonly lines: LineCounter | undefined;
 }
 
-/** Formats a path as in `spec.nodes[1].address`. Keys with special characters are quoted. */
 export function formatPath(path: Path): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`;
@@ -164,7 +160,6 @@ export function problemAt(
   return { ...problemAtOffset(document, offset, problem), path: problem.shownPath ?? formatPath(sourcePath) };
 }
 
-/** Creates a problem at a character offset in a file, without a key path. */
 export function problemAtOffset(
   { file, lines }: Pick<SourceDocument, 'file' | 'lines'>,
   offset: number,

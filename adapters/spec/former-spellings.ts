@@ -25,11 +25,10 @@ export const schemaName = (kind: string): string => (kind === inPlaceKind ? kind
 export const kindName = (kind: string): string =>
   kind === majorUpgrade.stored || kind === inPlaceKind ? majorUpgrade.current : kind;
 
-/** Returns the stored name of a document kind, given either spelling. */
 export const storedKind = (kind: string): string =>
   kind === majorUpgrade.current ? majorUpgrade.stored : kind;
 
-/** Returns the stored ID of a step, given either spelling. For text output, use `stepName`. */
+/** For text output, use `stepName`. */
 export const storedStep = (step: string): string =>
   step === 'finalize' ? 'accept' : step.replace(/^handover(?=$|\/)/, 'switchover');
 

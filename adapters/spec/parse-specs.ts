@@ -59,8 +59,8 @@ interface CollectOptions {
 }
 
 /**
- * Returns the valid documents and all problems. The first pass validates each document separately. The second
- * pass checks references between documents, which can be in any file and order.
+ * The first pass validates each document separately. The second pass checks references between documents,
+ * which can be in any file and order.
  */
 function collectSpecs(
   sources: readonly Source[],
@@ -212,7 +212,7 @@ function notInFiles(cluster: string, available: readonly string[]): ProblemText 
   };
 }
 
-/** Describes a cluster name that a worker cannot resolve. `inventory` is undefined if the worker has none. */
+/** `inventory` is undefined if the worker has none. */
 export function notInRequest(
   cluster: string,
   available: readonly string[],

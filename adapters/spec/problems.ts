@@ -139,7 +139,7 @@ const expectsString = (expected: string): boolean =>
 /** Every schema that accepts a secret reference shows this syntax in its error, including the schemas of plugins. */
 const secretSyntax = 'env:NAME';
 
-/** Reports a literal secret without revealing its value or length. */
+/** The message must reveal neither the value nor its length. */
 function plainSecret(document: SourceDocument, path: Path): SpecProblem {
   const name = String(path.at(-1))
     .replaceAll(/[^A-Za-z0-9]+/g, '_')
@@ -216,9 +216,6 @@ function formatLimit(limit: number | bigint, origin: string): string {
 
 type Schema = z.core.JSONSchema.BaseSchema;
 
-/**
- * Returns the fix for an unknown key: a similar key, another location for the key, or the list of valid keys.
- */
 function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string): string {
   const schema = toJsonSchema(type);
   const map = schemaAt(schema, document, parent);
@@ -233,7 +230,7 @@ function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string
     : `Remove the key. Valid keys at this level: ${known.join(', ')}.`;
 }
 
-/** Caches the JSON Schema of each document kind, which is easier to traverse than its Zod type. */
+/** A JSON Schema is easier to traverse than its Zod type. */
 const schemaCache = new WeakMap<ZodType, Schema>();
 export function toJsonSchema(type: ZodType): Schema {
   const cached = schemaCache.get(type);
@@ -257,7 +254,6 @@ function schemaAt(schema: Schema, document: unknown, path: Path): Schema {
   return current;
 }
 
-/** Selects the union branch whose constants match the value, or else the first branch that is a map. */
 function selectBranch(schema: Schema, value: unknown): Schema {
   const options = (schema.oneOf ?? schema.anyOf ?? []).filter((o) => typeof o === 'object');
   if (options.length === 0) return schema;

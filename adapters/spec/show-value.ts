@@ -19,8 +19,8 @@ const quote = (text: string): string =>
   );
 
 /**
- * Describes a value for an error message. The value is hidden if its path suggests a secret, or if it could
- * contain one, as a URL or a long string can.
+ * The value is hidden if its path suggests a secret, or if it could contain one, as a URL or a long string
+ * can.
  */
 export function showValue(value: unknown, path: Path): string {
   if (value === undefined) return 'nothing';
@@ -35,9 +35,7 @@ export function showValue(value: unknown, path: Path): string {
   return isQuotable(value) ? quote(value) : `${type} of ${value.length} characters`;
 }
 
-/**
- * Describes a key for an error message. YAML parses `password:x` as a single key, so its suffix is hidden.
- */
+/** YAML parses `password:x` as a single key, so its suffix is hidden. */
 export function showKey(key: string): string {
   if (/^[A-Za-z0-9_.-]{1,40}$/.test(key)) return `"${key}"`;
   if (isQuotable(key) && !/[:/]/.test(key) && !secretWords.test(key)) return quote(key);

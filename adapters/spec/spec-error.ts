@@ -42,7 +42,6 @@ export class SpecError extends RollgateError {
   }
 }
 
-/** Formats a problem as in `cluster.yaml:12:9 spec.nodes[1].address: <message>`. */
 export function describeProblem(problem: SpecProblem): string {
   return `${formatLocation(problem)}${problem.path === '' ? '' : ` ${problem.path}`}: ${problem.message}`;
 }

@@ -1,7 +1,5 @@
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type Pair, Scalar, visit } from 'yaml';
 
-/* Interprets the keys in a YAML syntax tree: unquoted numbers, aliases and merge keys (`<<`). */
-
 export const resolveAlias = (yaml: Document, node: unknown): unknown =>
   isAlias(node) ? node.resolve(yaml) : node;
 

@@ -39,10 +39,6 @@ export async function findExistingBackup(
   return { path, sha256, bytes: record.bytes, content: record.content };
 }
 
-/**
- * Writes the metadata that {@link findExistingBackup} checks, then renames the complete file `partial` to its
- * final path.
- */
 export async function publishBackup(
   cluster: ClusterSpec,
   partial: string,
@@ -64,13 +60,11 @@ const BackupRecord = z.strictObject({
   content: z.string(),
 });
 
-/** Returns undefined if the file is missing, malformed or does not match the schema. */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   const text = await ifExists(readFile(path, 'utf8'));
   return text === undefined ? undefined : schema.safeParse(tryParseJson(text)).data;
 }
 
-/** Replaces a JSON file atomically and flushes it to disk. */
 export async function writeJson(path: string, value: unknown): Promise<void> {
   const partial = `${path}.partial`;
   await rm(partial, { force: true });
@@ -84,7 +78,6 @@ export async function writeJson(path: string, value: unknown): Promise<void> {
   await renameDurably(partial, path);
 }
 
-/** Returns the SHA-256 digest of a file in hexadecimal, or undefined if the file does not exist. */
 export async function digestFile(path: string, ctx: EffectContext): Promise<string | undefined> {
   const hash = createHash('sha256');
   try {
@@ -106,7 +99,6 @@ export async function renameDurably(partial: string, path: string): Promise<void
   await flush(dirname(path));
 }
 
-/** Flushes a file or directory to disk and returns its size. */
 export async function flush(path: string): Promise<number> {
   const file = await open(path, 'r');
   try {

@@ -6,7 +6,7 @@ export function nameMatcher(names: string): RegExp {
   return new RegExp(`^(${patterns.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})$`);
 }
 
-/** Returns a lookup in which the first matching list applies. A setting that has not been reviewed blocks. */
+/** The first matching list applies. */
 export function reviewedNames(lists: Partial<Record<Treatment, string>>): (name: string) => Treatment {
   const matchers = Object.entries(lists).map(
     ([treatment, names]) => [treatment as Treatment, nameMatcher(names)] as const,

@@ -43,7 +43,6 @@ export interface SetupContext {
   readonly ctx: EffectContext;
 }
 
-/** Asks a question about one node or host, unless `--answer KEY=VALUE` answers it. */
 export const answerTo = async (
   { options, questions }: SetupContext,
   key: string,

@@ -48,27 +48,22 @@ export async function connectTemporal(): Promise<TemporalConnection> {
   return { connection, namespace: namespace ?? 'default' };
 }
 
-/**
- * Returns the environment configuration for the worker's native connection.
- * @throws `USAGE` if the configuration cannot be read.
- */
+/** @throws `USAGE` if the configuration cannot be read. */
 export function nativeConnectOptions(): NativeConnectionOptions {
   return environmentConfig().connectionOptions;
 }
 
-/** Returns the address that {@link connectTemporal} uses, for messages. */
 export const temporalAddress = (): string => environmentConfig().connectionOptions.address ?? defaultAddress;
 
 /** A page of a large history can exceed gRPC's default of 4 MB. The SDK's own setting lacks the prefix and is ignored. */
 const largeResponses = { 'grpc.max_receive_message_length': 128 * 2 ** 20 };
 
-/** Connects lazily to the embedded server. `HTTPS_PROXY` must not redirect this connection. */
+/** `HTTPS_PROXY` must not redirect the connection to the embedded server. */
 export const connectLoopback = (address: string): TemporalConnection => ({
   connection: Connection.lazy({ address, channelArgs: { ...largeResponses, 'grpc.enable_http_proxy': 0 } }),
   namespace: 'default',
 });
 
-/** Returns true if the environment or the selected profile has any connection setting. */
 export function isTemporalConfigured(env: Readonly<Record<string, string | undefined>>): boolean {
   const variables = Object.entries(env).filter((entry): entry is [string, string] => Boolean(entry[1]));
   const { connectionOptions, namespace } = environmentConfig(Object.fromEntries(variables));
@@ -122,10 +117,7 @@ function connectionError(address: string, error: unknown): RollgateError {
   );
 }
 
-/**
- * Returns the ID of a namespace. Unlike its name and address, the ID is unique across Temporal servers.
- * @throws `TEMPORAL_UNREACHABLE` if the server does not return an ID.
- */
+/** Unlike the name and address of a namespace, its ID is unique across Temporal servers. */
 export async function readNamespaceId(connection: Connection, namespace: string): Promise<string> {
   const { namespaceInfo } = await connection.workflowService.describeNamespace({ namespace });
   const id = namespaceInfo?.id ?? '';
@@ -140,8 +132,8 @@ export async function readNamespaceId(connection: Connection, namespace: string)
 const { INDEXED_VALUE_TYPE_KEYWORD } = proto.temporal.api.enums.v1.IndexedValueType;
 
 /**
- * Returns the search attributes that are not registered. Each is tested with a query, because many API keys,
- * and all on Temporal Cloud, are not permitted to list the attributes.
+ * Each attribute is tested with a query, because many API keys, and all on Temporal Cloud, are not permitted
+ * to list the attributes.
  */
 export async function missingSearchAttributes(
   connection: Connection,
@@ -169,10 +161,7 @@ export function registrationCommands(namespace: string, names: readonly string[]
   ].join('; ');
 }
 
-/**
- * Registers the missing search attributes. Several workers can safely do so concurrently.
- * @throws The server's error if the request fails and an attribute is still missing.
- */
+/** Several workers can safely call this concurrently. */
 export async function registerSearchAttributes(
   connection: Connection,
   namespace: string,

@@ -7,7 +7,7 @@ import {
 import { ApplicationFailure, TerminatedFailure, CancelledFailure, TimeoutFailure } from '@temporalio/common';
 import { errorCatalogue, messageOf, RollgateError, type ErrorCode } from '../../core/index.js';
 
-/** The gRPC status codes. See https://grpc.io/docs/guides/status-codes/. */
+/** See https://grpc.io/docs/guides/status-codes/. */
 export const grpcCode = {
   cancelled: 1,
   invalidArgument: 3,
@@ -19,7 +19,6 @@ export const grpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** Returns an error followed by its causes, from the outermost to the innermost. */
 export const causeChain = (error: unknown): unknown[] =>
   error instanceof Error && error.cause !== undefined ? [error, ...causeChain(error.cause)] : [error];
 
@@ -29,10 +28,7 @@ export const grpcErrorIn = (error: unknown): { code: number; details: string } |
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
   error instanceof RollgateError && codes.includes(error.code);
 
-/**
- * Converts any error from a Temporal request.
- * @param subject - Names the object of the request in messages, such as `rollgate/orders`.
- */
+/** @param subject - Names the object of the request in messages, such as `rollgate/orders`. */
 export function asRollgateError(error: unknown, subject: string): RollgateError {
   if (error instanceof RollgateError) return error;
   if (error instanceof NamespaceNotFoundError) return noNamespace(error.namespace, error);

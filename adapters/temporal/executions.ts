@@ -10,7 +10,7 @@ import { sleep } from '../util/poll.js';
 // Runs and release trains follow the same protocol. While the workflow is open, it returns its state from a query and
 // accepts controls as updates. Its final state is the workflow result, or the first detail of its failure.
 
-/** Returns the ID of the first execution in a continue-as-new chain. Older servers report only the current ID. */
+/** Older servers report only the current ID of a continue-as-new chain. */
 export const firstRunIdOf = ({ raw, runId }: WorkflowExecutionDescription): string =>
   (raw.workflowExecutionInfo?.firstRunId ?? '') || runId;
 
@@ -44,10 +44,7 @@ export async function queryStatus<S>(handle: Pick<WorkflowHandle, 'query'>): Pro
   }
 }
 
-/**
- * Returns the current state of an open workflow, or the final state of a closed one. Returns undefined if the workflow
- * closed without a final state, for example because it was terminated.
- */
+/** Returns undefined if the workflow closed without a final state, for example because it was terminated. */
 export function readState<S>(
   client: Client,
   description: WorkflowExecutionDescription,
@@ -71,7 +68,7 @@ export const stateAtEnd = <S>(result: Promise<S>): Promise<S> =>
     throw error;
   });
 
-/** Sends a control as an update. The ID of the first execution prevents it from reaching a later run. */
+/** The ID of the first execution prevents the update from reaching a later run. */
 export const sendUpdate = (
   client: Pick<Client, 'workflow'>,
   key: WorkflowKey,

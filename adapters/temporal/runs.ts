@@ -18,12 +18,7 @@ import type { WorkflowStart } from '../../core/api/launch.js';
 import { requestId } from '../../core/policy/signed-text.js';
 import type { Starter, StarterClaim } from '../../core/policy/state.js';
 
-/*
- * Starts runs for both the client and release trains. The workflow ID is derived from the cluster name, so
- * Temporal allows only one active run per cluster.
- */
-
-/** Maps the workflow type of each run to its kind. Standalone plans and inspections are not runs. */
+/** Standalone plans and inspections are not runs. */
 export const kindsOfRuns: ReadonlyMap<string, RunState['kind'] | 'Pipeline'> = new Map([
   ...allKinds.map(({ workflow, name }) => [workflow, name] as const),
   [workflowTypes.pipeline, 'Pipeline'] as const,

@@ -13,21 +13,16 @@ const { version: packageVersion } = JSON.parse(
 
 export const version = packageVersion;
 
-/** Returns the SDK's default identity, `<pid>@<host>`, followed by any inventory key fingerprint and the rollgate version. */
+/** The identity starts with the SDK's default, `<pid>@<host>`. */
 export const workerIdentity = (fingerprint?: string): string =>
   `${process.pid}@${hostname()}${fingerprint === undefined ? '' : ` inventory/${fingerprint}`} rollgate/${version}`;
 
-/** Returns the fingerprint of a worker's inventory key, or undefined if the worker has no inventory. */
+/** Returns undefined if the worker has no inventory. */
 export const inventoryKeyOf = (identity: string): string | undefined =>
   / inventory\/(\S+)/.exec(identity)?.[1];
 
-/** Returns the `<pid>@<host>` part of an identity. */
 export const workerName = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';
 
-/**
- * Describes a version mismatch with a worker. Returns undefined if the versions match or the identity has
- * none.
- */
 export function versionMismatch(identity: string): string | undefined {
   const [, workerVersion] = / rollgate\/(\S+)$/.exec(identity) ?? [];
   if (workerVersion === undefined || workerVersion === version) return undefined;

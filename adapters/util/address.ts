@@ -1,4 +1,4 @@
-/** Returns the host of `host:port`. An IPv6 address keeps its brackets. */
+/** An IPv6 address keeps its brackets. */
 export const hostPart = (address: string): string => address.slice(0, address.lastIndexOf(':'));
 
 export const portPart = (address: string): string => address.slice(address.lastIndexOf(':') + 1);

@@ -1,4 +1,3 @@
-/** Waits for every call to finish, and then throws the first error, if any. */
 export async function awaitAll(calls: readonly Promise<unknown>[]): Promise<void> {
   const results = await Promise.allSettled(calls);
   const failed = results.find((e) => e.status === 'rejected');

@@ -3,7 +3,6 @@ import { link, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from './errors.js';
 
-/** Writes a random key to a private file unless the file exists, and returns `path`. */
 export async function ensureKeyFile(path: string): Promise<string> {
   const temporary = `${path}.${randomUUID()}`;
   await mkdir(dirname(path), { recursive: true });

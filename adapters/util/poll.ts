@@ -23,14 +23,10 @@ export interface PollContext {
 /** Rejects with an `AbortError` if `signal` is aborted. */
 export const sleep = (ms: number, signal?: AbortSignal): Promise<void> => delay(ms, undefined, { signal });
 
-/** Like {@link sleep}, but returns false instead of rejecting if `signal` is aborted. */
 export const sleepUnlessAborted = (ms: number, signal: AbortSignal): Promise<boolean> =>
   delay(ms, true, { signal }).catch(() => false);
 
-/**
- * Calls `observe` until `isDone` accepts its result or the timeout expires, and returns the last result. It is
- * called at least once, and its errors are not caught. Aborting the signal interrupts only the pauses.
- */
+/** Returns the last result, even after a timeout. Aborting the signal interrupts only the pauses. */
 export async function poll<T>(
   observe: () => T | Promise<T>,
   isDone: (observed: T) => boolean,

@@ -1,8 +1,6 @@
 /**
- * Returns a signal that aborts after `ms` milliseconds, or when `signal` aborts.
- *
- * Node.js can garbage-collect an `AbortSignal.timeout` that only `AbortSignal.any` refers to, and the timeout then
- * never fires (https://github.com/nodejs/node/issues/57736). Here, the timer keeps its signal alive.
+ * Node.js can garbage-collect an `AbortSignal.timeout` that only `AbortSignal.any` refers to, and the timeout
+ * then never fires (https://github.com/nodejs/node/issues/57736). Here, the timer keeps its signal alive.
  */
 export function timeoutSignal(ms: number, signal?: AbortSignal): AbortSignal {
   const timeout = new AbortController();

@@ -161,7 +161,6 @@ export function paintFor(stream: OutputStream, env: CliContext['env']): Paint {
 
 export const plain: Paint = (_, text) => text;
 
-/** Waits for the promise, but rejects with {@link Interrupted} as soon as the signal is aborted. */
 async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   let stop = (): void => undefined;
   const interrupted = new Promise<never>((_, reject) => {

@@ -5,7 +5,7 @@ import type { ConfirmOptions } from './launch.js';
 import type { RunDocument } from '../../core/kinds/document.js';
 
 /**
- * Builds and validates a document. Errors name the flag of each key, such as `--max-rate` for `maxRate`.
+ * Errors name the flag of each key, such as `--max-rate` for `maxRate`.
  * @throws `USAGE` if a value is invalid.
  */
 export function documentFromFlags<D>(

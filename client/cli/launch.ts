@@ -31,9 +31,6 @@ export interface ConfirmOptions {
   readonly yes?: boolean;
 }
 
-/**
- * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.
- */
 export const loadCluster = async (invocation: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
   checkCluster(
     await loadSpecs([file], invocation.plugins),
@@ -93,8 +90,8 @@ export async function confirmAndLaunch(
 }
 
 /**
- * Plans an operation. If the plan fails only on risks, an operator at a terminal is asked to acknowledge each one,
- * even with `--yes`, and the operation is planned again. Returns the last plan and its input.
+ * If the plan fails only on risks, an operator at a terminal is asked to acknowledge each one, even with
+ * `--yes`.
  */
 async function planAndAcknowledge(
   invocation: Invocation,
@@ -142,10 +139,7 @@ export async function launch(
   return options.wait === true ? watchRun(invocation, handle, options, 'log', files) : exitCodes.done;
 }
 
-/**
- * Warns if no worker is polling, or if a worker runs a different rollgate version. Neither is an error,
- * because a started run waits for a worker.
- */
+/** These are not errors, because a started run waits for a worker. */
 export async function warnAboutWorkers(invocation: Invocation, noun = 'run'): Promise<void> {
   const workers = await invocation.client.workers();
   for (const { identity } of workers) {
@@ -162,8 +156,8 @@ export async function warnAboutWorkers(invocation: Invocation, noun = 'run'): Pr
 }
 
 /**
- * Creates the error for a cluster with an active run. This is checked before planning, because a plan would
- * report symptoms, such as a stopped node, instead of the run that caused them.
+ * An active run is detected before planning, because a plan would report symptoms, such as a stopped node,
+ * instead of the run that caused them.
  */
 function runInProgressError(state: RunState): RollgateError {
   const cluster = clusterOfRun(state);
@@ -179,7 +173,6 @@ function runInProgressError(state: RunState): RollgateError {
   );
 }
 
-/** Prompts for a yes or no answer. @throws `USAGE` if standard input is not a terminal. */
 export async function confirm({ context }: Invocation, question: string): Promise<boolean> {
   if (context.ask) return /^y(es)?$/i.test((await context.ask(`${question} [y/N] `)).trim());
   throw new RollgateError(

@@ -14,9 +14,6 @@ export const fileOption = (contents: string): Option =>
     (file, files) => [...(Array.isArray(files) ? files : []), file],
   );
 
-/**
- * Creates `--plugin`, which is repeatable and also accepts a comma-separated list, as in `ROLLGATE_PLUGINS`.
- */
 export const pluginOption = (): Option =>
   new Option(
     '--plugin <file>',
@@ -28,7 +25,6 @@ export const pluginOption = (): Option =>
       ...files.split(',').filter((file) => file !== ''),
     ]);
 
-/** Creates an option that parses a duration, such as `30s`, to milliseconds. */
 export const durationOption = (flags: string, description: string): Option =>
   new Option(flags, description).argParser(parseDurationMs);
 
@@ -99,9 +95,6 @@ export interface FileOptions {
   readonly formation?: string;
 }
 
-/**
- * Formats the options as shell arguments, such as `-f cluster.yaml -f 'my formation.yaml' --formation two`.
- */
 export function fileArguments({ file, formation }: FileOptions): string {
   return [
     ...file.map((f) => `-f ${shellQuote(f)}`),
@@ -109,7 +102,7 @@ export function fileArguments({ file, formation }: FileOptions): string {
   ].join(' ');
 }
 
-/** Replaces the `-f FILE` placeholder in a suggested command. A run does not know the paths of its files. */
+/** A run does not know the paths of its files. */
 export const withFiles = (hint: string, files: FileOptions): string =>
   hint.replace(/-f FILE\b(?: \(the files of cluster [^)]*\))?/g, () => fileArguments(files));
 

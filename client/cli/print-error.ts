@@ -78,10 +78,7 @@ export const exitCodes = {
   interrupted: 130,
 } as const;
 
-/**
- * A run in progress counts as success unless it is waiting for approval. Incomplete cleanup takes precedence
- * over the outcome: either a failed undo action or a setting that is still overridden.
- */
+/** Incomplete cleanup takes precedence over the outcome. */
 export function exitCodeOf(state: RunState): number {
   const outcome = outcomeOf(state);
   if (outcome === 'running' || !isOver(state))

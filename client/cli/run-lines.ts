@@ -6,12 +6,10 @@ import { writesText } from '../../core/run/view.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { type DataProgress, percentOf } from '../../core/run/progress.js';
 
-/** Returns all events of a run, including those of earlier pipeline stages. */
 export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state).flatMap((c) => c.timeline);
 
 type PrintableEvent = Omit<TimelineEvent, 'kind'> & { readonly kind: string };
 
-/** The display names of two stored event kinds: major upgrade events and undo actions. */
 const eventLabels: Readonly<Record<string, string>> = { migration: 'upgrade', compensation: 'cleanup' };
 
 /** Formats an event with the time at which it happened, which can be earlier than the time at which it is printed. */

@@ -12,8 +12,8 @@ import type { CodeExplanation } from './explanation.js';
 import { programCodes } from './systems/program.js';
 
 /**
- * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
- * `catalog.d.ts` derives the types `Code` and `RiskName` from these entries.
+ * Adapters and plugins can define other codes. `catalog.d.ts` derives the types `Code` and `RiskName` from
+ * these entries.
  */
 export const codes = {
   ...runCodes,

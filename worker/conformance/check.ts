@@ -24,7 +24,6 @@ export const fails = (seen: string, remedy: string): Finding => ({ kind: 'fails'
 export const unsupported = (seen: string): Finding => ({ kind: 'not-offered', seen });
 export const skipped = (seen: string): Finding => ({ kind: 'not-tried', seen });
 
-/** Fails the current check from inside a helper function. */
 export class CheckFailure extends Error {
   constructor(
     message: string,

@@ -48,10 +48,7 @@ export async function releaseStaleLocks(
   return true;
 }
 
-/**
- * Returns whether the holder is a test on this host that has exited. A process on another host cannot be
- * checked.
- */
+/** A process on another host cannot be checked. */
 function isDead(holder: string): boolean {
   const [, pid, holderHost] = new RegExp(`^${holderPrefix} (\\d+)@(.+)$`).exec(holder) ?? [];
   if (pid === undefined || holderHost !== hostname()) return false;

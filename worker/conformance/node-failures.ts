@@ -11,7 +11,7 @@ import { timeoutSignal } from '../../adapters/util/timeout-signal.js';
 /** How many times a resumed node's report of zero lag is verified by reading a recent write from it. */
 const lagVerifications = 5;
 
-/** Lists the fields that the adapter reported for a node. The list must be empty if the node is down. */
+/** The list must be empty if the node is down. */
 function reportedFields(view: ClusterView, id: NodeId): string[] {
   const node = findNode(view, id);
   if (!node) return [];
@@ -121,10 +121,6 @@ export const frozenNode: Check = {
 /** A comparison that wrongly skips the frozen node finishes within this time. */
 const compareMs = 3000;
 
-/**
- * Returns whether the adapter claims that all nodes have identical data. Returns false if it cannot compare
- * them.
- */
 async function comparisonPasses({ system, cluster, ctx, capabilities }: Harness): Promise<boolean> {
   if (!system.backup || !comparesCopies(await capabilities())) return false;
   const signal = timeoutSignal(compareMs, ctx.signal);

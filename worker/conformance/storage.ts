@@ -161,7 +161,6 @@ function stop({ harness, target: { node } }: Change, ctx: EffectContext): Promis
   return host(nodeSpec(cluster, node)).lifecycle.stop(system.launch(cluster, node), recovery, ctx);
 }
 
-/** @throws {@link PreconditionError} if the node does not respond in time. */
 async function start({ harness, target }: Change, ctx: EffectContext): Promise<void> {
   const { cluster, system, recovery } = harness;
   await harness.restoreNode(target.node, ctx);
@@ -174,7 +173,6 @@ async function start({ harness, target }: Change, ctx: EffectContext): Promise<v
     );
 }
 
-/** The node is started afterward even if the cutover fails. */
 async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {
   const { harness, facet, target, stopsNode } = change;
   try {

@@ -61,7 +61,6 @@ export const toFailure = (error: unknown, directory: string): Failure =>
         remedy: `Check ${logFile(directory)} for the cause.`,
       };
 
-/** Returns the first line, or undefined if the peer disconnects first. */
 export function readLine(socket: Socket): Promise<string | undefined> {
   return new Promise((resolve) => {
     if (socket.destroyed) resolve(undefined);

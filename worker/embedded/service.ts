@@ -179,7 +179,7 @@ export function statusOf(service: Service, server: Server): Status {
   };
 }
 
-/** Throws if a workflow is unfinished, unless the stop is forced. A forced stop allows secrets to be rotated. */
+/** A forced stop allows secrets to be rotated. */
 export async function prepareStop(service: Service, force: boolean): Promise<Status> {
   const status = statusOf(service, (force ? service.server : undefined) ?? (await refresh(service)));
   if (status.unfinished.length > 0 && !force) {

@@ -26,7 +26,7 @@ export const databaseFile = (directory: string): string => join(directory, 'temp
 
 export const logFile = (directory: string): string => join(directory, 'embedded.log');
 
-/** Throws unless the directory is missing or only this user can change it. Commands send secrets to its socket. */
+/** Commands send secrets to the socket in this directory. */
 export async function requireOwnDirectory(directory: string): Promise<void> {
   const stats = await ignoring(['ENOENT', 'ENOTDIR', 'EACCES'], stat(directory));
   if (stats && (stats.uid !== process.getuid?.() || (stats.mode & 0o022) !== 0))

@@ -30,7 +30,6 @@ const connections = new Set<Socket>();
 let lastUsedAt = performance.now();
 let queue = Promise.resolve();
 
-/** Runs the tasks one at a time. */
 const enqueue = (task: () => Promise<void>): Promise<void> =>
   (queue = queue.then(task).catch((error: unknown) => log(messageOf(error))));
 

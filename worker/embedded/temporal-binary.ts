@@ -131,7 +131,6 @@ async function downloadRelease(
   );
 }
 
-/** Returns the version of the server in a Temporal CLI, and throws if it is too old. */
 export async function supportedServerVersion(binary: string): Promise<string> {
   const { stdout } = await run(binary, ['--version'], { timeout: 30_000 });
   const server = /server (\d+\.\d+\.\d+)/i.exec(stdout)?.[1];

@@ -50,7 +50,6 @@ export async function syncWorkers(pool: Pool, directory: string, address: string
   if (failure) throw new RollgateError(failure.code, failure.message, failure.remedy);
 }
 
-/** Sends a message and waits for the reply. A worker that fails or does not reply is stopped. */
 async function deliver(child: ChildProcess, message: WorkerMessage): Promise<Failure | undefined> {
   const failure = await new Promise<Failure | undefined>((resolve) => {
     const onReply = ({ error }: { error?: Failure }): void => {

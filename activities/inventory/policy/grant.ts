@@ -4,7 +4,7 @@ import type { Authorization } from '../../../core/policy/state.js';
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import type { GuardedCall } from '../guarded-call.js';
 
-/** The kind of run. An upgrade by membership is separate, because it can remove members. */
+/** An upgrade by membership is separate, because it can remove members. */
 export type GrantKind = RunState['kind'] | 'MembershipUpgrade';
 
 /** A step that the policy requires an approval for. */
@@ -57,7 +57,6 @@ export const sealGrant = ({ sealer }: GuardedCall, grant: Grant): string => seal
 export const authorizationOf = ({ input }: GuardedCall): Authorization | undefined =>
   input['authorization'] ?? undefined;
 
-/** Returns the grant in the input, unless it is forged or belongs to another workflow. */
 export async function readGrant(call: GuardedCall): Promise<Grant | undefined> {
   const grant = call.sealer.unseal(purpose, authorizationOf(call)?.grant) as Grant | undefined;
   return grant && grant.run === (await call.caller()).firstRunId ? grant : undefined;

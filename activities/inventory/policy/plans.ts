@@ -19,7 +19,7 @@ import { allKinds, kindOfSpec } from '../../../core/kinds/registry.js';
 import { specIn, clustersOf } from '../../../core/run/documents.js';
 import { activitiesOf } from '../../kinds/registry.js';
 
-/** Returns the documents that an activity plans, if any. Other keys of the input must not influence the grant. */
+/** Other keys of the input must not influence the grant. */
 export function plannedSpec({ activity, input }: GuardedCall): RunSpec | undefined {
   const kind = allKinds.find(({ planActivity }) => planActivity === activity);
   return kind && specIn(kind, input);

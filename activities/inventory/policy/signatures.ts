@@ -14,7 +14,7 @@ const maxClockSkewMs = 300_000;
 
 const signersOf = ({ approvers = [], starters = [] }: Policy): Signer[] => [...approvers, ...starters];
 
-/** Returns the entries of the key that signed `text`. A key can be listed under several names. */
+/** A key can be listed under several names. */
 async function findSigners(
   policies: readonly Policy[],
   text: string,

@@ -9,7 +9,7 @@ import { ownRunId, ownState, resumedProbe } from './run-values.js';
 import { trainAction } from './trains.js';
 import { allKinds } from '../../../core/kinds/registry.js';
 
-/* The rules with which a worker with an inventory validates untrusted input. A missing input key is a type error. */
+/* A missing input key is a type error. */
 
 type RunActivities = Activities & BackupWorkerActivities & HookActivities & PolicyActivities;
 type AllActivities = RunActivities & TrainActivities & LaunchActivities;

@@ -27,8 +27,8 @@ import { kindInputRules } from '../../kinds/registry.js';
 const nodesOrSide: Rule = (value, ...rest) => (Array.isArray(value) ? listOf(ownNode) : word)(value, ...rest);
 
 /**
- * Classifies every key in the inputs of a run's activities. A key has the same rule in all activities, because
- * workflows spread shared objects into inputs. Clusters come first, because other rules depend on them.
+ * A key has the same rule in all activities, because workflows spread shared objects into inputs. Clusters
+ * come first, because other rules depend on them.
  */
 export const inputRules = {
   // Definitions that must be in the inventory

@@ -11,10 +11,9 @@ export interface Scope extends Admission, Pick<GuardedCall, 'caller' | 'sealer'>
 /** Throws `NOT_IN_INVENTORY` unless a caller may pass the value. `path` locates the value for the message. */
 export type Rule = (value: unknown, path: string, scope: Scope) => void | Promise<void>;
 
-/** The keys of all members of a union. */
 export type KeysOf<T> = T extends unknown ? keyof T & string : never;
 
-/** Accepts any value. It is only for values that activities compare, display or store, and never act on. */
+/** This rule is only for values that activities compare, display or store, and never act on. */
 export const inert: Rule = () => undefined;
 
 const satisfying =
@@ -49,7 +48,6 @@ export const listOf =
     for (const [i, item] of value.entries()) await rule(item, `${path}[${i}]`, scope);
   };
 
-/** Applies a rule to every string in a structure of any shape. */
 export const nested =
   (rule: Rule): Rule =>
   async (value, path, scope) => {
@@ -63,7 +61,7 @@ export function requireRecord(value: unknown, path: string): Record<string, unkn
   return value;
 }
 
-/** Checks the keys of an object in the order of `rules`, and rejects any other key. */
+/** The keys are checked in the order of `rules`. */
 export const fields =
   <T = Record<string, unknown>>(rules: NoInfer<Readonly<Record<KeysOf<T>, Rule>>>): Rule =>
   async (value, path, scope) => {
@@ -74,7 +72,6 @@ export const fields =
       if (record[key] !== undefined) await rule(record[key], `${path}.${key}`, scope);
   };
 
-/** Selects a rule for a key that holds an object in some inputs and a simpler value in others. */
 export const objectOr =
   (forObject: Rule, otherwise: Rule): Rule =>
   (value, path, scope) =>

@@ -16,7 +16,6 @@ import type { InPlacePlanInput } from '../../../core/kinds/in-place-upgrade/plan
 const checkPause = (deps: ActivityDependencies, { cluster, inPlace }: InPlaceRunSpec, ctx: EffectContext) =>
   checkRouting(deps, cluster, ctx, false, inPlace.cutover.maxWritePause);
 
-/** Inspects the cluster and, unless the upgrade is impossible or has already started, its backup tool. */
 async function inspect(deps: ActivityDependencies, input: InPlaceRunSpec, ctx: EffectContext) {
   const view = await facetOf(deps, input).inspect(requestOf(input), ctx);
   if (!view.layout || view.unfinished) return view;

@@ -5,7 +5,7 @@ import type { InPlaceTarget } from '../../../core/kinds/in-place-upgrade/activit
 import type { ClusterSpec } from '../../../core/spec.js';
 import { findNode, valueOf } from '../../../core/view.js';
 
-/** Returns whether the primary still runs the old version, which means that the outage has not started. */
+/** While the primary still runs the old version, the outage has not started. */
 export async function isOldPrimaryUp(
   { system }: { readonly system: (cluster: ClusterSpec) => DataSystem },
   { cluster, layout, inPlace }: InPlaceTarget,

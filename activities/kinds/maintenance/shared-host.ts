@@ -3,8 +3,6 @@ import type { ClusterSpec } from '../../../core/spec.js';
 import type { NodeId, Obstacle } from '../../../core/view.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 
-/* Determines how a task affects the proxies, services and other nodes that share a host with a node. */
-
 const proxies = {
   pgbouncer: 'PgBouncer',
   haproxy: 'HAProxy',

@@ -3,7 +3,7 @@ import { type EffectContext, messageOf, type NodeHost, RollgateError } from '../
 import type { HostFacts, JobState } from '../../../core/ports/node/tasks.js';
 import { pollInActivity } from '../../effect.js';
 
-/* The waits of a maintenance task. They continue while the host is unreachable. */
+/* These waits continue while the host is unreachable. */
 
 /** A unit that hangs keeps systemd in its startup phase indefinitely, so that phase is awaited only for this long. */
 const bootPhaseMs = 120_000;

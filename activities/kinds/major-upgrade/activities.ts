@@ -38,9 +38,6 @@ const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =
 const standbyOf = (deps: ActivityDependencies, { source }: Pair): StandbyStart =>
   requireFacet(deps.system(source), 'standbyStart');
 
-/**
- * Selects the implementation of the operations that differ when the target is seeded from a physical standby.
- */
 const seedingOf = (
   deps: ActivityDependencies,
   { pair, start }: PairTarget,

@@ -16,9 +16,9 @@ import { type ActivityDependencies, sleep } from '../../effect.js';
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
 
 /**
- * Audits one cluster, or returns `null` if there is nothing to audit. A failed audit of the target throws,
- * because the next step may cut over to it or empty it. A failed audit of the source does not, because the
- * source may be permanently lost and finalization checks it again.
+ * Returns `null` if there is nothing to audit. A failed audit of the target throws, because the next step may
+ * cut over to it or empty it. A failed audit of the source does not, because the source may be permanently
+ * lost and finalization checks it again.
  */
 export const auditFence: typeof tryAudit = async (deps, facet, input, ctx) =>
   input.side === 'source'
@@ -40,12 +40,7 @@ async function tryAudit(
   }
 }
 
-/**
- * Repeats the audit until its findings differ from those that the workflow has already recorded. Returns
- * `null` if the system does not support audits.
- * @param input.known The key of the recorded audit, which consists of its side, its result and the tables
- * written to.
- */
+/** @param input.known The `auditKey` of the audit that the workflow has already recorded. */
 export async function watchFence(
   deps: Dependencies,
   facet: MigrationFacet,

@@ -45,10 +45,7 @@ export function combinedCluster(
     : { ...source, routing, nodes: [...source.nodes, ...destination.nodes] };
 }
 
-/**
- * The delay before retrying a router. `fenceSide` doubles it, because every attempt to pause clients delays
- * all of them.
- */
+/** `fenceSide` doubles this delay, because every attempt to pause clients delays all of them. */
 const retryDelayMs = 1000;
 
 /**
@@ -97,10 +94,7 @@ export async function fenceSide(
   }
 }
 
-/**
- * Returns whether the publishing cluster accepts clients. Returns false if the check fails, as in a
- * superseded attempt.
- */
+/** The check fails in a superseded attempt, for example. */
 async function acceptsClients(
   facet: MigrationFacet,
   pair: Pair,
@@ -112,7 +106,6 @@ async function acceptsClients(
   return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
 }
 
-/** How long to retry a router that fails to resume the clients. */
 const releaseTimeoutMs = 30_000;
 
 export async function redirectClients(

@@ -17,9 +17,8 @@ import { fenceSide, redirectClients } from './cutover-clients.js';
 import type { ActivityDependencies } from '../../effect.js';
 
 /*
- * The activities that move the writes of a major upgrade from one cluster (the sender) to the other (the
- * receiver). Writes are blocked from the fence until clients resume on the receiver, so one activity does all of
- * that work. A workflow task in between would add Temporal's latency to the pause, and a worker that crashed
+ * Writes are blocked from the fence until clients resume on the receiver, so one activity does all of that
+ * work. A workflow task in between would add Temporal's latency to the pause, and a worker that crashed
  * during that task would add its timeout of 10 seconds.
  */
 
@@ -72,13 +71,11 @@ export const openSide: Activity<'openSide'> = async (deps, facet, input, ctx) =>
   return { ...result, ...(await redirectClients(deps, pair, result.node, ctx)) };
 };
 
-/** Lifts the sender's fence, and resumes the clients that are still paused for the reverted cutover. */
 export const unfenceSide: Activity<'unfenceSide'> = async (deps, facet, { pair, direction }, ctx) => {
   const node = await facet.unfence(pair, direction, ctx);
   return { node, ...(await redirectClients(deps, pair, node, ctx)) };
 };
 
-/** Resumes the clients on the receiver if it already accepts writes. Otherwise, returns `undefined`. */
 export async function resumeOnReceiver(
   deps: Dependencies,
   facet: MigrationFacet,

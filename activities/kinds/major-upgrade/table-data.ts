@@ -82,7 +82,6 @@ function requireWholeGroup(
   );
 }
 
-/** Returns the tables that consist of a single range. */
 const wholeTables = (ranges: readonly TableRange[]): string[] =>
   ranges.filter(({ from, below }) => from === 0 && below === undefined).map(({ table }) => table);
 
@@ -145,7 +144,6 @@ interface HashProgress {
   readonly sums: readonly TableHash[];
 }
 
-/** Reads the progress from the previous attempt's last heartbeat. Unrecognized details mean no progress. */
 function parseHashProgress(details: unknown): HashProgress {
   if (typeof details !== 'object' || details === null || !('done' in details) || !('sums' in details)) {
     return { done: 0, sums: [] };

@@ -62,9 +62,7 @@ export async function changeLevel(
 }
 
 /**
- * Makes a rejection retryable after the first attempt, because an earlier request can take effect minutes
- * later.
- * @throws `SYSTEM_UNREACHABLE`.
+ * A rejection is retryable after the first attempt, because an earlier request can take effect minutes later.
  */
 function throwIfUncertain(error: unknown, { spentMs = 0 }: EffectContext): void {
   // Temporal retries `SYSTEM_UNREACHABLE`, but not `SYSTEM_REFUSED`.

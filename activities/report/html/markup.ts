@@ -30,7 +30,6 @@ export function html(strings: TemplateStringsArray, ...values: readonly Content[
 export const styleSheet = (name: string): Markup =>
   new Markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
 
-/** Escapes text for use in element content or a quoted attribute. */
 function escapeHtml(text: string): string {
   return text
     .replaceAll('&', '&amp;')
@@ -81,7 +80,7 @@ function styled({ text, tag, classes, anchor, note }: StyledText): Markup {
 
 type Attributes = Readonly<Record<string, string | number | undefined>>;
 
-/** Builds an element, omitting undefined attributes. Tag and attribute names must be constants. */
+/** Tag and attribute names must be constants. */
 export function element(tag: string, attributes: Attributes, ...children: Content[]): Markup {
   const pairs = Object.entries(attributes).map(([name, value]) =>
     value === undefined ? '' : ` ${name}="${render(value)}"`,

@@ -5,15 +5,11 @@ import type { Span } from '../format.js';
 
 /* Coordinates are in viewBox units, and colors come from CSS classes. */
 
-/** Maps an ISO 8601 time to an x coordinate. */
 export type TimeToX = (iso: string) => number;
 
 const px = (n: number): string => n.toFixed(1);
 
-/**
- * Truncates a label to fit `width`, assuming 6.4 units per character and 6 units of padding. Returns an empty
- * string if too little would remain.
- */
+/** Assumes 6.4 units per character and 6 units of padding. */
 export function fitLabel(text: string, width: number): string {
   const maxChars = Math.floor((width - 6) / 6.4);
   if (text.length <= maxChars) return text;
@@ -29,7 +25,7 @@ interface Box {
   readonly class?: string;
 }
 
-/** Returns the horizontal extent of an interval. `minWidth` keeps short intervals visible. */
+/** `minWidth` keeps short intervals visible. */
 export const extent = (x: TimeToX, { from, to }: Span, minWidth: number): Pick<Box, 'x' | 'width'> => ({
   x: x(from),
   width: Math.max(minWidth, x(to) - x(from)),
@@ -49,7 +45,7 @@ export const svgText = (text: string, x: number, y: number, anchor = 'start', cl
 export const verticalLine = (x: number, y1: number, y2: number, classes?: string, title?: string): Markup =>
   element('line', { class: classes, x1: px(x), x2: px(x), y1, y2 }, tooltip(title));
 
-/** Draws a shape, given as path data around the origin, at a point. */
+/** `shape` is path data around the origin. */
 export const marker = (shape: string, x: number, y: number): Markup =>
   html`<path transform="translate(${px(x)} ${y})" d="${shape}" />`;
 

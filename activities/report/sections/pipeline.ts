@@ -90,8 +90,8 @@ export function totalsSection(pipeline: PipelineSummary): Content {
 export const chapterAnchor = (number: number): string => `chapter-${number}`;
 
 /**
- * Returns the CSS class that colors an outcome, such as `e-not-started`. In `html/styles/status.css`, the
- * prefix `e-` separates stage outcomes from other statuses with the same name.
+ * In `html/styles/status.css`, the prefix `e-` separates stage outcomes from other statuses with the same
+ * name.
  */
 export const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
 
@@ -207,7 +207,6 @@ export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   ];
 }
 
-/** Formats the longest write gap as `431 ms (orders-17.10, during switchover/default)`. */
 function formatLongestGap(
   pipeline: PipelineSummary,
   { longestGapMs, longestGapDuring }: NonNullable<PipelineSummary['writes']>,

@@ -58,7 +58,6 @@ export function switchesSection(summary: Summary): Content {
 
 const managedSwitchoverLabel = 'performed by the cluster manager, without fencing by rollgate';
 
-/** Formats a feature level change as `3.5 → 3.6`, and names the shard in a sharded cluster. */
 function formatLevels(change: Summary['switches'][number], summary: Summary): string {
   const isSharded = new Set(summary.nodes.map((n) => n.group)).size > 1;
   return `${change.from} → ${change.to}${isSharded ? ` in shard ${change.group}` : ''}`;

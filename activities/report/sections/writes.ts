@@ -30,7 +30,6 @@ export function writesSection({ writes: w, measurement }: Summary): Content {
   return section('Write probe results', totals, table(gaps, ['When']));
 }
 
-/** Formats the result of the linearizability check, such as `yes, 31,204 operations on 3 registers`. */
 function formatLinearizability(
   checked: NonNullable<NonNullable<Summary['writes']>['linearizability']>,
 ): string {

@@ -19,8 +19,7 @@ import type { InstalledHostSettings, PackageSettings } from './settings.js';
  */
 
 /**
- * Returns the systemd timers for unattended upgrades, which are stopped during a run. See
- * https://manpages.debian.org/bookworm/unattended-upgrades/ and
+ * See https://manpages.debian.org/bookworm/unattended-upgrades/ and
  * https://dnf.readthedocs.io/en/latest/automatic.html.
  */
 export const upgradeTimers = ({ kind }: PackageSettings): readonly string[] => {
@@ -51,7 +50,7 @@ export const installCommand = (artifact: PackageArtifact): readonly string[] => 
   ...exactPackages(artifact),
 ];
 
-/** Installs additional packages. Unlike {@link installCommand}, it respects package holds. */
+/** Unlike {@link installCommand}, this command respects package holds. */
 export const addPackagesCommand = (packages: readonly string[]): readonly string[] => [
   ...aptInstall,
   '--no-install-recommends',
@@ -86,7 +85,7 @@ export const repairCommand = ['dpkg', '--configure', '-a', '--force-confold'] as
 /** The directory that caches a package (`NAME=VERSION`) for a rollback. `apt-cache.sh` uses the same path. */
 const cacheDir = (spec: string): string => `/var/cache/rollgate/${spec}`;
 
-/** Installs cached packages. dpkg determines their order. */
+/** dpkg determines the order of the packages. */
 export const restoreCommand = (artifact: PackageArtifact): readonly string[] => [
   'dpkg',
   '--force-confold',
@@ -130,7 +129,6 @@ export const packageNames = (artifacts: Readonly<Record<string, ArtifactSpec>>):
 export const holdCommands = ({ kind }: PackageSettings, names: readonly string[]): readonly RootCommand[] =>
   kind === 'dnf' ? lockCommands(names) : names.map((name) => ['apt-mark', 'hold', name]);
 
-/** The temporary name of a symbolic link before it replaces the existing link. */
 export const newLink = (link: string): string => `${link}.rollgate-new`;
 
 /** Returns the commands that every run needs to control the service and install the declared versions. */

@@ -58,13 +58,13 @@ const claimArguments = (host: InstalledNode): string[] => [statePaths(host).toke
 /** The script, token file and token with which a script of the SSH user checks the fencing token. */
 export const loginClaimArgs = (host: InstalledNode): string[] => [claimScript, ...claimArguments(host)];
 
-/** Passes on the result of a script that checks the fencing token. @throws EFFECT_OVERTAKEN */
+/** @throws EFFECT_OVERTAKEN */
 export function requireLatest({ node, ctx }: InstalledNode, result: ScriptResult): ScriptResult {
   throwIfSuperseded(node, ctx, result.code);
   return result;
 }
 
-/** Runs a service script as the SSH user after checking the fencing token. @throws EFFECT_OVERTAKEN */
+/** @throws EFFECT_OVERTAKEN */
 export async function runFenced(host: InstalledNode, script: Script, timeoutMs: number) {
   const args = [...loginClaimArgs(host), script.text, ...script.args];
   return requireLatest(host, await host.asLogin(fencedWrapper, args, timeoutMs));
@@ -107,7 +107,6 @@ export async function claimNode(host: InstalledNode): Promise<void> {
   requireSuccess(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
 }
 
-/** Returns undefined if the file does not exist. A missing data directory is an error. */
 export async function readDataFile(host: InstalledNode, path: string): Promise<Buffer | undefined> {
   requireRelativePath(host, path);
   const script = `[ -d "$1" ] || exit ${noDirectoryCode}; [ -e "$1/$2" ] || exit ${absentCode}; cat "$1/$2"`;
@@ -136,7 +135,7 @@ export async function readHead(
     : requireSuccess(host, `read the latest ${suffix} file`, result).stdout;
 }
 
-/** Replaces a file in the data directory, or removes it if `content` is undefined. */
+/** An undefined `content` removes the file. */
 export async function setDataFile(
   host: InstalledNode,
   path: string,
@@ -167,7 +166,6 @@ function requireRelativePath({ node, dataDir }: InstalledNode, path: string): vo
   );
 }
 
-/** Returns the content of the run lock, or undefined if the node is not locked. */
 async function readLockFile(host: InstalledNode): Promise<string | undefined> {
   // Fail if the parent of the data directory is missing, because the lock may be on an unmounted disk.
   const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absentCode}; cat "$1"`;

@@ -16,11 +16,7 @@ export class ShellUnavailable extends RollgateError {
 export const unknownHost = (node: string, reason: string, cause?: unknown): RollgateError =>
   new RollgateError('HOST_UNKNOWN', `node ${node}: ${reason}`, remedy, { cause });
 
-/**
- * Returns the result of a successful script.
- * @param action Completes the message "could not ...", for example `read the mode file`.
- * @throws HOST_UNKNOWN if the script failed.
- */
+/** @param action Completes the message "could not ...", for example `read the mode file`. */
 export function requireSuccess(
   { node }: { readonly node: string },
   action: string,

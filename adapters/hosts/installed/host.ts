@@ -46,7 +46,6 @@ interface InstalledHostDeps {
   readonly scratch?: string;
 }
 
-/** Retries a read-only query once if the connection is lost. */
 async function retryOnce<T>(query: () => Promise<T>): Promise<T> {
   try {
     return await query();
@@ -199,9 +198,7 @@ export function createInstalledHost({
   };
 }
 
-/**
- * Checks that a watchdog would survive logout. A paused supervisor, such as Patroni, needs one to resume it.
- */
+/** A paused supervisor, such as Patroni, needs a watchdog to resume it. */
 async function watchdogObstacles(host: InstalledNode, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
   if (
     supervisor === undefined ||

@@ -8,7 +8,6 @@ import { quoted } from '../../shell/invocation.js';
  * address that moves to another host therefore cannot cause changes there.
  */
 
-/** Prints the machine ID and the MAC addresses of a host. */
 export const printIdentity = `${loadScript(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
 
 const verifyScript = loadScript(import.meta.url, './verify-host.sh');
@@ -16,9 +15,7 @@ const verifyScript = loadScript(import.meta.url, './verify-host.sh');
 const pinnedHost = (node: NodeSpec, ctx: EffectContext): string | undefined =>
   ctx.identities?.[identityKey(node)]?.host;
 
-/**
- * Prepends the identity check to a script. Both use one connection, so the address cannot move between them.
- */
+/** The identity check and the script use one connection, so the address cannot move between them. */
 export function onPinnedHost(node: NodeSpec, script: string, ctx: EffectContext): string {
   const pinned = pinnedHost(node, ctx);
   if (pinned === undefined) return script;

@@ -12,10 +12,6 @@ const unreadableCode = 45;
 
 const modeLocation = (host: InstalledNode) => ({ ...host, mode: statePaths(host).mode });
 
-/**
- * Returns undefined if the node has no mode file.
- * @throws FORMAT_UNKNOWN, HOST_UNKNOWN
- */
 export async function readMode(host: InstalledNode): Promise<ModeRecord | undefined> {
   const location = modeLocation(host);
   const result = await host.asOwner(readScript, [location.mode, host.dataDir]);
@@ -26,8 +22,7 @@ export async function readMode(host: InstalledNode): Promise<ModeRecord | undefi
 }
 
 /**
- * Atomically stores `record`, or removes the file if `record` is undefined. Repeating a record changes
- * nothing.
+ * An undefined `record` removes the file.
  * @throws FORMAT_UNKNOWN if the existing mode file is not recognized.
  */
 export async function changeMode(host: InstalledNode, record: ModeRecord | undefined): Promise<void> {

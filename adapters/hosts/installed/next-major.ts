@@ -3,7 +3,7 @@ import type { InstalledHostSettings } from './settings.js';
 
 type HostSettings = Partial<InstalledHostSettings>;
 
-/** Replaces a major version in a name. Only a whole number matches, so 14 is not replaced in 114, 1.14 or 14.2. */
+/** Only a whole number matches, so 14 is not replaced in 114, 1.14 or 14.2. */
 export const withMajor = (name: string, from: number, to: number): string =>
   name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
 

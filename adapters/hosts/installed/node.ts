@@ -7,7 +7,7 @@ import { type Service, serviceOf } from './service/service.js';
 import { InstalledHostSettings } from './settings.js';
 import { requireSuccess, ShellUnavailable } from './errors.js';
 
-/** Runs a script on the host. @throws HOST_UNKNOWN if the host returns no result. */
+/** @throws HOST_UNKNOWN if the host returns no result. */
 type Run = (script: string, args: readonly string[], timeoutMs?: number) => Promise<ScriptResult>;
 
 /**
@@ -30,9 +30,7 @@ export interface InstalledNode extends InstalledHostSettings {
   readonly queryAsOwner: Query;
 }
 
-/**
- * Returns a function that binds a node to an operation. Bound nodes share one pool of shells for each host.
- */
+/** Bound nodes share one pool of shells for each host. */
 export function createNodeBinder(
   scriptsOn = createScripts(),
 ): (node: NodeSpec, ctx: EffectContext) => InstalledNode {

@@ -44,7 +44,7 @@ export async function stopUpgradeTimers(host: InstalledNode): Promise<void> {
 }
 
 /**
- * Starts the timers that a run has stopped. This function is idempotent.
+ * This function is idempotent.
  * @throws HOST_UNKNOWN
  */
 export async function restoreUpgradeTimers(host: InstalledNode): Promise<void> {

@@ -10,7 +10,6 @@ export type RootCommand = readonly string[] & {
 export const withLegacy = (command: readonly string[], ...legacy: (readonly string[])[]): RootCommand =>
   Object.assign([...command], { legacy });
 
-/** A `find` test for file names that match an extended regular expression. */
 export const nameMatches = (pattern: string): string[] => [
   '-regextype',
   'posix-extended',

@@ -122,7 +122,6 @@ const isExecutable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** Returns undefined if the binary does not exist or does not report a version. */
 async function readVersion(binary: string): Promise<string | undefined> {
   if (!(await isExecutable(binary))) return undefined;
   return promisify(execFile)(binary, ['--version'], { timeout: 10_000 }).then(

@@ -85,7 +85,7 @@ export const isStarting = (host: InstalledNode): Promise<boolean> => succeeds(ho
 export const succeeds = async (host: InstalledNode, { text, args }: Script): Promise<boolean> =>
   (await host.asLogin(text, args)).code === 0;
 
-/** Checks that `host.user`, which signals the server and changes its data, owns the process or is root. */
+/** `host.user` signals the server and changes its data. */
 function ownerObstacles({ node, user }: InstalledNode, { pid, command, owner }: ProcessInfo): Obstacle[] {
   if (pid === '0' || owner === user || user === 'root') return [];
   const message = `user ${user} cannot stop ${node}: process ${pid} (${command}) is owned by ${owner}`;

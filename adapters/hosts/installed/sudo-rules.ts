@@ -30,7 +30,7 @@ export function parseSudoRules(listing: string): SudoRule[] {
   return rules;
 }
 
-/** Returns the last matching rule, which is the one that sudo applies to a permitted command. */
+/** sudo applies the last matching rule to a permitted command. */
 export const ruleFor = (
   rules: readonly SudoRule[],
   user: string,
@@ -46,7 +46,6 @@ function runsAs(users: string, user: string): boolean {
   return last !== undefined && !last.startsWith('!');
 }
 
-/** The directories that are tried for a command without a path. */
 const searchPath = ['/usr/bin', '/usr/sbin', '/bin', '/sbin'];
 
 function matchesCommand(rule: string, [binary = '', ...args]: readonly string[]): boolean {

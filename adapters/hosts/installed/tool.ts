@@ -19,7 +19,6 @@ export async function runTool(host: InstalledNode, tool: ToolRun): Promise<ToolR
   return { ...result, stdout: result.stdout.toString() };
 }
 
-/** Runs a binary of an installation directory, if it exists there, and returns the reason if it fails. */
 export async function whyToolFails(host: InstalledNode, tool: ToolRun): Promise<string | undefined> {
   const { code, stderr } = await host.asOwner(tryBinary, [tool.artifact, tool.executable, ...tool.args]);
   return code === 0 ? undefined : `exit code ${code}: ${stderr}`;

@@ -7,8 +7,8 @@ import { messageOf, RollgateError } from '../../../core/index.js';
 import { timeoutSignal } from '../../util/timeout-signal.js';
 
 /*
- * Sends requests to the Kubernetes API. The client library provides the credentials, and is loaded on first use.
- * Its generated methods are not used, because they have no timeout in the last release that supports Node.js 20.
+ * The client library provides the credentials, and is loaded on first use. Its generated methods are not
+ * used, because they have no timeout in the last release that supports Node.js 20.
  */
 
 interface Request {

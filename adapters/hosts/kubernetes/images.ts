@@ -26,10 +26,6 @@ export function versionOfImage(images: Images, image: string): string | undefine
   return entry?.[0] ?? versionInTag.exec(parseImage(image).tag)?.[0];
 }
 
-/**
- * Returns the listed image of a version, or else the first of the `known` images that has the version. As a last
- * resort, it replaces the version in the tag of the first known image.
- */
 export function imageOfVersion(
   images: Images,
   version: string,

@@ -89,7 +89,7 @@ async function update(node: PodNode, change: (state: State) => Partial<State>): 
 }
 
 /**
- * Records the run's progress. Every change to a pod or template follows a call of this function.
+ * Every change to a pod or template follows a call of this function.
  * @throws EFFECT_OVERTAKEN, or DATA_HELD unless the run has the lock.
  */
 export const recordProgress = (

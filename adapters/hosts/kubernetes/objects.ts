@@ -117,7 +117,7 @@ export function describePod(pod: Pod | undefined): string {
   return [reason ?? status.phase, message].filter(Boolean).join(': ');
 }
 
-/** Returns the last lines of a container's log, or an empty string if it has not started. */
+/** Returns an empty string if the container has not started. */
 export async function readLog(node: PodNode, pod: Pod): Promise<string> {
   const container = (findFailedContainer(pod) ?? pod.status)?.name ?? '';
   const path = `${podsPath(node)}/${pod.name}/log?container=${container}&tailLines=10&limitBytes=4000`;

@@ -58,8 +58,7 @@ interface Installed {
 }
 
 /**
- * Returns the installed version, or undefined if there is none. The links are the only record of it, so a
- * crash cannot leave two records that disagree.
+ * The links are the only record of the installed version, so a crash cannot leave two records that disagree.
  */
 export async function readInstalled(layout: Layout): Promise<Installed | undefined> {
   const target = await linkTarget(layout.current);

@@ -110,8 +110,8 @@ async function copyTo(target: string, from: LocalNode): Promise<number> {
 }
 
 /**
- * Renames the finished copy to the data directory. A crash between the renames leaves the data directory
- * missing, with complete copies next to it, but never a mixture of old and new files.
+ * A crash between the renames leaves the data directory missing, with complete copies next to it, but never a
+ * mixture of old and new files.
  */
 async function commitCopy(to: LocalNode): Promise<void> {
   if (await pathExists(to.dataDir)) {
@@ -233,7 +233,6 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
   await appendToJournal(to, { action: 'adopt-data', detail: { from: from.dataDir } });
 }
 
-/** Returns false if the directories are on different file systems. */
 async function tryRename(from: LocalNode, to: LocalNode): Promise<boolean> {
   if (!(await succeedsUnless('EXDEV', rename(from.dataDir, to.dataDir)))) return false;
   await flushDirectory(dirname(to.dataDir));
@@ -242,8 +241,8 @@ async function tryRename(from: LocalNode, to: LocalNode): Promise<boolean> {
 }
 
 /**
- * Moves data across file systems. The source is renamed only after the copy is flushed, so after a crash, a
- * missing source proves that the copy is complete.
+ * The source is renamed only after the copy is flushed, so after a crash, a missing source proves that the
+ * copy is complete.
  */
 async function moveByCopy(from: LocalNode, to: LocalNode): Promise<void> {
   if (await pathExists(from.dataDir)) {

@@ -15,10 +15,7 @@ import type { ProcessOwner } from './run-as.js';
  * symbolic links.
  */
 
-/**
- * Reads a file in the data directory, or returns undefined if it does not exist.
- * @throws HOST_PATH_REFUSED if the file is a symbolic link or is outside the directory.
- */
+/** @throws HOST_PATH_REFUSED if the file is a symbolic link or is outside the data directory. */
 export async function readDataFile(layout: Layout, path: string): Promise<DataFile | undefined> {
   const resolved = await resolveInside(layout, path, 'read');
   if (resolved === undefined) return undefined;
@@ -29,7 +26,6 @@ export async function readDataFile(layout: Layout, path: string): Promise<DataFi
   return ifExists(withRegularFile(layout, resolved, read));
 }
 
-/** Opens a file for reading. @throws HOST_PATH_REFUSED if it is a symbolic link or a special file. */
 function withRegularFile<T>(
   layout: Layout,
   path: string,
@@ -44,7 +40,6 @@ function withRegularFile<T>(
 }
 
 /**
- * Reads the first bytes of the matching file whose name sorts last. Returns undefined if no file matches.
  * The directory can be outside the data directory, as with a WAL on its own disk.
  * @throws HOST_PATH_REFUSED if the file is a symbolic link.
  * @throws Error if the directory does not exist.
@@ -66,8 +61,7 @@ export async function readHead(
 }
 
 /**
- * Replaces a file in the data directory, or removes it if `content` is undefined. The file's owner and permissions
- * follow those of the data directory.
+ * An undefined `content` removes the file.
  * @throws HOST_PATH_REFUSED
  */
 export async function setDataFile(
@@ -86,10 +80,7 @@ export async function setDataFile(
   await applyFileChange(local, resolved, change, { mode: mode & 0o666, owner: { uid, gid } });
 }
 
-/**
- * Writes or removes a file, and records that in the node's journal. The final rename or removal fails if a
- * newer operation has superseded this one.
- */
+/** The final rename or removal fails if a newer operation has superseded this one. */
 export async function applyFileChange(
   local: LocalNode,
   path: string,

@@ -11,11 +11,11 @@ export async function withFile<T>(
   return use(file).finally(() => file.close());
 }
 
-/** Opens a file for reading without following a symbolic link, and without waiting for a writer if it is a FIFO. */
+/** `O_NONBLOCK` avoids waiting for a writer if the file is a FIFO. */
 export const openNoFollow = (path: string, flags = 0): Promise<FileHandle> =>
   open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | flags);
 
-/** Opens a file for appending. The node's user may own the directory, so a symbolic link is not followed. */
+/** The node's user may own the directory, so a symbolic link is not followed. */
 export const openForAppend = (path: string, mode: number, access = constants.O_WRONLY): Promise<FileHandle> =>
   open(path, access | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW, mode);
 
@@ -23,7 +23,7 @@ export const openForAppend = (path: string, mode: number, access = constants.O_W
 export const flushDirectory = (path: string): Promise<void> =>
   withFile(open(path, constants.O_RDONLY | constants.O_DIRECTORY), (directory) => directory.sync());
 
-/** Renames a file. Callers can supply a version that checks the fencing token first. */
+/** Callers can supply a rename that checks the fencing token first. */
 type Move = (from: string, to: string) => Promise<void>;
 
 /** The name is fixed, so a crash leaves at most one temporary file, which the next write replaces. */
@@ -49,7 +49,6 @@ export async function writeDurably(
   await flushDirectory(dirname(path));
 }
 
-/** Atomically creates or replaces a symbolic link. */
 export async function linkDurably(target: string, path: string, move: Move): Promise<void> {
   const temporary = temporaryFor(path);
   await rm(temporary, { force: true });

@@ -122,7 +122,6 @@ async function readStatus(layout: Layout, launch: LaunchSpec): Promise<HostStatu
   }
 }
 
-/** Runs an operation and reports operating system errors as HOST_UNKNOWN. Cancellations pass through. */
 async function onHost<T>(local: LocalNode, operation: (local: LocalNode) => Promise<T>): Promise<T> {
   try {
     return await operation(local);
@@ -133,7 +132,6 @@ async function onHost<T>(local: LocalNode, operation: (local: LocalNode) => Prom
   }
 }
 
-/** Like {@link onHost}, but first creates the directory of a temporary (scratch) node. */
 function onReadyHost<T>(local: LocalNode, operation: (local: LocalNode) => Promise<T>): Promise<T> {
   return onHost(local, async () => {
     await makeScratchDirectory(local);

@@ -13,8 +13,8 @@ import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
 /**
- * Appends and flushes one entry. Operations that change nothing write no entry. Except for a stop, the entry
- * follows the change, so a crash in between loses the entry.
+ * Operations that change nothing write no entry. Except for a stop, the entry follows the change, so a crash
+ * in between loses the entry.
  */
 export async function appendToJournal(local: LocalNode, entry: JournalEntry): Promise<void> {
   const line = formatJournalLine(entry, local.ctx.runId, local.now());
@@ -28,7 +28,6 @@ export async function appendToJournal(local: LocalNode, entry: JournalEntry): Pr
   });
 }
 
-/** Returns all complete entries, oldest first. */
 export async function readJournal(layout: Layout): Promise<JournalLine[]> {
   return parseJournal((await ifExists(readFile(layout.journal, 'utf8'))) ?? '');
 }

@@ -47,7 +47,6 @@ export interface LocalNode extends Layout {
 }
 
 export const stateDirName = 'rollgate';
-/** Matches the name of a scratch node's directory within the state directory. */
 export const scratchName = /^scratch-[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
 /** @throws SPEC_INVALID if the node's settings are not valid for a local host. */

@@ -7,10 +7,7 @@ import { applyFileChange } from './data-file.js';
 import { openNoFollow, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
-/**
- * Returns undefined if there is no mode file, which means that the node is standalone.
- * @throws FORMAT_UNKNOWN if the file exists but cannot be read or parsed.
- */
+/** A node without a mode file is standalone. */
 export async function readMode(layout: Layout): Promise<ModeRecord | undefined> {
   const text = await ifExists(withFile(openNoFollow(layout.mode), (file) => file.readFile('utf8'))).catch(
     (error: unknown) => {
@@ -27,8 +24,7 @@ export async function readMode(layout: Layout): Promise<ModeRecord | undefined> 
 }
 
 /**
- * Atomically stores `record`, or removes the file if `record` is undefined. Repeating a record changes
- * nothing.
+ * An undefined `record` removes the file.
  * @throws FORMAT_UNKNOWN if the existing mode file is not recognized.
  */
 export async function changeMode(local: LocalNode, record: ModeRecord | undefined): Promise<void> {
@@ -36,7 +32,6 @@ export async function changeMode(local: LocalNode, record: ModeRecord | undefine
   if (change) await applyFileChange(local, local.mode, change, { mode: 0o644 });
 }
 
-/** @throws HOST_PREPARING, FORMAT_UNKNOWN */
 export async function requireNotPreparing(layout: Layout): Promise<void> {
   requireStartable(layout, await readMode(layout));
 }

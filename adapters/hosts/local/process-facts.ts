@@ -19,7 +19,7 @@ export interface ProcessFacts extends ProcessIdentity {
 }
 
 /**
- * Inspects a process. Returns undefined if it does not exist or is a zombie, which holds no resources.
+ * Returns undefined if the process does not exist or is a zombie, which holds no resources.
  * @throws Error if the process cannot be inspected. Callers must not treat that as an exit.
  */
 export function inspectProcess(pid: number): Promise<ProcessFacts | undefined> {
@@ -85,7 +85,6 @@ function executableNames(executable: string | undefined, commandLine: readonly s
   return candidates.filter((c) => c !== undefined && c !== '').map((c) => basename(c ?? ''));
 }
 
-/** Sends signal 0, which only checks the process, and returns the error code if that fails. */
 function signalError(pid: number): string | undefined {
   try {
     process.kill(pid, 0);
@@ -97,7 +96,6 @@ function signalError(pid: number): string | undefined {
 
 const exists = (pid: number): boolean => [undefined, 'EPERM'].includes(signalError(pid));
 
-/** Returns false if the process belongs to another user and the worker is not root. */
 export const maySignal = (pid: number): boolean => signalError(pid) !== 'EPERM';
 
 /** Returns undefined if the process has exited. ESRCH means that it exited between the open and the read. */

@@ -11,7 +11,7 @@ export interface ProcessOwner {
 }
 
 /**
- * Resolves the `runAs` setting of a local node. Returns undefined if its processes run as the worker's user.
+ * Returns undefined if the node's processes run as the worker's user.
  * @throws HOST_USER_UNKNOWN if the user does not exist or the worker cannot switch to it.
  */
 export async function resolveOwner(layout: Layout): Promise<ProcessOwner | undefined> {

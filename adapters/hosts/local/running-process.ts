@@ -28,7 +28,6 @@ export async function locateProcess(layout: Layout, launch: LaunchSpec): Promise
   return recorded && (await usesDataDir(layout, recorded)) ? recorded : fromPidFile(layout, launch);
 }
 
-/** Like {@link locateProcess}, but reports every failure as HOST_UNKNOWN. */
 export const findServer = (layout: Layout, launch: LaunchSpec): Promise<ProcessFacts | undefined> =>
   locateProcess(layout, launch).catch((error: unknown) => {
     throw unknownState(layout, messageOf(error));
@@ -43,7 +42,6 @@ export async function recordProcess(
   await writeDurably(layout.pid, `${JSON.stringify(record)}\n`, { mode: 0o644, move });
 }
 
-/** Returns the process that rollgate started, or undefined if it is no longer running. */
 async function recordedProcess(layout: Layout): Promise<ProcessFacts | undefined> {
   const text = await ifExists(readFile(layout.pid, 'utf8'));
   if (text === undefined) return undefined;
@@ -89,10 +87,7 @@ function mentions(text: string, path: string): boolean {
   return next === undefined || next === ' ' || next === '/' || mentions(text.slice(index + 1), path);
 }
 
-/**
- * @param action Completes the message "cannot ...", for example `install version 1.0`.
- * @throws HOST_UNKNOWN if the server is running or its state is unknown.
- */
+/** @param action Completes the message "cannot ...", for example `install version 1.0`. */
 export async function requireStopped(layout: Layout, launch: LaunchSpec, action: string): Promise<void> {
   const server = await findServer(layout, launch);
   if (server) throw unknownState(layout, stillRunning(action, server.pid));

@@ -26,10 +26,6 @@ import { requireNoTools } from './tool.js';
 /** The limit of the `Name` schema for node IDs. */
 const maxIdLength = 63;
 
-/**
- * Returns the spec of a scratch node without creating it.
- * @throws HOST_PATH_REFUSED if `name` is invalid.
- */
 export function scratchNode(node: NodeSpec, name: string): NodeSpec {
   const { directory, record: stateDir, runAs } = layoutOf(node);
   const dirName = `scratch-${name}`;
@@ -48,7 +44,7 @@ export function scratchNode(node: NodeSpec, name: string): NodeSpec {
   return { ...node, id: scratchId(node.id, name), host };
 }
 
-/** Appends `name` to an ID. A truncated ID includes a hash, so that long IDs stay distinct. */
+/** A truncated ID includes a hash, so that long IDs stay distinct. */
 function scratchId(id: string, name: string): string {
   if (id.length + 1 + name.length <= maxIdLength) return `${id}-${name}`;
   const digest = sha256Hex(id).slice(0, 8);
@@ -130,7 +126,6 @@ async function removeDurably(path: string): Promise<void> {
   await flushDirectory(dirname(path));
 }
 
-/** Rejects a path that is not a directory, or that a symbolic link redirects. */
 async function requireRealDirectory(local: LocalNode, scratchOf: string, path: string): Promise<void> {
   const real = await realpath(path);
   if (real !== join(await realpath(scratchOf), relative(scratchOf, path))) {

@@ -165,9 +165,7 @@ function waitForExit(child: ChildProcess): Promise<string> {
   });
 }
 
-/**
- * Returns undefined on a timeout. The timer keeps the worker alive, which the unreferenced child does not.
- */
+/** The timer keeps the worker alive, which the unreferenced child does not. */
 async function raceTimeout<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<undefined>((resolve) => {

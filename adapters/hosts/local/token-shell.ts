@@ -43,7 +43,7 @@ export async function runWithToken(
   return exit.code === cannotReopenCode ? spawnShell(script, args, files) : exit;
 }
 
-/** Runs a script in a new shell, which inherits `files` as descriptors 3 and up. */
+/** The shell inherits `files` as descriptors 3 and up. */
 export const spawnShell = (
   script: string,
   args: readonly string[],

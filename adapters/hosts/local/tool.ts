@@ -51,7 +51,6 @@ export async function runTool(local: LocalNode, tool: ToolRun): Promise<ToolResu
   );
 }
 
-/** Runs a tool and returns the reason for its failure, or undefined if it succeeds. */
 export async function whyToolFails(local: LocalNode, tool: ToolRun): Promise<string | undefined> {
   try {
     const { code, stderr } = await runTool(local, tool);
@@ -62,7 +61,7 @@ export async function whyToolFails(local: LocalNode, tool: ToolRun): Promise<str
   }
 }
 
-/** Handles the errors that `spawn` throws synchronously. The others arrive as `error` events. */
+/** `spawn` throws only some errors synchronously. The others arrive as `error` events. */
 function spawnTool(local: LocalNode, binary: string, tool: ToolRun, owner: ProcessOwner | undefined) {
   try {
     return spawn(binary, [...tool.args], {
@@ -187,7 +186,6 @@ async function recordTool(local: LocalNode, pid: number, binary: string): Promis
   return path;
 }
 
-/** @throws HOST_UNKNOWN on a timeout. */
 async function waitForTools(local: LocalNode, timeoutMs: number): Promise<void> {
   const details = ([tool]: ToolRecord[]) => ({ node: local.node, waitingFor: tool?.program, pid: tool?.pid });
   const [running] = await poll(
@@ -199,7 +197,6 @@ async function waitForTools(local: LocalNode, timeoutMs: number): Promise<void> 
   if (running) throw stillRunningError(local, running);
 }
 
-/** @throws HOST_UNKNOWN if a tool that is recorded in one of the directories is still running. */
 export async function requireNoTools(directories: readonly string[], local: LocalNode): Promise<void> {
   for (const directory of directories) {
     const [running] = await runningTools(directory);

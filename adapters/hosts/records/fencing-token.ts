@@ -5,13 +5,10 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
  * first compares it with the operation's token under a lock (`fencing-token.sh`).
  */
 
-/** The exit code of a script whose token is older than the stored token. */
 export const supersededExitCode = 75;
 
-/** The argument is empty if the operation has no token. */
 export const tokenArgument = ({ token }: EffectContext): string => String(token ?? '');
 
-/** @throws EFFECT_OVERTAKEN if the exit code of a script shows that a newer operation has started. */
 export function throwIfSuperseded(node: string, ctx: EffectContext, exitCode: number | string): void {
   if (exitCode === supersededExitCode) throw supersededError(node, ctx);
 }

@@ -6,7 +6,6 @@ export interface FileChange extends JournalEntry<CommonAction> {
   readonly content: string | Buffer | undefined;
 }
 
-/** Returns the change that gives a data file the wanted content, or undefined if no change is needed. */
 export function dataFileChange(
   path: string,
   present: Buffer | undefined,

@@ -5,7 +5,6 @@ import { tryParseJson } from '../../util/json.js';
  * the journal to distinguish a stop by rollgate from a crash or a manual stop.
  */
 
-/** The journal actions that every kind of host records. */
 export type CommonAction = 'start' | 'stop' | 'write' | 'remove' | 'mode' | 'make-data' | 'move-data-aside';
 type Action = CommonAction | 'install' | 'copy-data' | 'adopt-data' | 'remove-scratch';
 
@@ -25,7 +24,7 @@ export interface JournalLine extends JournalEntry {
 export const formatJournalLine = ({ action, detail }: JournalEntry, runId: string, at: Date): string =>
   JSON.stringify({ at: at.toISOString(), runId, action, detail } satisfies JournalLine);
 
-/** Parses a journal, oldest line first. Lines that a power failure or a full disk has truncated are ignored. */
+/** Lines that a power failure or a full disk has truncated are ignored. */
 export const parseJournal = (text: string): JournalLine[] =>
   text.split('\n').flatMap((line) => (tryParseJson(line) as JournalLine | undefined) ?? []);
 

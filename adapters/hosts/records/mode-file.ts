@@ -33,7 +33,6 @@ interface ModeLocation extends DataDirectory {
   readonly mode: string;
 }
 
-/** @throws FORMAT_UNKNOWN */
 export function parseMode(location: ModeLocation, text: string): ModeRecord {
   try {
     return ModeFile.parse(JSON.parse(text));
@@ -43,8 +42,7 @@ export function parseMode(location: ModeLocation, text: string): ModeRecord {
 }
 
 /**
- * Returns the change that stores `record`, or removes the mode file if `record` is undefined. Repeating a record is
- * not a change, so the file keeps the time at which the checkpoint was first reached.
+ * Repeating a record is not a change, so the file keeps the time at which the checkpoint was first reached.
  * @throws FORMAT_UNKNOWN if `record` could not be read back.
  */
 export function modeChange(
@@ -72,7 +70,6 @@ export function invalidModeFile({ node, dataDir, mode }: ModeLocation, error: un
   );
 }
 
-/** @throws HOST_PREPARING if a run has not finished preparing the data directory. */
 export function requireStartable({ node, dataDir }: DataDirectory, record: ModeRecord | undefined): void {
   if (record?.mode !== 'preparing') return;
   throw new RollgateError(

@@ -43,10 +43,7 @@ function parseHolder(file: LockFile, text: string | undefined): Holder | undefin
 export const readLockHolder = async (file: LockFile): Promise<Holder | undefined> =>
   parseHolder(file, await file.read());
 
-/**
- * This function is idempotent.
- * @throws DATA_HELD if the existing lock conflicts.
- */
+/** This function is idempotent. */
 export async function acquireLock(file: LockFile, wanted: Holder): Promise<void> {
   for (;;) {
     const text = await file.read();
@@ -60,7 +57,7 @@ export async function acquireLock(file: LockFile, wanted: Holder): Promise<void>
   }
 }
 
-/** Removes the lock unless another run has taken it over. This function is idempotent. */
+/** Another run may have taken the lock over. This function is idempotent. */
 export async function releaseLock(file: LockFile, runId: string): Promise<void> {
   const text = await file.read();
   if (parseHolder(file, text)?.runId === runId) await file.swap(text, undefined);

@@ -1,6 +1,6 @@
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 
-/** Returns the command line of a task. The variable is an argument, because sudo resets the environment. */
+/** The variable is an argument, because sudo resets the environment. */
 export const taskCommand = ({ command = [] }: TaskSpec, node: string): string[] => [
   'env',
   `ROLLGATE_NODE=${node}`,

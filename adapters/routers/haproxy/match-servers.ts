@@ -2,7 +2,6 @@ import type { NodeId, NodeSpec } from '../../../core/index.js';
 import type { Server } from './servers.js';
 import { splitAddress } from '../../util/address.js';
 
-/** An HAProxy server and, if known, the node that it points to. */
 export type NodeServer = Server & { readonly node?: NodeId };
 
 /**

@@ -34,16 +34,12 @@ const [forcedDrain, withoutAddress] = [0x08, 0x20];
 /** The bit of `srv_check_state` and `srv_agent_state` that marks a check as configured. */
 const configured = 2;
 
-/**
- * The runtime API commands that list all servers. `show stat` adds tracking and check counters. See
- * https://docs.haproxy.org/2.6/management.html#9.1.
- */
+/** `show stat` adds tracking and check counters. See https://docs.haproxy.org/2.6/management.html#9.1. */
 export const showServersCommands: readonly string[] = ['show servers state', 'show stat -1 4 -1'];
 
 /**
  * Parses the response to {@link showServersCommands}. See
  * https://docs.haproxy.org/2.6/management.html#9.3-show%20servers%20state.
- * @throws Error if the response contains no server table.
  */
 export function parseServers(response: string): readonly Server[] {
   const lines = response.split('\n').map((line) => line.trim());
@@ -92,9 +88,6 @@ const lastCheckFailed = (stat: Row | undefined): boolean =>
   stat !== undefined &&
   Number(stat('check_health')) < Number(stat('check_rise')) + Number(stat('check_fall')) - 1;
 
-/**
- * Parses the rows between a header line and the next blank line. Returns undefined if the header is missing.
- */
 function parseTable(lines: readonly string[], header: string, separator: string): readonly Row[] | undefined {
   const from = lines.findIndex((line) => line.startsWith(header));
   if (from < 0) return undefined;

@@ -2,9 +2,7 @@ import { loadScript } from '../../shell/load-script.js';
 import { fencedSetting, probeRole, streamName } from '../../systems/postgres/server/objects.js';
 import type { PgbouncerSettings } from './settings.js';
 
-/*
- * The scripts that run on the PgBouncer host. Settings are passed as arguments and never become script text.
- */
+/* Settings are passed as arguments and never become script text. */
 
 export const scripts = {
   pause: loadScript(import.meta.url, './pause.sh'),

@@ -8,7 +8,7 @@ const Path = AbsolutePath.refine(
   'a path without spaces or special characters',
 );
 
-/** The name of a database entry. See https://www.pgbouncer.org/config.html#section-databases. */
+/** See https://www.pgbouncer.org/config.html#section-databases. */
 const Entry = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]*$/, 'the name of a [databases] entry');
 const WritingEntry = z
   .string()

@@ -213,7 +213,6 @@ const tokenIfAvailable = (token: Token): Token =>
     throw error;
   });
 
-/** @throws FORMAT_UNKNOWN if the response is not JSON or does not match the schema. */
 function parseResponse<T>(text: string, schema: ZodType<T>, node: NodeId, path: string): T {
   try {
     return schema.parse(JSON.parse(text));

@@ -16,7 +16,6 @@ export interface EtcdConnection {
 /** A connection whose requests are canceled together with the calling activity. */
 export type EtcdContext = Required<EtcdConnection>;
 
-/** The context of an operation that also accesses the members' hosts. */
 export type EtcdOperation = EtcdContext & EtcdDeps;
 
 export const post = <T>(

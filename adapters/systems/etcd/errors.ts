@@ -14,7 +14,7 @@ export const grpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** An error response from a member. `code` is the gRPC status code. */
+/** `code` is the gRPC status code. */
 export class EtcdError extends Error {
   override readonly name = 'EtcdError';
   constructor(
@@ -31,10 +31,6 @@ const ErrorBody = z.looseObject({
   error: z.union([z.string(), z.looseObject({ message: z.string() })]).optional(),
 });
 
-/**
- * Parses an error response from etcd's JSON gateway. A body in any other format is reported with its HTTP
- * status.
- */
 export function parseEtcdError(text: string, status: number): EtcdError {
   try {
     const { code, message, error } = ErrorBody.parse(JSON.parse(text));
@@ -53,10 +49,6 @@ export const isTransient = (error: unknown): boolean =>
 
 const authCodes: readonly number[] = [grpcCode.permissionDenied, grpcCode.unauthenticated];
 
-/**
- * Converts an `EtcdError` to a `RollgateError` that quotes etcd's message. Other errors are returned
- * unchanged.
- */
 export function asRollgateError(error: unknown, node: NodeId, action: string, remedy: string): unknown {
   if (!(error instanceof EtcdError)) return error;
   if (isTransient(error)) {
@@ -75,11 +67,6 @@ export function asRollgateError(error: unknown, node: NodeId, action: string, re
   );
 }
 
-/**
- * Lets a caller tolerate only an unreachable or temporarily unavailable member. Returns such an error as
- * SYSTEM_UNREACHABLE.
- * @throws Any other error, or the abort reason if the caller was canceled.
- */
 export function throwUnlessUnreachable(
   error: unknown,
   node: NodeId,
@@ -96,9 +83,8 @@ export const authRemedy =
   'Set spec.settings.user and spec.settings.password to the credentials of an etcd user with the root role, which maintenance and membership requests require.';
 
 /**
- * Returns whether authentication failed or permission was denied. The `etcdserver:` messages come from
- * https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go. Maintenance calls in 3.5 instead
- * return the code `unknown` with the `auth:` messages from
+ * The `etcdserver:` messages come from https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go.
+ * Maintenance calls in 3.5 instead return the code `unknown` with the `auth:` messages from
  * https://github.com/etcd-io/etcd/blob/release-3.5/server/auth/store.go.
  */
 export const isAuthError = (error: unknown): boolean =>

@@ -14,10 +14,7 @@ export interface KeyPage {
   readonly more: boolean;
 }
 
-/**
- * Reads one page of keys. See
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto.
- */
+/** See https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto. */
 export async function readRange(
   etcd: EtcdConnection,
   node: NodeId,

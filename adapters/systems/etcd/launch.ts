@@ -12,7 +12,6 @@ import { settingsOf } from './client.js';
 import type { EtcdSettings } from './settings.js';
 import { hostPart } from '../../util/address.js';
 
-/** The part of the launch specification that is the same for all members. */
 export const etcdProcess: LaunchSpec = {
   executable: 'etcd',
   args: [],
@@ -71,7 +70,6 @@ export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonl
   };
 }
 
-/** @throws SPEC_INVALID if `settings.peers` has no address for the node. */
 export const peerUrl = (settings: EtcdSettings, node: NodeId): string =>
   `${settings.peerTls ? 'https' : 'http'}://${peerAddress(settings, node)}`;
 
@@ -93,9 +91,8 @@ function bindAddress(address: string): string {
 }
 
 /**
- * Checks that a member still has its data before it is restarted. No configuration is needed, because a
- * member finds the leader automatically. A member without data must be removed and added again: it would
- * either fail to start or rejoin without its record of past votes.
+ * No configuration is needed, because a member finds the leader automatically. A member without data must be
+ * removed and added again: it would either fail to start or rejoin without its record of past votes.
  */
 export async function startAsReplica(
   host: HostLookup,

@@ -6,10 +6,7 @@ import { EtcdSettings } from './settings.js';
 const Authenticated = z.looseObject({ token: z.string() });
 const notEnabled = 'etcdserver: authentication is not enabled';
 
-/**
- * A pending authentication token. It resolves to undefined if no credentials are configured or authentication
- * is disabled.
- */
+/** Resolves to undefined if no credentials are configured or authentication is disabled. */
 export type Token = Promise<string | undefined>;
 
 export interface Logins {
@@ -19,7 +16,7 @@ export interface Logins {
   forget(cluster: ClusterSpec, token: Token): void;
 }
 
-/** Tokens are cached per cluster and credentials. `password` is a secret reference, not the secret. */
+/** `password` is a secret reference, not the secret. */
 const cacheKey = (cluster: ClusterSpec): string => {
   const { user, password } = EtcdSettings.parse(cluster.settings);
   return JSON.stringify([cluster.name, user, password]);

@@ -23,7 +23,7 @@ export interface ListedMember extends Member {
 }
 
 /**
- * Reads the member list through one voter. The read is linearizable, so the list is never stale. See
+ * `node` must be a voter. The read is linearizable, so the list is never stale. See
  * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-memberlistrequest-apietcdserverpbrpcproto.
  */
 export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<readonly ListedMember[]> {
@@ -39,7 +39,7 @@ export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<r
   }));
 }
 
-/** Matches a member to a node by peer address, which unlike the member name is unique. */
+/** Unlike the member name, the peer address is unique. */
 function nodeByPeer(
   cluster: ClusterSpec,
 

@@ -90,8 +90,8 @@ async function queryMember(etcd: EtcdContext, spec: NodeSpec): Promise<MemberRep
 }
 
 /**
- * Performs a linearizable read, which succeeds only if the member reaches the leader and the leader confirms
- * a quorum. See https://etcd.io/docs/v3.6/learning/api_guarantees/.
+ * The read succeeds only if the member reaches the leader and the leader confirms a quorum. See
+ * https://etcd.io/docs/v3.6/learning/api_guarantees/.
  */
 export async function readLinearizable(
   etcd: EtcdConnection,
@@ -111,16 +111,13 @@ function interpretQuorumRead(result: PromiseSettledResult<void>): Observed<boole
   return isTransient(result.reason) ? known(false) : unknown(messageOf(result.reason));
 }
 
-/**
- * Returns the only leader of the latest term, if there is one. A leader of an earlier term can no longer
- * commit.
- */
+/** A leader of an earlier term can no longer commit. */
 export function leaderOf(reports: readonly MemberReport[]): MemberReport | undefined {
   const leaders = leadersOfLatestTerm(reports);
   return leaders.length === 1 ? leaders[0] : undefined;
 }
 
-/** Returns the leader's member list, or else any other member's. Every list was confirmed by a quorum. */
+/** Any member's list will do, because every list was confirmed by a quorum. */
 export function membersOf(reports: readonly MemberReport[]): Observed<readonly ListedMember[]> {
   const listed = [leaderOf(reports), ...reports].find((r) => r?.members.kind === 'known');
   return listed?.members ?? unknown('no member returned a member list confirmed by a quorum');

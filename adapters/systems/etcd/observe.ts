@@ -56,7 +56,6 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
   };
 }
 
-/** Returns a blocker unless the responding member owns the data directory on the node's configured host. */
 async function hostMismatches(
   { host, cluster, ctx }: EtcdOperation,
   report: MemberReport,
@@ -146,10 +145,6 @@ function reachable(
   return unknown([failure ?? 'no response', ...(notListed === undefined ? [] : [notListed])].join('; '));
 }
 
-/**
- * Returns a message if the node has not been added yet or was removed. Returns undefined if it is listed or
- * the list is unknown.
- */
 function whyNotListed({ spec }: MemberReport, { members }: Context): string | undefined {
   if (members.kind === 'unknown' || members.value.some((m) => m.node === spec.id)) return undefined;
   return `${spec.id} is not in the member list`;

@@ -124,10 +124,7 @@ function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
   });
 }
 
-/**
- * Reports addresses that reach a different member. rollgate would otherwise check one member and stop
- * another.
- */
+/** With a wrong address, rollgate would check one member and stop another. */
 const wrongAddresses = (reports: readonly MemberReport[], members: readonly ListedMember[]): Obstacle[] =>
   reports.flatMap((r) => {
     const message = addressMismatch(r, members);
@@ -135,10 +132,6 @@ const wrongAddresses = (reports: readonly MemberReport[], members: readonly List
     return message === undefined ? [] : [{ code: 'WRONG_ADDRESS', node: r.spec.id, message, remedy }];
   });
 
-/**
- * Describes the mismatch if a node's client and peer addresses belong to different members. Otherwise,
- * returns undefined.
- */
 export function addressMismatch(report: MemberReport, members: readonly ListedMember[]): string | undefined {
   const { spec, status } = report;
   const listed = members.find((m) => m.node === spec.id);

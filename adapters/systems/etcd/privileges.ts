@@ -38,10 +38,7 @@ export async function checkPrivileges(etcd: EtcdContext): Promise<Obstacle[]> {
   }
 }
 
-/**
- * Describes the user and its roles. Returns undefined if the member is unavailable, which another check
- * reports.
- */
+/** Returns undefined if the member is unavailable, which another check reports. */
 async function describeUser(etcd: EtcdContext, node: string): Promise<string | undefined> {
   const { user } = settingsOf(etcd.cluster);
   if (user === undefined) return 'an unauthenticated client';

@@ -60,7 +60,7 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
   };
 }
 
-/** Returns the first successful result. Any member will do, because the read is linearizable. */
+/** Any member will do, because the read is linearizable. */
 async function readFromAny<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {
   const reasons: string[] = [];
   for (const { id } of cluster.nodes) {
@@ -82,7 +82,6 @@ function parseLedgerKey(runId: string, name: string): ProbeKey | undefined {
   return writer === undefined ? undefined : { runId, writer: Number(writer), seq: Number(seq) };
 }
 
-/** The value of a register, which identifies the last write to it. */
 const Register = z.object({ runId: z.string(), writer: z.number(), seq: z.number() });
 const Written = z.looseObject({ succeeded: z.literal(true) });
 
@@ -143,7 +142,6 @@ function createProbeClient(
   };
 }
 
-/** Builds one transaction that writes the ledger key and the register atomically. */
 function buildTransaction(cluster: ClusterSpec, key: ProbeKey): object {
   const put = (name: string, value: string): object => ({
     request_put: { key: toBase64(name), value: toBase64(value) },
@@ -189,7 +187,7 @@ const connectCodes = new Set([
   'ETIMEDOUT',
 ]);
 
-/** Returns whether connecting failed, in which case no part of the request was sent. */
+/** If connecting failed, no part of the request was sent. */
 function wasNeverSent(error: unknown): boolean {
   if (error instanceof RollgateError) return error.code === 'SYSTEM_UNREACHABLE' && wasNeverSent(error.cause);
   // Node.js reports one error for each IP address of the host.

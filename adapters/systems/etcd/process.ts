@@ -10,7 +10,6 @@ import {
 import { launch } from './launch.js';
 import { DataDirectory } from '../data-directory.js';
 
-/** @throws Error if the process is stopped or its state is unknown. */
 export async function requireProcess(
   host: NodeHost,
   cluster: ClusterSpec,
@@ -51,10 +50,6 @@ export async function findWalDirectory(
   return /-> (\/.*)\/[0-9a-f]+-[0-9a-f]+\.wal$/m.exec(openFiles)?.[1];
 }
 
-/**
- * Runs a command from /bin on the host and returns its standard output.
- * @throws HOST_UNKNOWN, or Error if the command fails.
- */
 export async function runOnHost(
   host: NodeHost,
   [executable, ...args]: readonly [string, ...string[]],

@@ -59,10 +59,6 @@ export function createScratch(client: EtcdClient): ScratchFacet {
   };
 }
 
-/**
- * Returns the result of `request`, or false if the node is unreachable.
- * @throws SYSTEM_REFUSED if the node rejects the request.
- */
 async function falseIfUnreachable(
   { ctx }: EtcdContext,
   node: NodeId,
@@ -77,17 +73,14 @@ async function falseIfUnreachable(
   }
 }
 
-/** Returns whether the node's local data has the value. A serializable read does not consult the quorum. */
+/** A serializable read does not consult the quorum. */
 const hasLocalValue = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promise<boolean> =>
   falseIfUnreachable(etcd, node, 'read a canary key', async () => {
     const { kvs } = await readRange(etcd, node, { key, serializable: true });
     return kvs[0]?.value === value;
   });
 
-/**
- * Returns the responding voters that lack the marker. Unresponsive nodes are skipped, because they do not
- * count as in sync anyway.
- */
+/** Unresponsive nodes are skipped, because they do not count as in sync anyway. */
 async function votersWithoutMarker(etcd: EtcdContext): Promise<readonly NodeId[]> {
   const statuses = await readStatuses(etcd);
   const voters = statuses.filter((s) => s.status?.learner === false).map((s) => s.node);

@@ -99,13 +99,11 @@ export async function readClusterLevel(
  */
 export const seriesOf = (version: string): string | undefined => /^(\d+\.\d+)(\.|$)/.exec(version)?.[1];
 
-/** Returns the previous series of the same major version, such as `3.5` for `3.6`. */
 export function seriesBefore(series: string): string | undefined {
   const [major, minor] = series.split('.').map(Number);
   return major === undefined || minor === undefined || minor === 0 ? undefined : `${major}.${minor - 1}`;
 }
 
-/** Returns a negative number if `a` belongs to an earlier series than `b`, and zero for the same series. */
 export function compareSeries(a: string, b: string): number {
   const [left, right] = [a, b].map((s) => s.split('.').map(Number));
   return (left?.[0] ?? 0) - (right?.[0] ?? 0) || (left?.[1] ?? 0) - (right?.[1] ?? 0);
@@ -128,10 +126,7 @@ export async function readStatuses(etcd: EtcdContext): Promise<Statuses> {
   );
 }
 
-/**
- * Returns the leader of the latest term that any node reports. A leader of an earlier term can no longer
- * commit.
- */
+/** A leader of an earlier term can no longer commit. */
 export function latestLeader(
   statuses: Statuses,
 ): { readonly node: NodeId; readonly status: MemberStatus } | undefined {
@@ -139,16 +134,12 @@ export function latestLeader(
   return leader?.status && { node: leader.node, status: leader.status };
 }
 
-/** Returns the nodes that lead in the latest reported term. Several do so only if their clusters differ. */
+/** There are several leaders only if their clusters differ. */
 export function leadersOfLatestTerm<T extends { readonly status?: MemberStatus }>(nodes: readonly T[]): T[] {
   const latest = Math.max(...nodes.map((n) => n.status?.term ?? 0));
   return nodes.filter((n) => n.status?.leads === true && n.status.term === latest);
 }
 
-/**
- * Returns the nodes in the order in which to try a request: the leader, other voters, learners, and
- * unresponsive nodes.
- */
 export function preferredNodes(statuses: Statuses): readonly NodeId[] {
   const leader = latestLeader(statuses)?.node;
   const rank = ({ node, status }: Statuses[number]): number => {
@@ -159,7 +150,6 @@ export function preferredNodes(statuses: Statuses): readonly NodeId[] {
   return [...statuses].sort((a, b) => rank(a) - rank(b)).map((s) => s.node);
 }
 
-/** Returns undefined if the member is unreachable or temporarily unavailable. Throws if it rejects the request. */
 export async function statusIfReachable(etcd: EtcdContext, node: NodeId): Promise<MemberStatus | undefined> {
   try {
     return await readStatus(etcd, node);

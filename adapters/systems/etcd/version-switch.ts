@@ -139,9 +139,7 @@ async function waitForLeader(etcd: EtcdContext): Promise<VersionState> {
   );
 }
 
-/**
- * Waits until the downgrade target is `target`, where undefined means no downgrade. Returns false on timeout.
- */
+/** An undefined `target` means no downgrade. */
 function waitForTarget(etcd: EtcdContext, target: string | undefined): Promise<boolean> {
   const hasTarget = async (): Promise<boolean> => {
     const downgrade = (await readVersionState(etcd))?.downgrade;

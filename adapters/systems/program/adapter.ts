@@ -18,7 +18,7 @@ import { ProgramSettings } from './settings.js';
 
 /*
  * An adapter call passes the operation (verb) as the last argument and a JSON request on standard input, and
- * reads one JSON response from standard output. protocol.ts defines the messages.
+ * reads one JSON response from standard output.
  */
 
 export interface AdapterDependencies {
@@ -152,7 +152,6 @@ function asEnvironment({ id, address, group }: NodeSpec, args: object): Record<s
   return environment;
 }
 
-/** Resolves `settings.secrets` to environment variables for the adapter. */
 export async function resolveSecrets(
   secrets: SecretResolver,
   settings: ProgramSettings,
@@ -163,10 +162,7 @@ export async function resolveSecrets(
   return Object.fromEntries(await Promise.all(pairs));
 }
 
-/**
- * Runs the adapter on the node's host (`settings.runs: node`). Each call starts a process, even if a session
- * was requested.
- */
+/** Each call starts a process, even if a session was requested. */
 async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal): Promise<CallResult> {
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'adapter' };
   const tool = { ...call, artifact: '', executable: call.program };
@@ -194,7 +190,6 @@ function quoteOutput(text: string): string {
   return JSON.stringify(trimmed.length > 150 ? `${trimmed.slice(0, 150)}…` : trimmed);
 }
 
-/** @throws SPEC_INVALID if the cluster's `spec.settings` is invalid. */
 export function settingsOf(cluster: ClusterSpec): ProgramSettings {
   const parsed = ProgramSettings.safeParse(cluster.settings);
   if (parsed.success) return parsed.data;

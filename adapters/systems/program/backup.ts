@@ -84,8 +84,8 @@ async function saveOnce(
 }
 
 /**
- * Selects a replica without lag if possible, to spare the primary a full read. `primaryIndex` is the last
- * entry that the primary has applied, if the adapter reports it.
+ * A replica without lag spares the primary a full read. `primaryIndex` is the last entry that the primary has
+ * applied, if the adapter reports it.
  */
 function chooseSource(
   group: GroupView | undefined,
@@ -103,7 +103,6 @@ function chooseSource(
   return { node: (caughtUp ?? primary).id, primaryIndex: valueOf(primary.position)?.offset };
 }
 
-/** Creates the backup directory and deletes the partial files of earlier attempts. */
 async function prepareDirectory(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   const leftovers = (await readdir(dirname(path))).filter(

@@ -8,7 +8,6 @@ type Entry = readonly [key: string, value: string];
 /** Returns whether a node has the canary, or throws an error that explains why it may not. */
 type CanaryCheck = (node: NodeId) => Promise<boolean>;
 
-/** Writes a canary through `from`, and returns a check that reads it from a node's local data. */
 export async function canaryByRead(
   adapter: AdapterContext,
   from: NodeId,
@@ -19,8 +18,8 @@ export async function canaryByRead(
 }
 
 /**
- * Writes a canary through `from`, and returns a check that compares log positions. The primary's position is
- * taken after the canary was read there, so a replica that has applied the same log up to it has the canary.
+ * The primary's position is taken after the canary was read there, so a replica that has applied the same log
+ * up to it has the canary.
  */
 export async function canaryByPosition(
   adapter: AdapterContext,

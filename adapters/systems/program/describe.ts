@@ -12,10 +12,7 @@ export const lacks = (
   feature: NonNullable<Description['lacks']>[number],
 ): boolean => description.lacks?.includes(feature) === true;
 
-/**
- * Returns a function that calls an adapter's `describe` operation once per cluster and caches the result.
- * Workers must be restarted to notice a changed executable.
- */
+/** The result is cached for each cluster, so workers must be restarted to notice a changed executable. */
 export function createDescriptions(deps: AdapterDependencies): Describe {
   const cache = new Map<string, Promise<Description>>();
   return (cluster, { signal }) => {

@@ -7,9 +7,8 @@ export const nodesIn = (cluster: ClusterSpec, group: GroupId): NodeId[] =>
   cluster.nodes.filter((n) => n.group === group).map((n) => n.id);
 
 /**
- * Returns the prefix of rollgate's test keys in a group. It always includes `rollgate/`, because
- * `settings.keyPrefix` may contain application keys. Each group has its own prefix, so that a key in one
- * group is never counted as a write to another.
+ * The prefix always includes `rollgate/`, because `settings.keyPrefix` may contain application keys. Each
+ * group has its own prefix, so that a key in one group is never counted as a write to another.
  */
 export function testKeyPrefix(cluster: ClusterSpec, group: GroupId): string {
   const { keyPrefix } = settingsOf(cluster);
@@ -18,7 +17,6 @@ export function testKeyPrefix(cluster: ClusterSpec, group: GroupId): string {
 }
 
 /**
- * Tries `act` on each node in turn and returns the first success.
  * @throws The first error with an unknown outcome, because that request may have taken effect, or else the
  * last error.
  */

@@ -7,10 +7,7 @@ import {
 } from '../../../core/index.js';
 import { settingsOf } from './adapter.js';
 
-/**
- * There are no arguments, because a service manager starts the node.
- * @throws SPEC_INVALID for a host of kind `local`, which has no service manager.
- */
+/** There are no arguments, because a service manager starts the node. A `local` host has no service manager. */
 export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   const { process, stopSignal } = settingsOf(cluster);
   if (nodeSpec(cluster, node).host.kind === 'local') {

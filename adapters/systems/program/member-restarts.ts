@@ -37,7 +37,6 @@ export async function restartNode(group: GroupContext, node: NodeId): Promise<vo
   await ensureRunning({ ...group, ctx }, node);
 }
 
-/** Returns why a node is not a healthy member of a group with one leader, or undefined if it is. */
 export function whyNotRecovered(view: ClusterView, node: NodeId): string | undefined {
   const observed = findNode(view, node);
   if (!observed || view.groups[0]?.primaries.length !== 1) return 'the cluster has no leader';

@@ -1,10 +1,7 @@
 import { z } from 'zod';
 import { Name, VersionText } from '../../../core/spec.js';
 
-/*
- * The protocol between rollgate and an adapter. Each operation (verb) has one JSON request and one JSON
- * response. Field names and values are a public interface, documented in docs/reference/adapter.md.
- */
+/* Field names and values are a public interface, documented in docs/reference/adapter.md. */
 
 /** Only breaking changes increase this version. New operations and new optional fields do not. */
 export const protocolVersion = 1;

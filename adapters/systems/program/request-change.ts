@@ -6,11 +6,7 @@ import type { Arguments } from './protocol.js';
 type ChangeVerb =
   'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'fill' | 'promote' | 'remove';
 
-/**
- * Requests a cluster-wide change. The fencing token is checked on the hosts first, so that a superseded
- * attempt changes nothing.
- * @throws Any error from {@link claimHosts} or {@link callAdapter}.
- */
+/** The fencing token is checked on the hosts first, so that a superseded attempt changes nothing. */
 export async function requestChange<V extends ChangeVerb>(
   adapter: AdapterContext,
   node: NodeId,

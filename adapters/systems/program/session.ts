@@ -34,7 +34,6 @@ interface Session {
   end(): void;
 }
 
-/** Creates a session whose process starts on the first request and is restarted when needed. */
 export function createSession({ secrets }: AdapterDependencies, cluster: ClusterSpec): Session {
   let current: SessionProcess | undefined;
   return {

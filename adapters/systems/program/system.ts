@@ -68,7 +68,7 @@ export function createProgramSystem(deps: SystemDependencies): BuiltInSystem {
   };
 }
 
-/** Placeholder version rules. A plan uses the adapter's rules from `offers` instead. */
+/** A plan uses the adapter's rules from `offers` instead. */
 const placeholderRules: DataSystem['versionRules'] = {
   seriesDepth: 1,
   step: 'same-series',

@@ -78,9 +78,8 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
 });
 
 /**
- * Returns the first candidate without lag. With asynchronous replication, only the first in-sync candidate is
- * eligible: the adapter of a crashed worker may still be promoting it, and promoting another would create two
- * primaries.
+ * With asynchronous replication, only the first in-sync candidate is eligible: the adapter of a crashed
+ * worker may still be promoting it, and promoting another would create two primaries.
  */
 function chooseCandidate(
   { nodes, durability }: GroupView,

@@ -25,7 +25,6 @@ const addMs = 5000;
 /** A request that fails within this time is repeated. */
 const retries = { timeoutMs: 30_000, pollMs: 1000 };
 
-/** Returns the leader among the existing members or, if there is none, the member that has applied the most. */
 async function findSource(group: AdapterContext, joiner: NodeId) {
   const reports = await Promise.all(
     group.cluster.nodes
@@ -39,7 +38,6 @@ async function findSource(group: AdapterContext, joiner: NodeId) {
   return members.find(({ role }) => role === 'primary') ?? members[0];
 }
 
-/** Repeats `attempt` until it returns true. Returns the last error message if it never does. */
 async function whyAttemptsFail(
   { ctx }: AdapterContext,
   attempt: () => Promise<boolean>,

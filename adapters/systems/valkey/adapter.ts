@@ -16,7 +16,6 @@ export const describe = (product: Product): Description =>
     atomicWrites: true,
   });
 
-/** Returns the cluster with the settings of the system `program`. Its own settings become `parameters`. */
 export const asProgram = (product: Product, cluster: ClusterSpec): ClusterSpec => ({
   ...cluster,
   settings: {

@@ -6,9 +6,8 @@ import type { ValkeySettings } from './settings.js';
 import { splitAddress } from '../../util/address.js';
 
 /*
- * Connections to Valkey and Redis servers. A command is never queued, retried or sent after its deadline.
- * SYSTEM_REFUSED means that the failed command had no effect, and SYSTEM_UNREACHABLE that its outcome is
- * unknown.
+ * A command is never queued, retried or sent after its deadline. SYSTEM_REFUSED means that the failed command
+ * had no effect, and SYSTEM_UNREACHABLE that its outcome is unknown.
  */
 
 export interface Endpoint {
@@ -21,7 +20,7 @@ export interface Endpoint {
 }
 
 export type Command = readonly [name: string, ...args: (string | number)[]];
-/** Sends a command. Concurrent calls are pipelined in order. */
+/** Concurrent calls are pipelined in order. */
 export type Call = <T = string>(...command: Command) => Promise<T>;
 export type Fields = Readonly<Record<string, string | undefined>>;
 
@@ -129,11 +128,9 @@ export const joinAddress = (host = '', port = ''): string =>
 export const parseInfo = (text: string): Fields =>
   Object.fromEntries([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name = '', value]) => [name, value]));
 
-/** Parses a reply in which names and values alternate. */
 export const parsePairs = (flat: readonly string[]): Fields =>
   Object.fromEntries(flat.flatMap((name, i) => (i % 2 === 0 ? [[name, flat[i + 1]]] : [])));
 
-/** Returns the fallback if the server's version does not have the subcommand. */
 export const orIfUnsupported = <T>(reply: Promise<T>, fallback: T): Promise<T> =>
   reply.catch((error: unknown) => {
     if (/unknown subcommand/i.test(messageOf(error))) return fallback;

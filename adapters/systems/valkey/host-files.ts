@@ -3,11 +3,8 @@ import type { z } from 'zod';
 import { type NodeHost, type NodeId, nodeSpec, RollgateError } from '../../../core/index.js';
 import type { Valkey } from './context.js';
 
-/* Accesses a node's configuration file, and rollgate's records in its data directory. */
-
 export const hostOf = (v: Valkey, node: NodeId): NodeHost => v.host(nodeSpec(v.cluster, node));
 
-/** Runs a command as the server's user and returns its output, or `undefined` if it silently exits with 1. */
 export async function runOnHost(
   v: Valkey,
   node: NodeId,

@@ -22,7 +22,6 @@ type Override = z.infer<typeof Override>;
 const readOverride = (v: Valkey, { id }: Pick<Server, 'id'>, kind: Kind): Promise<Override | undefined> =>
   readRecord(v, id, recordFile(v, id, kind), Override);
 
-/** Returns the settings that are currently overridden on a node, with their original values. */
 export async function readOriginals(v: Valkey, id: NodeId): Promise<(readonly [string, string])[]> {
   const originals = Object.entries(settings).map(async ([kind, name]) => {
     const record = await readOverride(v, { id }, kind as Kind);

@@ -17,7 +17,6 @@ export async function reconcileConfigFile(v: Valkey, server: Server): Promise<vo
   await restoreConfigFile(v, server);
 }
 
-/** Points a node at the primary, preferably with the address that a working replica uses. */
 export async function replicateFrom(
   v: Valkey,
   node: NodeId,

@@ -57,7 +57,6 @@ export async function readSentinel(
   };
 }
 
-/** The list is empty if the cluster has no Sentinels. */
 export const readSentinels = (v: Valkey, group: GroupId): Promise<Observed<SentinelView>[]> =>
   Promise.all(
     (v.settings.sentinel?.addresses ?? []).map((address) =>
@@ -68,7 +67,6 @@ export const readSentinels = (v: Valkey, group: GroupId): Promise<Observed<Senti
     ),
   );
 
-/** Returns the reason why a Sentinel has not settled on the given primary, or `undefined` if it has. */
 export function whyDisagrees(
   { address, primary, isFailingOver }: SentinelView,
   node: NodeId,
@@ -78,15 +76,14 @@ export function whyDisagrees(
   return `Sentinel ${address} reports ${primary.node ?? primary.address} as the primary instead of ${node}`;
 }
 
-/** Whether every Sentinel that responds has settled on the primary. */
 export const sentinelsAgree = async (v: Valkey, group: GroupId, primary: NodeId): Promise<boolean> =>
   (await readSentinels(v, group)).every(
     (s) => s.kind === 'unknown' || whyDisagrees(s.value, primary) === undefined,
   );
 
 /**
- * Returns the reason why a failover by this Sentinel might not select the node. Sentinel selects the lowest
- * `replica-priority` other than 0. See https://valkey.io/topics/sentinel/#replica-selection-and-priority.
+ * Sentinel selects the lowest `replica-priority` other than 0. See
+ * https://valkey.io/topics/sentinel/#replica-selection-and-priority.
  */
 export function whyNotSelected({ address, replicas }: SentinelView, node: NodeId): string | undefined {
   const candidate = replicas.find((r) => r.node === node && r.isEligible && r.priority > 0);

@@ -75,7 +75,6 @@ export function solePrimary(servers: readonly Server[]): Server | undefined {
   return primaries.length === 1 ? primaries[0] : undefined;
 }
 
-/** Whether both nodes report that the replica streams the primary's current history. */
 export const isStreaming = (replica: Server, primary: Server): boolean =>
   !primary.upstream &&
   replica.upstream?.node === primary.id &&

@@ -138,7 +138,7 @@ async function attach(v: Valkey, view: GroupView, started: readonly NodeId[]): P
   return describeAttached(view, detached);
 }
 
-/** Saves the roles and restores the files and priorities, in case a switchover failed or an earlier run was terminated. */
+/** A switchover may have failed, or an earlier run may have been terminated. */
 async function cleanUpSwitchover(v: Valkey, group: GroupId): Promise<void> {
   if (v.settings.clusterMode) return;
   const servers = await readReachable(v, group);

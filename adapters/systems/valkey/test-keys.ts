@@ -109,7 +109,6 @@ async function findRoute(v: Valkey, node: NodeId): Promise<Route> {
   return { primary: primary.node, key: testKey() };
 }
 
-/** Runs the commands atomically and returns the last reply. */
 async function transact(call: Call, commands: readonly Command[]): Promise<unknown> {
   await call('MULTI');
   const [, replies] = await Promise.all([

@@ -10,8 +10,8 @@ import { timeoutSignal } from '../../util/timeout-signal.js';
 import type { VaultSettings } from './settings.js';
 
 /*
- * Calls Vault's HTTP API. Requests go only to the addresses in the cluster file: they use no proxy, follow no
- * redirect, and are not forwarded by a standby. A repeated step-down therefore cannot reach the new active node.
+ * Requests go only to the addresses in the cluster file: they use no proxy, follow no redirect, and are not
+ * forwarded by a standby. A repeated step-down therefore cannot reach the new active node.
  */
 
 /** One operation's access to a Vault cluster. */
@@ -34,7 +34,7 @@ interface Request {
 /** The timeout for requests that do more work than a status query. */
 export const slowRequest = { timeoutMs: 30_000 };
 
-/** A failed request. `status` is undefined if there was no response. */
+/** `status` is undefined if there was no response. */
 export class VaultError extends RollgateError {
   constructor(
     message: string,

@@ -7,7 +7,7 @@ import { observe } from './observe.js';
 import { findActive, readLeader } from './status.js';
 import { unsealNodes } from './unseal.js';
 
-/** Writes the canary on the active node, and returns a Raft index that includes the write. */
+/** Returns a Raft index that includes the write. */
 export async function writeCanary(v: Vault, value: string): Promise<number> {
   const active = await findActive(v);
   const { data } = await findKv(v, active);

@@ -50,7 +50,6 @@ export const isVoter = ({ status }: Member): boolean => status === 'voter' || st
 
 const AutopilotState = z.object({ data: z.object({ servers: z.record(z.string(), Member) }) });
 
-/** Returns the Raft members as autopilot on the active node reports them. */
 export const readMembers = async (v: Vault, active: NodeId): Promise<Member[]> =>
   Object.values((await call(v, active, 'sys/storage/raft/autopilot/state', AutopilotState)).data.servers);
 

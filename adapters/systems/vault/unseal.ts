@@ -30,12 +30,11 @@ export function describeSealed(v: Vault, node: NodeId, seal: SealStatus): string
   return `is sealed and waiting for an operator to run \`vault operator unseal -address=${url}\` (key threshold: ${seal.t})`;
 }
 
-/** Returns the distinct key shares. */
 export const resolveKeys = async ({ settings, secrets }: Vault): Promise<string[]> => [
   ...new Set(await Promise.all(settings.unsealKeys.map((ref) => secrets.resolve(ref)))),
 ];
 
-/** Unseals every reachable sealed node, regardless of what restarted it. Without keys, only reports those nodes. */
+/** A node is unsealed regardless of what restarted it. */
 export async function unsealNodes(v: Vault): Promise<NodeChange[]> {
   const changes = v.cluster.nodes.map(async ({ id: node }): Promise<NodeChange[]> => {
     const seal = valueOf(await orUnknown(readSeal(v, node), v.ctx));

@@ -64,7 +64,6 @@ export const sendControl =
     return exitCodes.done;
   };
 
-/** Adds advice to `RUN_NOT_FOUND`. The history may have expired, or may be on a different Temporal server. */
 function withDowngradeAdvice(error: unknown): unknown {
   if (!(error instanceof RollgateError) || error.code !== 'RUN_NOT_FOUND') return error;
   const remedy = `${error.remedy} Check that you are connected to the Temporal server that ran the upgrade. If you restarted a Temporal development server, it must use the same --db-filename as before. If the run history is no longer available, downgrade with: rollgate upgrade FILE --to PREVIOUS-VERSION --downgrade`;

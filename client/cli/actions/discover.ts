@@ -76,7 +76,7 @@ export const tlsFiles = ({
     ),
   );
 
-/** Parses the address argument. A leading system name, as in `etcd https://db-1:2379`, is ignored. */
+/** A leading system name, as in `etcd https://db-1:2379`, is ignored. */
 export function parseAddress(args: readonly string[]): URL | string {
   const text = args.at(-1) ?? '';
   // A libpq URI or `key=value` string stays unparsed, because it can list several hosts.
@@ -133,7 +133,7 @@ function parseTargetHosts(
 const countTodos = (result: Discovered): number =>
   result.decide.flat().length + (needsRoutingReview(result) ? 1 : 0);
 
-/** Formats each note as a one-line YAML comment. A note can quote server output that spans several lines. */
+/** A note can quote server output that spans several lines. */
 const asComment = (notes: readonly string[]): string =>
   notes.map((note) => ` TODO: ${note.replace(/[\s\p{Cc}]+/gu, ' ')}`).join('\n');
 

@@ -5,10 +5,7 @@ import { requestableKinds } from '../../../adapters/spec/selectors.js';
 
 const schemaNames = ['Cluster', ...requestableKinds.map(schemaName), 'adapter', 'workflows'];
 
-/**
- * Accepts either name of a renamed document kind, and returns the internal (stored) name that keys the
- * schemas. For example, users see `MajorUpgrade`, whose stored name is `StorageMigration`.
- */
+/** Accepts either name of a renamed document kind, and returns the stored name, which keys the schemas. */
 function parseSchemaName(name: string): string {
   if (schemaNames.includes(schemaName(name))) return storedKind(name);
   throw new InvalidArgumentError(`Allowed choices are ${schemaNames.join(', ')}.`);

@@ -1,6 +1,6 @@
 import type { Command, Option } from 'commander';
 
-/** The candidates for a value. An empty list means free text. */
+/** An empty list means free text. */
 export type Candidates = 'files' | 'directories' | readonly string[];
 
 export interface CompletedOption {

@@ -82,7 +82,6 @@ export async function initialize(
   return refusals.every(({ acceptAs }) => acceptAs !== undefined) ? exitCodes.done : exitCodes.failed;
 }
 
-/** Returns the administrator account, if any, and validates both account names, which become part of sudo rules. */
 async function chooseAdmin(
   questions: Questions,
   { adminUser, login }: InitOptions,

@@ -41,7 +41,7 @@ export async function installAccess(
   await grantAccess(setup, hosts, cluster, () => access);
 }
 
-/** Validates account names, which become part of sudo rules. */
+/** Account names become part of sudo rules. */
 export function requireUserNames(users: readonly (string | undefined)[]): void {
   const invalid = users.find((user) => user !== undefined && !/^(?!ALL$)[a-z_][\w.-]*$/i.test(user));
   if (invalid !== undefined)

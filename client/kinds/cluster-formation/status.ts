@@ -141,7 +141,6 @@ export function formationStatus(input: {
   };
 }
 
-/** Returns whether the essential facts are known: the mode and, for a cluster, its members and leader. */
 export const isConclusive = ({ mode, members, leader }: FormationStatus): boolean =>
   mode !== 'unknown' && (mode !== 'cluster' || (members !== null && leader !== null));
 

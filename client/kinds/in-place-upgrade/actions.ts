@@ -18,7 +18,6 @@ export interface InPlaceOptions extends ConfirmOptions {
   readonly jobs?: number;
 }
 
-/** Returns the options of an in-place upgrade that were specified, as they appear on a command line. */
 export const inPlaceFlags = ({
   method,
   maxWritePause,

@@ -21,10 +21,7 @@ export interface ValidationOptions {
   readonly values?: boolean;
 }
 
-/**
- * Builds the input of the workflow that compares the source and target clusters.
- * @throws `CONTROL_REFUSED` unless the run is a major upgrade that is replicating changes.
- */
+/** @throws `CONTROL_REFUSED` unless the run is a major upgrade that is replicating changes. */
 export function validationInput(
   state: RunState,
   overrides: ValidationOptions | number = {},

@@ -47,8 +47,8 @@ function logCaveats(invocation: Invocation, state: RunState): void {
 }
 
 /**
- * Returns the timeout of the command, so that an unattended script never waits forever for a worker. The
- * default is the node's time limit plus ten minutes for the rest of the run.
+ * An unattended script must never wait forever for a worker. The default is the node's time limit plus ten
+ * minutes for the rest of the run.
  */
 const commandTimeoutMs = ({ timeout, within = 60_000 }: TimeLimits): number => timeout ?? within + 600_000;
 

@@ -1,6 +1,5 @@
 import { ApplicationFailure } from '@temporalio/common';
 
-/** Creates the failure for a request or result that is unsigned, or that was copied from another call. */
 export const rejection = (subject: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(
     `rejected ${subject}: its signature is missing, invalid or already used. The embedded workers accept only the rollgate commands of the user who started them`,

@@ -25,7 +25,6 @@ export interface ActivityResult {
 /** The global variable that enables the interceptors in the workflow bundle. */
 export const enablingGlobal = 'rollgateRequiresTickets';
 
-/** Returns the ticket in `args`, unless it is missing or was issued for a different call. */
 export function ticketIn(args: readonly unknown[], call: Ticket['validFor']): Ticket | undefined {
   const ticket = args.at(-1) as Ticket | null | undefined;
   return ticket?.validFor === call ? ticket : undefined;

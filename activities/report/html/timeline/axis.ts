@@ -19,7 +19,6 @@ import {
 import type { StatusSpan } from '../../kinds/kind.js';
 import { switchoverResults } from '../../../../core/run/wording.js';
 
-/** The scale covers at least one second. */
 export function timeScale(from: string, to: string, leftEdge: number): ScaleTime<number, number> {
   const start = Date.parse(from);
   return scaleUtc([start, Math.max(Date.parse(to), start + 1000)], [leftEdge, right]).clamp(true);
@@ -132,7 +131,6 @@ type EventKind = keyof typeof eventShapes;
 export const eventLegendEntry = (kind: EventKind, label: string): Markup =>
   legendEntry(kind, label, html`<path d="${eventShapes[kind]}" />`);
 
-/** Returns a function that draws an event at height `y`. Faults and failures get a line down to `bottom`. */
 export function eventMarker(x: TimeToX, y: number, bottom: number) {
   return (kind: EventKind, at: string, title: string): Markup => {
     const line = kind !== 'decision' && verticalLine(x(at), kind === 'failure' ? lanesTop : y, bottom);

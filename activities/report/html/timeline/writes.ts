@@ -11,10 +11,7 @@ import { presentationOf } from '../../kinds/registry.js';
 
 export const noticeableMs = 50;
 
-/**
- * Keeps the longest gap and all gaps that a client would notice. The rest are normal latency. `gaps` must be
- * sorted in descending order.
- */
+/** Shorter gaps are normal latency. `gaps` must be sorted in descending order. */
 export const noticeableGaps = <T extends { readonly ms: number }>(gaps: readonly T[]): T[] =>
   gaps.filter((gap, i) => i === 0 || gap.ms >= noticeableMs);
 
@@ -82,7 +79,7 @@ function pointsWithin(points: readonly RatePoint[], { from, to }: Span): RatePoi
   return [pointAt(from), ...inside, pointAt(to)];
 }
 
-/** Converts write counts to rates per second. A bucket covers one second, or more if buckets were merged. */
+/** A bucket covers one second, or more if buckets were merged. */
 function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
   return buckets.map((b, i) => {
     const ms = Math.max(1, msBetween(b.at, buckets[i + 1]?.at ?? end));

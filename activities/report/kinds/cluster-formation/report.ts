@@ -46,10 +46,7 @@ export const formationReport: KindReport<FormationRunState> = {
   },
 };
 
-/**
- * Returns the seed's conversion state. The initial value is a placeholder, so the result is `undefined` until
- * the seed has been inspected.
- */
+/** The initial mode is a placeholder until the seed has been inspected. */
 function modeOf(state: FormationRunState): Summary['mode'] {
   const { formation } = state;
   const wasInspected = formation.checkpoint !== '' || formation.wasRunning !== undefined;

@@ -6,10 +6,7 @@ import { formatClock, formatElapsed } from '../../format.js';
 
 /* The conversion of a standalone node, which a formation and a growth with a seed both perform. */
 
-/**
- * Returns whether the run never starts a probe. The probe starts in the `prepare`
- * step, which runs only if the membership changes.
- */
+/** The probe starts in the `prepare` step, which runs only if the membership changes. */
 export function neverProbed(state: RunState): boolean {
   if (state.writes) return false;
   const { steps, timeline, plan, direction, status } = state;

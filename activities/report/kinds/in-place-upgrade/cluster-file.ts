@@ -4,7 +4,7 @@ import { apiVersion, type ClusterSpec } from '../../../../core/spec.js';
 
 const asText = (ms: number | undefined): string | undefined => (ms === undefined ? undefined : duration(ms));
 
-/** Converts a parsed cluster back to a cluster file. Parsing turned the durations of windows and checks into numbers. */
+/** Parsing turned the durations of windows and checks into numbers. */
 export function renderClusterFile({ name, labels, windows, checks, ...others }: ClusterSpec): string {
   const spec = {
     ...others,

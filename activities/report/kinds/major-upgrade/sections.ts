@@ -141,15 +141,12 @@ const cutoverLabels: Readonly<Record<MigrationSummary['switches'][number]['resul
   undone: 'canceled',
 };
 
-/** Formats a row's key as `id=7, part=2`. For a table without a key, `key` contains all columns. */
+/** For a table without a key, `key` contains all columns. */
 const formatKey = (key: Readonly<Record<string, string | null>>): string =>
   Object.entries(key)
     .map(([name, value]) => `${name}=${formatCell(value)}`)
     .join(', ');
 
-/**
- * Formats a column value, distinguishing NULL from an empty string. `undefined` means that values were not
- * requested.
- */
+/** `undefined` means that values were not requested. */
 const formatCell = (value: string | null | undefined): string =>
   value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);

@@ -87,10 +87,6 @@ export function migrationLanes(migration: MigrationSummary, start: string, end: 
 
 type ActiveSpan = Span & { readonly side: Side };
 
-/**
- * Returns the periods in which each cluster accepted writes. The source is active first, and each completed
- * cutover or rollback starts a new period.
- */
 function activeClusterSpans({ switches }: MigrationSummary, start: string, end: string): ActiveSpan[] {
   const changes = switches.flatMap((s): { side: Side; at: string }[] =>
     s.openedAt === undefined ? [] : [{ side: receiverOf(s.direction), at: s.openedAt }],

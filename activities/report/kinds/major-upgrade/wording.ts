@@ -46,16 +46,11 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
   ];
 }
 
-/** Formats the direction of a cutover or rollback, as in `orders → orders-18`. */
 export const formatCutover = (
   { direction }: MigrationSummary['switches'][number],
   pair: MigrationSummary,
 ): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
 
-/**
- * Describes the writes lost with a target cluster that was declared lost, and the acknowledged risk that
- * allowed it. Returns `undefined` if there was no such loss.
- */
 export function formatLossWindow({ lossWindow, source, destination }: MigrationSummary): string | undefined {
   if (!lossWindow) return undefined;
   const { window, from, to, lost } = lossWindow;
@@ -79,7 +74,6 @@ interface PhaseSpan {
   readonly to?: string;
 }
 
-/** Returns the period of each phase, which lasts until the next phase starts or until `end`. */
 export const phaseSpans = ({ phases }: MigrationSummary, end: string): PhaseSpan[] =>
   phases.map(({ phase, at }, i) => {
     const next = phases[i + 1]?.at;

@@ -8,8 +8,8 @@ import type { InstalledHostSettings } from '../settings.js';
 import { packagedMajor, type Units, unitsOf, upgradedSettings } from './settings.js';
 
 /*
- * The root commands of an in-place major upgrade. They also appear in the sudoers rules, so like `access.ts`, this
- * module must not load the host implementation.
+ * These commands also appear in the sudoers rules, so like `access.ts`, this module must not load the host
+ * implementation.
  */
 
 export const reloadUnits = ['systemctl', 'daemon-reload'];
@@ -62,7 +62,6 @@ export const addPackages = (host: InstalledHostSettings, packages: readonly stri
 export const pinPackages = (host: InstalledHostSettings, names: readonly string[]): RootCommand[] =>
   holdCommands(host.package, names).filter((command) => !command.includes('delete'));
 
-/** Returns the new server's packages, with exact versions if the cluster file declares a release. */
 export function serverPackages(
   host: InstalledHostSettings,
   change: MajorChange,
@@ -133,7 +132,7 @@ export function backupTimers(host: InstalledHostSettings, change: MajorChange): 
   );
 }
 
-/** From version 18, Debian ships JIT compilation separately. Returns that package if the old server package included it. */
+/** From version 18, Debian ships JIT compilation separately. */
 export const jitPackages = ({ package: installer }: InstalledHostSettings, { to }: MajorChange): string[] =>
   installer.kind === 'apt' && (packagedMajor(installer) ?? 18) < 18 && Number(to) >= 18
     ? [`postgresql-${to}-jit`]

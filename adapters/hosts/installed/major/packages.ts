@@ -18,8 +18,6 @@ import {
 } from './commands.js';
 import { packagedMajor } from './settings.js';
 
-/* Installs the server and extension packages of a new major version while the old version is running. */
-
 const extensionsScript = loadScript(import.meta.url, './extension-packages.sh');
 const checkApt = loadScript(import.meta.url, './check-apt.sh');
 const checkDnf = loadScript(import.meta.url, './check-dnf.sh');

@@ -13,8 +13,8 @@ import { adaptUnit, reloadUnits, unitPath, unitSuffixes } from './commands.js';
 import { homeOf, type Units } from './settings.js';
 
 /*
- * Adapts systemd units to a new major version. If the unit's name contains the version, the operator's unit file
- * and drop-ins are copied to the new name. Otherwise, they are edited while the server is stopped.
+ * If a unit's name contains the major version, the operator's unit file and drop-ins are copied to the new
+ * name. Otherwise, they are edited while the server is stopped.
  */
 
 const changeScript = loadScript(import.meta.url, './change-units.sh');
@@ -41,7 +41,7 @@ const inspectUnits = (host: InstalledNode, units: Units): Promise<string> =>
     ...units.paths.map(([old]) => old),
   ]);
 
-/** Returns a unit's command line and environment values as one text, which is empty for an unknown unit. */
+/** The text is empty for an unknown unit. */
 async function startText(host: InstalledNode, unit: string): Promise<string> {
   const start = await readNextStart({ ...host, service: { kind: 'systemd', unit } });
   return start?.command.length ? [...start.command, ...Object.values(start.env)].join(' ') : '';

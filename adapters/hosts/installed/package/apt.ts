@@ -149,9 +149,6 @@ async function inspect(
   };
 }
 
-/**
- * Finds the packages of an undeclared version, retrying with current lists. Returns undefined if none exist.
- */
 async function findPackages(
   host: InstalledNode,
   name: string,

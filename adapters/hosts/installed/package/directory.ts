@@ -70,25 +70,18 @@ async function verifyDirectory(host: InstalledNode, artifact: DirectoryArtifact)
   return actual === undefined ? { kind: 'absent', path: artifact.path } : compareDigest(artifact, actual);
 }
 
-/**
- * Returns the digest of a directory on the host, or undefined if it does not exist.
- * @throws HOST_UNKNOWN
- */
+/** Returns undefined if the directory does not exist. */
 export async function digestOnHost(host: InstalledNode, path: string): Promise<string | undefined> {
   const entries = await listOnHost(host, path);
   return entries && digestEntries(entries);
 }
 
-/**
- * Lists a directory on the host for its digest, or returns undefined if it does not exist.
- * @throws HOST_UNKNOWN
- */
 export const listOnHost = (
   host: InstalledNode,
   path: string,
 ): Promise<readonly DigestedEntry[] | undefined> => runListing(host, path, listScript, [path]);
 
-/** Runs a script that has the output format and exit codes of `list.sh`, and parses the result. */
+/** The script must have the output format and exit codes of `list.sh`. */
 export async function runListing(
   host: InstalledNode,
   path: string,

@@ -6,7 +6,6 @@ import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-co
  * implementation. See https://dnf.readthedocs.io/en/latest/command_ref.html.
  */
 
-/** Returns names with versions, such as `postgresql17-server-17.10-1PGDG.rhel9`. */
 export const exactRpms = ({ packages }: PackageArtifact): string[] =>
   Object.entries(packages)
     .map(([name, version]) => `${name}-${version}`)
@@ -31,9 +30,7 @@ export const tryRpms = (artifact: PackageArtifact): readonly string[] =>
 /** Packages and their dependencies stay in this directory until dnf has verified their signatures. */
 const downloadDir = '/var/cache/rollgate/fetched';
 
-/**
- * Downloads packages with current metadata. Without `--downloaddir`, dnf would skip `file://` repositories.
- */
+/** Without `--downloaddir`, dnf would skip `file://` repositories. */
 export const fetchRpms = (command: 'install' | 'reinstall', artifact: PackageArtifact): readonly string[] =>
   dnf(command, '--refresh', '--downloadonly', `--downloaddir=${downloadDir}`, ...exactRpms(artifact));
 

@@ -192,7 +192,7 @@ async function planStaging(
   );
 }
 
-/** Returns the commands that rebuild the installed packages, or undefined if rpmrebuild is unavailable. */
+/** Returns undefined if rpmrebuild is unavailable. */
 async function planRebuild(
   host: InstalledNode,
   artifact: PackageArtifact,
@@ -223,9 +223,6 @@ async function areOffered(host: InstalledNode, artifact: PackageArtifact): Promi
   return exactRpms(artifact).every((rpm) => lines.includes(rpm.replace(/-0:/, '-')));
 }
 
-/**
- * Finds the packages of a version that the cluster file does not declare. Returns undefined if none exist.
- */
 async function findPackages(
   host: InstalledNode,
   name: string,
@@ -247,7 +244,6 @@ async function listSiblings(host: InstalledNode, name: string): Promise<string[]
   return (await host.query(action, `${siblingsScript}\nrpm_siblings "$1"`, [name])).trim().split('\n');
 }
 
-/** Returns the distinct `NAME=VERSION` pairs of the given packages that are installed. */
 async function listInstalled(host: InstalledNode, names: readonly string[]): Promise<string[]> {
   const script = `rpm -qa --qf '%{NAME}=%{EVR}\\n' "$@" | sed 's/=0:/=/' | sort -u`;
   return outputLines(await host.query('list the installed packages', script, names));

@@ -66,7 +66,6 @@ export function saveBinaries(binary: string, release: string): readonly RootComm
   ];
 }
 
-/** Downloads an upstream archive and unpacks it as the directory `release`. */
 export function downloadRelease(
   urlTemplate: string,
   version: string,
@@ -86,6 +85,5 @@ export function downloadRelease(
 export const releaseUrl = (urlTemplate: string, version: string): string =>
   urlTemplate.replaceAll('{version}', version);
 
-/** Returns the directory of a version for which the cluster file specifies no path. */
 export const defaultReleaseDir = (binary: string, version: string): string =>
   `/var/cache/rollgate/${basename(binary)}-${version}`;

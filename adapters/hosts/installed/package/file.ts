@@ -162,7 +162,6 @@ export const binaryInstaller = (
 
 const downloadTimeoutMs = 600_000;
 
-/** Returns undefined if the binary does not exist or prints no version. */
 async function readVersion(host: InstalledNode, path: string): Promise<string | undefined> {
   const script = '[ ! -f "$1" ] || exec timeout 10 "$1" --version';
   return extractVersion(await host.query(`run ${path} --version`, script, [path]));

@@ -7,7 +7,6 @@ import { checkPermissions } from '../permissions.js';
 
 const versionLockScript = loadScript(import.meta.url, './locked.sh');
 
-/** Returns those of the packages that have an apt hold or a dnf version lock. */
 export async function findPinned(host: InstalledNode, names: readonly string[]): Promise<string[]> {
   const script =
     host.package.kind === 'dnf' ? `${versionLockScript}\nversion_locked_rpms "$@"` : 'apt-mark showhold';

@@ -93,7 +93,7 @@ export async function readStatus(host: InstalledNode, launch: LaunchSpec): Promi
   return { kind: 'running', pid: server.pid, startedAt: server.startedAt.toISOString() };
 }
 
-/** @throws HOST_UNKNOWN if the server is running. `action` completes the message "cannot ...". */
+/** `action` completes the message "cannot ...". */
 export async function requireStopped(host: InstalledNode, launch: LaunchSpec, action: string): Promise<void> {
   const server = await findServer(host, launch);
   if (server) throw unknownHost(host.node, stillRunning(action, server.pid));

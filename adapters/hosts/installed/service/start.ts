@@ -12,9 +12,7 @@ import { findServer } from './process.js';
 const startTimeoutMs = 60_000;
 const pollMs = 20;
 
-/**
- * Rejects a server outside its supervisor. A package installation may have started another unit on the data.
- */
+/** A package installation may have started another unit on the data. */
 async function requireSupervised(host: InstalledNode, launch: LaunchSpec): Promise<void> {
   if (launch.supervisor !== 'active') return;
   const [obstacle] = await serviceObstacles(host, launch);

@@ -15,7 +15,6 @@ async function chooseStopMethod(host: InstalledNode, { supervisor }: LaunchSpec)
   return (await succeeds(host, host.manager.hasAutoRestart)) ? 'service-then-signal' : 'signal';
 }
 
-/** Runs the service's stop command. Returns its error instead of throwing, or undefined if it succeeds. */
 async function tryStopService(host: InstalledNode, timeoutMs: number): Promise<RollgateError | undefined> {
   const stopFailed = (reason: string) => unknownHost(host.node, `could not stop the service: ${reason}`);
   try {

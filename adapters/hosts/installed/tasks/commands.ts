@@ -5,7 +5,7 @@ import { repairCommand, rootRules } from '../access.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
 
-/* The root commands of maintenance tasks. Like `access.ts`, this module must not load the host implementation. */
+/* Like `access.ts`, this module must not load the host implementation. */
 
 export type PackageManager = 'apt' | 'dnf';
 
@@ -70,7 +70,7 @@ export function taskRootCommands(
   ];
 }
 
-/** Generates the sudoers rules for a cluster's tasks. They cover every node, so that all hosts can use one file. */
+/** The rules cover every node, so that all hosts can use one file. */
 export function taskSudoers(
   login: string,
   installer: PackageSettings,

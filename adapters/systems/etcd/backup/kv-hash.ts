@@ -65,7 +65,6 @@ export async function readHash(etcd: EtcdContext, node: NodeId, revision: number
 export const formatHash = ({ hash, revision, compactRevision }: KvHash): string =>
   `hash ${hash} at revision ${revision}, ${compactRevision < 0 ? 'never compacted' : `compacted at ${compactRevision}`}`;
 
-/** Parses the output of {@link formatHash}. Returns undefined for any other text. */
 export function parseHash(text: string): KvHash | undefined {
   const match = /^hash (\d+) at revision (\d+), (?:never compacted|compacted at (\d+))$/.exec(text);
   if (!match) return undefined;
@@ -76,7 +75,7 @@ export function parseHash(text: string): KvHash | undefined {
   };
 }
 
-/** Returns whether two hashes are equal, or undefined if their revisions make them incomparable. */
+/** Returns undefined if the revisions make the hashes incomparable. */
 export function sameHash(a: KvHash, b: KvHash): boolean | undefined {
   if (a.revision !== b.revision || a.compactRevision !== b.compactRevision) return undefined;
   return a.hash === b.hash;
@@ -92,15 +91,12 @@ export async function readRevision(etcd: EtcdContext, node: NodeId): Promise<num
 
 const Range = z.looseObject({ count: z.coerce.number().int().default(0) });
 
-/** The range that covers all keys. See https://etcd.io/docs/v3.6/learning/api/#range. */
+/** See https://etcd.io/docs/v3.6/learning/api/#range. */
 const everyKey = { key: toBase64('\0'), range_end: toBase64('\0') };
 /** Counting may scan every key. */
 const readMs = 60_000;
 
-/**
- * Counts the keys at `revision`, where 0 means the current one. The read is linearizable and requires a
- * quorum.
- */
+/** A `revision` of 0 means the current one. The read is linearizable and requires a quorum. */
 export async function countKeys(etcd: EtcdContext, node: NodeId, revision: number): Promise<number> {
   const body = { ...everyKey, count_only: true, revision: String(revision) };
   return (await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs })).count;
@@ -123,11 +119,7 @@ export async function compactCopy(copy: PrivateMember, revision: number): Promis
   await post(copy, copy.node, '/v3/kv/compaction', body, z.unknown(), { timeoutMs: readMs });
 }
 
-/**
- * Reads the hash at `target.revision`. If the member returns a cached hash from before
- * `target.compactRevision` (see {@link readHash}), its current hash is used instead, provided that the
- * revision matches.
- */
+/** The member can return a cached hash from before `target.compactRevision`. See {@link readHash}. */
 export async function readHashAt(
   etcd: EtcdContext,
   node: NodeId,

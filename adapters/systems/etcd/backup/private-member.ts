@@ -179,7 +179,6 @@ const exitedEarly = (scratch: NodeSpec): RollgateError =>
     'Check the temporary etcd log (../log/node.log, relative to the copied data directory). The data may be corrupt or may have been written by a newer etcd version.',
   );
 
-/** Returns distinct loopback ports that are currently free. */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   try {
@@ -190,11 +189,7 @@ async function freePorts(count: number): Promise<readonly number[]> {
   }
 }
 
-/**
- * Creates a scratch node's data directory if necessary and returns its path. The worker writes to the
- * directory directly, so it must run on the same host.
- * @throws HOST_UNKNOWN if the directory cannot be created or the worker cannot access it.
- */
+/** The worker writes to the directory directly, so it must run on the same host. */
 export async function ensureScratchDirectory(host: NodeHost, ctx: EffectContext): Promise<string> {
   await host.data.create(ctx);
   const path = (await host.data.inspect(ctx))?.path;
@@ -217,10 +212,7 @@ const inaccessible = (scratch: NodeSpec, reason: string, cause?: unknown): Rollg
     { cause },
   );
 
-/**
- * Copies a file into `directory` for the directory's owner, flushes it and returns its path. The target must
- * not exist.
- */
+/** The target must not exist. */
 export async function copyIntoDirectory(from: string, directory: string, name: string): Promise<string> {
   const to = join(directory, name);
   await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
@@ -228,7 +220,6 @@ export async function copyIntoDirectory(from: string, directory: string, name: s
   return to;
 }
 
-/** Changes the owner of a file to the owner of its directory, and flushes the file. */
 export async function chownToDirectoryOwner(path: string, directory: string): Promise<void> {
   // The node's user controls the directory and could replace the file with a symbolic link to gain another
   // file.

@@ -146,10 +146,7 @@ const whyNotStarted = ({ members }: StoredState): string =>
     ? 'the node was removed from a cluster and is missing from its own member list'
     : `the data was not checked because it belongs to a cluster with ${members.length} members`;
 
-/**
- * Selects the etcd version that changes the data least: the installed version, else the latest of the data's
- * series, else the earliest later one.
- */
+/** Selects the etcd version that changes the data least. */
 function selectVersion(
   versions: readonly string[],
   series: string | undefined,

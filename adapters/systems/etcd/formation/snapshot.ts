@@ -99,10 +99,7 @@ async function findReusableSnapshot(workspace: Workspace): Promise<SeedSnapshot 
   return facts !== undefined && (await fingerprint(facts.path)) === record.fingerprint ? snapshot : undefined;
 }
 
-/**
- * Hashes the names, sizes and modification times of all files under a directory. This detects whether etcd
- * has run on it, because etcd writes to its WAL at startup.
- */
+/** Detects whether etcd has run on a directory, because etcd writes to its WAL at startup. */
 export async function fingerprint(directory: string): Promise<string> {
   const hash = createHash('sha256');
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });

@@ -18,10 +18,7 @@ export interface StoredState extends StoredMembership {
 /** See https://etcd.io/docs/v3.6/learning/persistent-storage-files/. */
 export const databasePath = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
 
-/**
- * Reads the membership from a stopped member's database and WAL.
- * @throws Error if either cannot be read.
- */
+/** The member must be stopped. */
 export async function readStoredState(dataDir: string): Promise<StoredState> {
   const stored = await readStoredMembership(databasePath(dataDir));
   const ownerId = await readWalMemberId(join(dataDir, 'member', 'wal'));
@@ -120,7 +117,7 @@ interface Entry {
 type Bucket = ReadonlyMap<string, Buffer>;
 
 /**
- * Reads small top-level buckets. The file is not locked, so etcd must be stopped.
+ * The buckets must be small and at the top level. The file is not locked, so etcd must be stopped.
  * @throws Error if the file is not a bbolt database, or if a page that is read is corrupt.
  */
 async function readBuckets(path: string, names: readonly string[]): Promise<(Bucket | undefined)[]> {

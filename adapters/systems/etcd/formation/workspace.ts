@@ -26,7 +26,6 @@ export interface Workspace extends EtcdContext {
   readonly inspectionCopy: NodeHost;
 }
 
-/** @throws SYSTEM_REFUSED if the WAL is stored outside the data directory. */
 export function openWorkspace(etcd: EtcdOperation, seed: NodeId): Workspace {
   requireWalInDataDir(settingsOf(etcd.cluster));
   const node = nodeSpec(etcd.cluster, seed);
@@ -55,10 +54,7 @@ interface Milestone<T> {
 
 const milestone = <T>(name: string, schema: z.ZodType<T>): Milestone<T> => ({ name, schema });
 
-/**
- * Describes the saved snapshot. `sha256` is the file's digest, `hash` is etcd's keyspace hash, and `content`
- * is a summary for display.
- */
+/** `sha256` is the file's digest, `hash` is etcd's keyspace hash, and `content` is a summary for display. */
 export const snapshotTaken = milestone(
   'snapshot',
   z.strictObject({
@@ -73,10 +69,7 @@ export const snapshotTaken = milestone(
   }),
 );
 
-/**
- * Records the inputs of a completed restore: the snapshot's digest, the etcd version, the initial cluster
- * token and the peer URL.
- */
+/** `sha256` is the snapshot's digest, and `token` is the initial cluster token. */
 export const seedRestored = milestone(
   'restored',
   z.strictObject({ sha256: z.string(), version: z.string(), token: z.string(), peerUrl: z.string() }),
@@ -90,10 +83,6 @@ export const finalizing = milestone('finalize', z.strictObject({ suffix: z.strin
 
 const recordPath = (directory: string, { name }: { name: string }): string => join(directory, `${name}.json`);
 
-/**
- * Reads a milestone from the directory of {@link Workspace.files}. Returns undefined if it has not been
- * reached.
- */
 export const readMilestone = async <T>(
   directory: string | undefined,
   step: Milestone<T>,
@@ -106,11 +95,10 @@ export const writeMilestone = <T>(directory: string, step: Milestone<T>, record:
 export const deleteMilestone = (directory: string, step: { name: string }): Promise<void> =>
   rm(recordPath(directory, step), { force: true });
 
-/** Returns the directory of the snapshot and the milestones, or undefined if it does not exist. */
 export const filesDirectory = async (workspace: Workspace): Promise<string | undefined> =>
   (await workspace.files.data.inspect(workspace.ctx))?.path;
 
-/** Copies the data of `from` to a scratch node, after stopping any etcd that an earlier attempt left there. */
+/** An earlier attempt may have left etcd running on `to`. */
 export async function copyData(
   { cluster, node, ctx }: Workspace,
   from: NodeHost,

@@ -190,9 +190,6 @@ async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[
   return [{ code: 'DISK_TOO_SMALL', node, message, remedy: `Free up disk space on the host of ${node}.` }];
 }
 
-/**
- * Returns the free bytes for a node without a data directory. Commands for such a node run where the
- * directory will be created.
- */
+/** Commands for a node without a data directory run where the directory will be created. */
 const readParentFreeBytes = async (host: NodeHost, ctx: EffectContext): Promise<number> =>
   Number((await runOnHost(host, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);

@@ -57,8 +57,8 @@ async function blockUnit(unit: UnitNode): Promise<void> {
 }
 
 /**
- * Blocks the unit and removes the node from the member list. Blocking comes first, because if the member has
- * lost its data, only its entry in the list keeps the unit from bootstrapping a cluster.
+ * Blocking the unit comes first, because if the member has lost its data, only its entry in the member list
+ * keeps the unit from bootstrapping a cluster.
  */
 export async function leaveCluster(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
@@ -163,7 +163,6 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
  */
 const responseTimeoutMs = 1_800_000;
 
-/** @throws SYSTEM_REFUSED if the initial sync has not completed. */
 export async function unblockUnit(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   const member = await readMember(unit);

@@ -19,9 +19,7 @@ interface Joiner {
   readonly ctx: EffectContext;
 }
 
-/**
- * A misconfigured setting: its name, the required value, and a remedy if the fix is not to edit the setting.
- */
+/** `remedy` is set if the fix is not to edit the setting. */
 type Problem = readonly [name: string, needed: string, remedy?: string];
 
 /**

@@ -97,8 +97,8 @@ export function settingOf({ args, env, file }: EtcdConfig, name: string): string
 }
 
 /**
- * Returns a copy of the configuration with `values` overridden. Discovery settings are removed, because etcd
- * rejects them in combination with the `initial-cluster` that the caller sets.
+ * Discovery settings are removed, because etcd rejects them in combination with the `initial-cluster` that
+ * the caller sets.
  */
 export function withSettings(
   { args, env, file }: EtcdConfig,

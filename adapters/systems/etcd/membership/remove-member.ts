@@ -58,8 +58,8 @@ export async function removeFromList(etcd: EtcdOperation, node: NodeId): Promise
 }
 
 /**
- * Verifies that no listed member has the node's name or responds at its address. Otherwise, a wrong peer
- * address in the cluster file would look like a completed removal, and an active member would be stopped.
+ * Without this check, a wrong peer address in the cluster file would look like a completed removal, and an
+ * active member would be stopped.
  */
 async function requireNotListed(etcd: EtcdContext, node: NodeId, view: LeaderView): Promise<void> {
   const status = await statusIfReachable(etcd, node);

@@ -84,10 +84,7 @@ async function requireSameMember(etcd: EtcdContext, node: NodeId, member: Listed
   );
 }
 
-/**
- * Verifies that a member still has the data that it joined with. Without it, the member would lack entries
- * that it has acknowledged.
- */
+/** Without the data that it joined with, a member would lack entries that it has acknowledged. */
 async function requireMemberData(host: NodeHost, member: ListedMember, ctx: EffectContext): Promise<void> {
   const facts = await host.data.inspect(ctx);
   const empty = facts === undefined || facts.empty;
@@ -102,10 +99,6 @@ async function requireMemberData(host: NodeHost, member: ListedMember, ctx: Effe
   );
 }
 
-/**
- * Creates an empty data directory with a join record, unless the directory already belongs to this member.
- * Other data is moved aside.
- */
 async function prepareDataDirectory(
   host: NodeHost,
   member: ListedMember,
@@ -123,8 +116,8 @@ async function prepareDataDirectory(
 }
 
 /**
- * Builds `--initial-cluster` for a joining member. The peer URLs must match the member list exactly. Only the
- * joiner's name matters, so empty or conflicting names get placeholders.
+ * The peer URLs must match the member list exactly. Only the joiner's name matters, so empty or conflicting
+ * names get placeholders.
  */
 export function initialCluster(
   members: readonly ListedMember[],
@@ -141,10 +134,7 @@ export function initialCluster(
     .join(',');
 }
 
-/**
- * Adapts a command line for the first start. See
- * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/#add-a-new-member.
- */
+/** See https://etcd.io/docs/v3.6/op-guide/runtime-configuration/#add-a-new-member. */
 function joinLaunch(launchSpec: LaunchSpec, peers: string): LaunchSpec {
   const args = launchSpec.args.filter((arg) => !/^--initial-cluster(-state)?=/.test(arg));
   return { ...launchSpec, args: [...args, `--initial-cluster=${peers}`, '--initial-cluster-state=existing'] };
@@ -158,7 +148,6 @@ function joinLaunch(launchSpec: LaunchSpec, peers: string): LaunchSpec {
  */
 const joinRecordFile = 'rollgate-membership';
 
-/** Returns the member ID in the join record, or undefined if there is no record. */
 export async function readJoinRecord(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
   // A node that has never been started has no data directory.
   if ((await host.data.inspect(ctx)) === undefined) return undefined;
@@ -177,8 +166,8 @@ export const notAMember = (node: NodeId): RollgateError =>
   );
 
 /**
- * Rejects `--wal-dir`. rollgate moves, copies and recreates the data directory as a whole, so a separate WAL
- * would stay behind and be applied to the new data.
+ * rollgate moves, copies and recreates the data directory as a whole, so a separate WAL would stay behind and
+ * be applied to the new data.
  */
 export function requireWalInDataDir({ args }: EtcdSettings): void {
   const separate = args.find((arg) => arg.startsWith('--wal-dir='));

@@ -33,7 +33,7 @@ export async function checkNextConfig(etcd: EtcdOperation, targets: readonly str
   };
 }
 
-/** Checks 3.5 members for v2 API data, which prevents etcd 3.6 from starting. */
+/** v2 API data prevents etcd 3.6 from starting. */
 export async function checkV2Data(
   etcd: EtcdOperation,
   targets: readonly string[],
@@ -133,8 +133,7 @@ async function checkTemplate(
 const forceFlag = 'force-new-cluster';
 
 /**
- * Reports `force-new-cluster`, which makes a restarted member remove all other members from its list. See
- * `bootstrapWALFromSnapshot` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/bootstrap.go.
+ * See `bootstrapWALFromSnapshot` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/bootstrap.go.
  */
 export const forceNewClusterObstacles = ({ id }: NodeSpec, config: EtcdConfig): Obstacle[] =>
   isEnabled(config, forceFlag)

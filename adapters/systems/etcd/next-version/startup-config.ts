@@ -66,7 +66,7 @@ export async function readStartupConfigs(
   };
 }
 
-/** Adds the current contents of the configuration file, which etcd reads on every start. */
+/** etcd reads the configuration file on every start. */
 export async function withConfigFile(
   host: NodeHost,
   config: EtcdConfig,
@@ -123,13 +123,10 @@ async function readProcessConfig(host: NodeHost, pid: number, ctx: EffectContext
   return { args, env: etcdVariables(pairs) };
 }
 
-/**
- * Reads a file of NUL-terminated strings. See https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html.
- */
+/** See https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html. */
 const readNulSeparated = async (host: NodeHost, path: string, ctx: EffectContext): Promise<string[]> =>
   (await runOnHost(host, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
 
-/** Returns the path of the configuration file, or undefined if etcd uses none. */
 function configFilePath({ args, env }: EtcdConfig): string | undefined {
   const flag = /^--?config-file(?:=(.*))?$/;
   const index = args.findLastIndex((arg) => flag.test(arg));
@@ -137,10 +134,6 @@ function configFilePath({ args, env }: EtcdConfig): string | undefined {
   return path === '' ? undefined : path;
 }
 
-/**
- * Returns whether a boolean setting is enabled. The file takes precedence, then the last flag, then the
- * environment variable.
- */
 export function isEnabled({ args, env, file }: EtcdConfig, name: string): boolean {
   if (file) return file[name] === true;
   const flag = args.findLast((arg) => [`-${name}`, `--${name}`].includes(arg.replace(/=.*/s, '')));

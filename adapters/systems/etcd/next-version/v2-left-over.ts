@@ -92,7 +92,6 @@ const unchecked = (node: string, reason: string, remedy: string): Obstacle => ({
   acceptAs: 'v2-unchecked',
 });
 
-/** Returns the directory of a declared 3.5 release whose etcdutl is recent enough. */
 const declaredEtcdutl = ({ artifacts }: ClusterSpec): string | undefined =>
   Object.entries(artifacts)
     .filter(([version]) => seriesOf(version) === '3.5' && compareVersions(version, minCheckVersion) >= 0)
@@ -105,10 +104,6 @@ const declaredEtcdutl = ({ artifacts }: ClusterSpec): string | undefined =>
 const findScript =
   'exe=$(readlink "/proc/$1/exe"); PATH="${exe%/*}:${2:+$2:}$PATH"; command -v etcdutl || true';
 
-/**
- * Returns the directory that contains etcdutl. It searches next to the running etcd binary, then in
- * `declared`, then on the PATH.
- */
 async function findEtcdutl(
   host: NodeHost,
   cluster: ClusterSpec,

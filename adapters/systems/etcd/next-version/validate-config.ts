@@ -6,7 +6,7 @@ import { type EtcdConfig, envVariableName } from './startup-config.js';
  * impossible data directory, so it validates all settings and then exits.
  */
 
-/** A command that runs an etcd binary. etcd's own arguments are appended to `args`. */
+/** etcd's own arguments are appended to `args`. */
 export type EtcdCommand = Pick<ToolRun, 'artifact' | 'executable' | 'args'>;
 
 /**
@@ -63,10 +63,7 @@ const overrideFile = ({ args }: EtcdConfig, file: NonNullable<EtcdConfig['file']
   input: JSON.stringify({ ...file, ...overrides }),
 });
 
-/**
- * Extracts the error from etcd's output. Flag errors are plain lines, and others are in the `error` field of
- * a JSON log line.
- */
+/** Flag errors are plain lines, and others are in the `error` field of a JSON log line. */
 function extractError(output: string): string | undefined {
   const lines = output.split('\n').filter((line) => line.trim() !== '');
   const flag = lines.find((line) => /^(flag |invalid )/.test(line));

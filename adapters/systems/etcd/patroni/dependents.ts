@@ -46,8 +46,8 @@ export async function findPatroniClusters(etcd: EtcdContext): Promise<Observed<r
 }
 
 /**
- * Returns whether `version` includes a change. `releases` lists, in ascending order, the first release with
- * the change in each series. All later series include it.
+ * `releases` lists, in ascending order, the first release with the change in each series. All later series
+ * include it.
  */
 function includesChange(version: string, releases: readonly string[]): boolean {
   const first = releases.find((r) => seriesOf(r) === seriesOf(version)) ?? releases.at(-1) ?? '';

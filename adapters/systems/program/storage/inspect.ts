@@ -5,10 +5,7 @@ import type { Description } from '../describe.js';
 import type { Verb } from '../protocol.js';
 import { formatStorages, readStorages } from './storages.js';
 
-/**
- * The adapter operations that a storage change requires, with descriptions for messages. See R-MIG 6 in
- * test/RULES.md.
- */
+/** See R-MIG 6 in test/RULES.md. */
 const storageVerbs = {
   storages: "lists a node's storage engines",
   wire: "reports a node's identity and peer protocols",

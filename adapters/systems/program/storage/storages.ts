@@ -18,6 +18,5 @@ export async function readStorages(adapter: AdapterContext, node: NodeId): Promi
 
 export const isServing = ({ state }: Storage): boolean => state === 'serving';
 
-/** Formats the engines for a message, for example `bolt (serving), journal (fed)`. */
 export const formatStorages = (storages: readonly Storage[]): string =>
   storages.map(({ engine, state }) => `${engine} (${state})`).join(', ');
