@@ -62,13 +62,12 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-/** Capitalizes a fragment that starts a line. Do not use it for text that may start with a name. */
+/** Do not use this for text that may start with a name. */
 export const capitalized = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
 export const replicationName = (direction: string): string =>
   direction === 'forward' ? 'forward replication' : 'reverse replication';
 
-/** Separates groups of lines with a blank line, and omits empty groups. */
 export const joinSections = (sections: readonly (readonly string[])[]): string =>
   sections
     .filter((lines) => lines.length > 0)

@@ -7,9 +7,8 @@ import { Address, Duration, Name, NodeName, Sha256, Size, VersionText } from './
 import { taskFields } from './spec-tasks.js';
 
 /**
- * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an
- * error. The settings of a specific system, host kind or proxy are opaque here. Their own modules define
- * them, and `spec` combines all schemas to validate a file.
+ * An unknown key is an error. The settings of a specific system, host kind or proxy are opaque here. Their
+ * own modules define them, and `spec` combines all schemas to validate a file.
  */
 
 /** The schema for the settings of one system, host kind or proxy, whether built in or from a plugin. */

@@ -7,7 +7,6 @@ export const specialReplicasOf = (
   nodes: readonly { readonly id: NodeId; readonly aside?: SpecialReplica }[] = [],
 ): SpecialReplicas => Object.fromEntries(nodes.flatMap(({ id, aside }) => (aside ? [[id, aside]] : [])));
 
-/** Returns the nodes that the cluster file excludes from promotion. */
 export const declaredSpecialReplicas = ({ nodes }: Pick<ClusterSpec, 'nodes'>): SpecialReplicas =>
   Object.fromEntries(
     nodes

@@ -7,7 +7,6 @@ export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterS
   nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
 });
 
-/** Returns the replication groups of a cluster, in cluster file order. */
 export const groupsIn = ({ nodes }: Pick<ClusterSpec, 'nodes'>): string[] => [
   ...new Set(nodes.map((n) => n.group)),
 ];

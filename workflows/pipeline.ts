@@ -142,10 +142,7 @@ function initialPipelineState({ pipeline: spec, stages }: PipelineInput): Pipeli
   };
 }
 
-/**
- * Creates the initial state of a stage. Each stage has its own run ID, which keeps their temporary test data
- * separate.
- */
+/** Each stage has its own run ID, which keeps their temporary test data separate. */
 function initialStageState(
   stages: readonly StageSpec[],
   pipeline: PipelineState,
@@ -160,9 +157,6 @@ function initialStageState(
 const freshState = (spec: StageSpec): StageRunState =>
   stageOf({ kind: kindOfSpec(spec).name }).initialState(spec);
 
-/**
- * Creates the state of a run that rolls back a completed stage. It reuses that stage's plan and approvals.
- */
 function rollbackState(
   { run, spec, plan, nodes, approved }: StageRunState,
   pipeline: PipelineState,

@@ -198,7 +198,6 @@ function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Findin
   return { verdict, observed: evidence };
 }
 
-/** Without `version`, any reported version passes. */
 const checkVersion = (node: NodeView, version = valueOf(node.version) ?? ''): Finding =>
   whyUnreachable(node) ??
   whyWrongVersion(node, [version]) ??
@@ -250,7 +249,6 @@ function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding 
   );
 }
 
-/** The result is unknown if a listed node is missing from the observation. */
 function checkAllOnTarget(
   group: GroupView,
   versions: Readonly<Record<string, string>>,
@@ -288,7 +286,6 @@ export function checkLevelActive(group: GroupView, level: string): Finding {
   );
 }
 
-/** The result is unknown if `except` leaves no node. */
 function everyNode(
   group: GroupView,
   except: readonly NodeId[],

@@ -16,10 +16,7 @@ export const pass = (observed: string): Finding => ({ verdict: 'pass', observed 
 export const hold = (observed: string): Finding => ({ verdict: 'hold', observed });
 export const notKnown = (observed: string): Finding => ({ verdict: 'unknown', observed });
 
-/**
- * Returns `undefined` only if the fact is known and acceptable.
- * @param subject Completes the message "could not determine …".
- */
+/** @param subject Completes the message "could not determine …". */
 export function whyUnmet<T>(
   fact: Observed<T>,
   subject: string,

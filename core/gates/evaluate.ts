@@ -28,11 +28,9 @@ export function evaluateGates(
   });
 }
 
-/** An empty list does not count as a pass. */
 export const allPass = (verdicts: readonly GateVerdict[]): boolean =>
   verdicts.length > 0 && verdicts.every((v) => v.verdict === 'pass');
 
-/** Whether two lists have the same gates, nodes and verdicts, ignoring the observed values. */
 export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[]): boolean =>
   a.length === b.length &&
   a.every((left, i) => {

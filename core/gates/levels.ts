@@ -35,7 +35,6 @@ export const checkVersionFits = (
         : `group ${id} is at feature level ${active}, which version ${version} does not support (supported: ${levels.join(', ') || 'none known'})`,
   ) ?? pass(`version ${version} supports the current feature level of group ${id}`);
 
-/** Returns the log position of the last feature level change, from the first node that reports one. */
 export const levelSince = ({ nodes }: GroupView): Position | undefined =>
   nodes.flatMap((n) => (n.levelSince && valueOf(n.levelSince)) ?? [])[0];
 
@@ -67,6 +66,5 @@ export function checkOnePosition(group: GroupView): Finding {
   );
 }
 
-/** Returns the feature level of a group, or `undefined` if it has none or the level is unknown. */
 export const activeLevel = (group: GroupView | undefined): string | undefined =>
   group?.featureLevel && valueOf(group.featureLevel.active);

@@ -33,7 +33,7 @@ export const backupGates = (capabilities: BackupSupport): StepGates => ({
 
 export type BackupSupport = Pick<Capabilities, 'backup' | 'compare'> | undefined;
 
-/** Returns the final data comparison, which detects nodes that diverged while running different versions. */
+/** The comparison detects nodes that diverged while running different versions. */
 export const finalComparisonGates = (capabilities: BackupSupport): StepGates =>
   comparesAtEnd(capabilities) ? { copies: 'copies-identical' } : {};
 
@@ -57,7 +57,7 @@ export const recoveredGates = (
   { gate: 'others-in-sync', node: primary, maxLag, except: [] },
 ];
 
-/** Returns the gates before a node is taken out of service. See R-ROLL 3 in test/RULES.md. */
+/** See R-ROLL 3 in test/RULES.md. */
 const stopGates = (
   { node, group, versions }: { node: NodeId; group: GroupId; versions: readonly string[] },
   { accept, maxLag }: Limits,
@@ -92,7 +92,7 @@ type SupportedLevels = Readonly<Record<string, readonly string[]>> | undefined;
 export const levelSupportGates = (group: GroupId, version: string, supported: SupportedLevels): Gate[] =>
   supported ? [{ gate: 'version-understands-level', group, version, levels: supported[version] ?? [] }] : [];
 
-/** Returns the gates for returning a node to service on version `to`. See R-ROLL 5 and 6. */
+/** See R-ROLL 5 and 6. */
 export const rejoinGates = ({ node, to, soak }: { node: NodeId; to: string; soak: number }) =>
   ({
     started: startGates(node, to),
@@ -170,7 +170,7 @@ export const switchoverGates = (
   { gate: 'candidate-in-sync', group, candidates, maxLag: limits.maxLag, version },
 ];
 
-/** Returns all gates of a switchover for a plan, assuming that the first candidate is promoted. */
+/** Assumes that the first candidate is promoted. */
 export function plannedSwitchover(
   step: Parameters<typeof switchoverGates>[0] & { how: Capabilities['switchover'] },
   limits: Limits,
@@ -226,10 +226,7 @@ export const joinGates = (
     canary: 'canary-replicated',
   }) satisfies StepGates;
 
-/**
- * Returns the gates of a restart for a plan. Only their names are meaningful; the workflow uses
- * `nodeUpgradeGates`.
- */
+/** Only the gate names are meaningful, which a plan shows. The workflow uses `nodeUpgradeGates`. */
 export function restartGates(
   node: NodeId,
   group: GroupId,
@@ -239,10 +236,7 @@ export function restartGates(
   return { ...nodeUpgradeGates(step, limits), artifact: [] };
 }
 
-/**
- * Returns the gates for adding a node to a running cluster. No member stops, so redundancy is not checked.
- * See R-FORM 5.
- */
+/** No member stops, so redundancy is not checked. See R-FORM 5. */
 export const growthGates = (
   {
     node,
@@ -262,7 +256,7 @@ export const growthGates = (
     ...rejoinGates({ node, to, soak }),
   }) satisfies StepGates;
 
-/** Returns the gates for moving a node to new storage. See R-MIG 6. */
+/** See R-MIG 6. */
 export const storageGates = (
   node: NodeId,
   group: GroupId,
@@ -287,9 +281,6 @@ export const streamGates = (direction: Direction, { maxLag }: Limits): Gate[] =>
   { gate: 'stream-caught-up', direction, maxLag },
 ];
 
-/**
- * Requires all nodes of the cluster that accepts, or will accept, writes in a major upgrade to be healthy.
- */
 export const replicaGates = ({ maxLag }: Limits): Gate[] => [{ gate: 'replicas-caught-up', maxLag }];
 
 /** The checks of a major upgrade for objects that appeared after planning and would not be migrated. */

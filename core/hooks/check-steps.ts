@@ -29,7 +29,7 @@ export interface CheckStep extends Pick<Trigger, 'id' | 'when' | 'node'> {
 
 export const isCheckStep = (id: string | undefined): boolean => id?.startsWith('check/') === true;
 
-/** Records that an operator skipped the failed step, if it is a check. Returns whether it is one. */
+/** Returns whether the failed step is a check. */
 export function skipFailedCheck({ steps }: RunState): boolean {
   const step = steps.at(-1);
   if (step?.result !== 'failed' || !isCheckStep(step.id)) return false;

@@ -11,7 +11,7 @@ const pointTexts: Readonly<Record<CheckPoint, string>> = {
   'after-switchover': 'after a switchover or cutover',
 };
 
-/** Applies the defaults. The schema has none, so that a parsed check contains only what its file specifies. */
+/** The schema has no defaults, so that a parsed check contains only what its file specifies. */
 export const checkSettings = ({
   when = ['before-run', 'after-node', 'after-switchover'],
   delay = 0,

@@ -33,7 +33,7 @@ export async function deliveryOutcome(sending: Promise<void>): Promise<Delivery>
   }
 }
 
-/** Builds a message ID without periods, which separate the signed fields in Standard Webhooks. */
+/** Periods separate the signed fields in Standard Webhooks. */
 export const messageId = (...parts: readonly string[]): string => parts.join('/').replaceAll('.', '_');
 
 export const receiverKey = (to: NotifyTarget): string => to.slack ?? to.webhook ?? '';

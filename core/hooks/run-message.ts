@@ -25,7 +25,7 @@ export interface Receiver {
   readonly cluster: ClusterSpec;
 }
 
-/** Lists each receiver once. In a pipeline, the receivers of earlier stages stay subscribed. */
+/** In a pipeline, the receivers of earlier stages stay subscribed. */
 export const receiversOf = (state: RunState): Receiver[] =>
   chaptersOf(state)
     .flatMap(({ spec }) =>

@@ -4,7 +4,6 @@ import type { PipelineState } from './state.js';
 
 /* A chapter is the state of one executed pipeline stage, or of the rollback of a stage. */
 
-/** Returns all chapters, ending with the current one. A run outside a pipeline has one chapter. */
 export const chaptersOf = (state: RunState): readonly RunState[] => [...(state.chapters ?? []), state];
 
 /**
@@ -22,14 +21,13 @@ export interface ChapterStage {
   readonly rollback: boolean;
 }
 
-/** Finds the stage of a chapter by its run ID. A rollback has the stage's run ID with the suffix `.back`. */
+/** A rollback has the stage's run ID with the suffix `.back`. */
 export function findChapterStage(chapter: Pick<RunState, 'run'>, { stages }: PipelineState): ChapterStage {
   const { id } = chapter.run;
   const stage = stages.findIndex(({ runId }) => id === runId || id === `${runId}.back`);
   return stage < 0 ? { rollback: false } : { stage, rollback: id !== stages[stage]?.runId };
 }
 
-/** Whether the whole run has finished, including all stages if it is a pipeline. */
 export const isOver = ({ status, pipeline }: Pick<RunState, 'status' | 'pipeline'>): boolean =>
   pipeline ? pipeline.outcome !== undefined : status.kind === 'ended';
 
@@ -69,7 +67,7 @@ function downsample<T>(
   return list.filter((item, i) => selected.has(keyOf(item, i)));
 }
 
-/** Merges adjacent buckets of the write probe. Dropping buckets instead could hide a write gap. */
+/** Dropping buckets instead of merging them could hide a write gap. */
 function mergeBuckets(buckets: readonly ProbeBucket[]): readonly ProbeBucket[] {
   if (buckets.length <= limits.seconds) return buckets;
   return mergeBuckets(

@@ -78,7 +78,6 @@ export function stageText(state: RunState): string | undefined {
   ].join('; ');
 }
 
-/** Returns a display name such as `orders-17.10` or `rollback of orders-17.10`. */
 export function chapterName(chapter: RunState, pipeline: PipelineState): string {
   const { stage, rollback } = findChapterStage(chapter, pipeline);
   const name = (stage === undefined ? undefined : pipeline.stages[stage]?.name) ?? chapter.run.name;

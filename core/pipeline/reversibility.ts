@@ -7,7 +7,6 @@ import type { RunState } from '../run/state.js';
 export const pointOfNoReturnIn = (kind: RunState['kind'], plan: Plan): StepId | undefined =>
   kindNamed(kind)?.stage?.keeps ? undefined : plan.pointOfNoReturn;
 
-/** States for the pipeline's plan whether a stage can be rolled back. A stage without steps has no statement. */
 export function describeStageRollback(kind: RunState['kind'], plan: Plan): string | undefined {
   if (plan.kind !== 'possible') return undefined;
   const step = pointOfNoReturnIn(kind, plan);

@@ -5,7 +5,7 @@ import type { CommonInput } from '../run/state.js';
 
 export type StageRunState = RunStates[KindWith<'stage'>];
 
-/** The documents of one pipeline stage. Each stage is a run with its own plan and write verification. */
+/** Each stage is a run with its own plan and write verification. */
 export type StageSpec = StageRunState['spec'];
 
 export interface PipelineInput extends CommonInput<StageRunState> {

@@ -91,11 +91,9 @@ export const choosesPrimary = (
   support: Pick<Capabilities, 'switchover' | 'electsSuccessor'> | undefined,
 ): boolean => support?.switchover !== 'election' && !support?.electsSuccessor;
 
-/** Whether the switchover of an upgrade also installs the target version on the previous leader. */
 export const upgradesInElection = (support: Capabilities | undefined): boolean =>
   support?.switchover === 'election' && support.upgradesStoppedLeader === true;
 
-/** Whether a switchover stops the previous primary and starts it again as a replica. */
 export const switchoverRestartsPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
   support?.switchover === 'fence' || support?.switchover === 'election';
 

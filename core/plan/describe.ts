@@ -170,7 +170,7 @@ const field = (label: string, values: readonly string[]): string[] =>
 
 const width = 100;
 
-/** Wraps text with a hanging indent. A command in backticks stays on one line. */
+/** A command in backticks stays on one line. */
 function wrapped(prefix: string, text: string): string[] {
   const lines: string[] = [];
   for (const word of text.match(/(?:`[^`]*`|\S)+/g) ?? []) {

@@ -91,7 +91,6 @@ export function completePlan(
   };
 }
 
-/** Returns the first 16 hexadecimal digits of a hash that is independent of the order of object keys. */
 export const hashOf = (decided: object, digest: PlanInput['digest']): string =>
   digest(JSON.stringify(canonical(decided))).slice(0, 16);
 

@@ -82,7 +82,7 @@ export function planNodes({ cluster, change, view }: PlanInput): PlanNode[] {
   });
 }
 
-/** Whether an external updater installs the target version. rollgate always installs it on new members. */
+/** rollgate always installs the target version on new members. */
 export const usesExternalUpdater = (change: Pick<RequestedChange, 'install' | 'strategy'>): boolean =>
   change.install === 'by-caller' && change.strategy !== 'by-membership';
 
@@ -93,19 +93,16 @@ export const withSwitchoverPreflight = (input: PlanInput, hasSwitchover: boolean
 
 type StopRisk = NonNullable<StopSafety['window']>;
 
-/** Returns the risk of stopping a node, or `undefined` if there is none or it was not acknowledged. */
 export function acceptedStopRisk(input: PlanInput, id: NodeId): StopRisk | undefined {
   const risk = stopRiskOf(findNode(input.view, id));
   return isAcknowledged(risk?.name, input.change.accept) ? risk : undefined;
 }
 
-/** Returns the acknowledged risks that apply to this plan, from both node stops and blockers. */
 export function applicableRisks(input: PlanInput, changes: readonly PlanNode[]): Plan['windows'] {
   const stopRisks = changes.flatMap(({ id }) => acceptedStopRisk(input, id) ?? []);
   return acknowledgedRisks(input.view.obstacles, input.change.accept, stopRisks);
 }
 
-/** Returns the blockers that `accept` acknowledges, together with `others`, merged by risk name. */
 export function acknowledgedRisks(
   obstacles: readonly Obstacle[],
   accept: readonly string[],

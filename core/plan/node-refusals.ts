@@ -135,7 +135,6 @@ function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   ];
 }
 
-/** Checks that each host has the target version, and the current version for a rollback. */
 export function softwareRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const check = (node: NodeId, version: string, purpose: 'upgrade' | 'rollback'): Refusal[] =>
     artifactRefusals(input.artifacts, { node, version, purpose });

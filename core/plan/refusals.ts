@@ -8,7 +8,6 @@ import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
 import { stepName } from './step-name.js';
 
-/** Formats the labels of the unknown values for a message, grouped by the reason that they are unknown. */
 export function describeUnknowns(facts: readonly (readonly [string, Observed<unknown>])[]): string[] {
   const byReason = new Map<string, string[]>();
   for (const [label, fact] of facts) {

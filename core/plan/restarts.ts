@@ -74,10 +74,7 @@ export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): D
   ],
 });
 
-/**
- * Returns the expected view of a group with the given nodes. A node that has not joined yet is modeled as a
- * replica.
- */
+/** A node that has not joined yet is modeled as a replica. */
 export function withNodes(group: GroupView, ids: readonly NodeId[]): GroupView {
   const template = group.nodes.find((n) => group.primaries.includes(n.id));
   const newReplica = (id: NodeId): NodeView[] =>

@@ -9,7 +9,6 @@ import { probeRefusals, unknownStepRefusals } from './refusals.js';
 
 /* Cluster growth and storage changes change no version, but reuse the checks of an upgrade. */
 
-/** Returns the primary's version, or an empty string if it is unknown. */
 export function versionOfPrimary(view: ClusterView): string {
   const primary = nodesOf(view).find((n) => valueOf(n.role) === 'primary');
   return (primary && valueOf(primary.version)) ?? '';

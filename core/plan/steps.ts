@@ -31,7 +31,6 @@ export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanSt
 
 export type Draft = Required<Omit<PlanStep, 'approval'>>;
 
-/** The fields that the first and last steps have in every kind of run. */
 export const prepareStep = {
   id: 'prepare',
   type: 'prepare',
@@ -91,7 +90,6 @@ export function draftFinish(input: PlanInput): Draft {
   };
 }
 
-/** Describes the final actions of every run on an existing cluster. */
 export const cleanupEffects = ({ change }: PlanInput): string[] => [
   ...(change.probe.enabled
     ? ['stops the write probe and fails the run if any acknowledged write is missing']
@@ -202,7 +200,6 @@ function switchoverEffects(
 const noProxyEffect =
   'does not redirect clients, because no connection pooler or load balancer is configured';
 
-/** Describes a change to the cluster's proxies. The result is empty if none is configured. */
 export function routingEffects({ cluster }: PlanInput, describe: (routers: string) => string): string[] {
   const routers = routersOf(cluster).join(', ');
   return routers === '' ? [] : [describe(routers)];

@@ -8,10 +8,6 @@ import { series } from './version-path.js';
 export const setsLevelByCommand = ({ capabilities }: Pick<PlanInput, 'capabilities'>): boolean =>
   capabilities.versionSwitch?.kind === 'by-command';
 
-/**
- * Returns the levels that a version supports, from a running node of the same series or else from the version
- * rules. Returns `undefined` if neither has them.
- */
 function levelsOf(version: string, { view, rules }: PlanInput): readonly string[] | undefined {
   const reported = nodesOf(view).flatMap((n) => {
     const [running, levels] = [valueOf(n.version), n.understands && valueOf(n.understands)];

@@ -9,10 +9,7 @@ interface Findings extends Pick<Plan, 'nodes' | 'steps' | 'refusals' | 'windows'
   readonly isDone?: boolean;
 }
 
-/**
- * Only a possible plan keeps its steps. If an earlier run left nodes stopped, one failed check replaces those
- * that follow from it.
- */
+/** If an earlier run left nodes stopped, one failed check replaces those that follow from it. */
 export function decidePlan({ isDone = false, ...findings }: Findings): Findings & Pick<Plan, 'kind'> {
   const refusals = findings.cutOff ? [cutOffRefusal(findings.cutOff)] : findings.refusals;
   const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';

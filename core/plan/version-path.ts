@@ -36,7 +36,7 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /**
- * Returns the path between two versions. See R-PLAN 2 in test/RULES.md.
+ * See R-PLAN 2 in test/RULES.md.
  * @param options.allowDowngrade Allows a rollback over the same distance as an upgrade, even to a known bad
  * version.
  * @param options.wantsDowngrade Allows a requested downgrade within one series, which lowers no feature
@@ -172,11 +172,9 @@ export function sharesFormat(a: string, b: string, rules: VersionRules): boolean
 const isNumeric = (version: string): boolean => /^\d+(\.\d+)*$/.test(version);
 const components = (version: string): number[] => version.split('.').map(Number);
 
-/** Whether a version belongs to a series, as `3.6.1` belongs to `3.6`. */
 export const isOfSeries = (version: string, level: string): boolean =>
   version === level || version.startsWith(`${level}.`);
 
-/** Whether a version belongs to a later series than `level`. An unknown version is assumed to. */
 export const mayBeLaterSeries = (version: string | undefined, level: string): boolean =>
   version === undefined || !(isOfSeries(version, level) || compareVersions(version, level) < 0);
 

@@ -4,7 +4,7 @@ import { documentOf, type RunSpec, clustersOf } from '../run/documents.js';
 
 /* The texts that clients sign and workers verify. docs/policy.md documents them, so they cannot change. */
 
-/** Returns one line for each field that has a value. JSON encoding keeps a value from imitating another line. */
+/** JSON encoding keeps a value from imitating another line. */
 const toText = (fields: Readonly<Record<string, unknown>>): string =>
   Object.entries(fields)
     .filter(([, value]) => value !== undefined && value !== null)

@@ -10,7 +10,6 @@ export type RunSpec = RunState['spec'];
 export const documentOf = (spec: RunSpec): RunSettings =>
   (spec as unknown as Readonly<Record<string, RunSettings>>)[kindOfSpec(spec).document] as RunSettings;
 
-/** Returns the cluster of a run, followed by its target cluster if it has one. */
 export const clustersOf = (spec: RunSpec): ClusterSpec[] =>
   'destination' in spec ? [spec.cluster, spec.destination] : [spec.cluster];
 

@@ -129,6 +129,5 @@ export interface WriteLedger {
   readonly buckets: readonly ProbeBucket[];
 }
 
-/** Formats lost writes as `14 in shard b, 2 in shard c`. The result is empty if no group lost any. */
 export const lostByGroup = (groups: readonly Pick<GroupLedger, 'id' | 'lost'>[] = []): string =>
   groups.flatMap(({ id, lost }) => (lost > 0 ? [`${lost} in shard ${id}`] : [])).join(', ');

@@ -21,5 +21,4 @@ export function unreadableMemberList({ members }: MembersView): { message: strin
   };
 }
 
-/** Returns the replication groups that a run covers, in plan order. */
 export const groupsOf = ({ nodes }: RunState): GroupId[] => [...new Set(nodes.map((n) => n.group))];

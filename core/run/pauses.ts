@@ -3,20 +3,16 @@ import { isPauseRequested } from './status.js';
 
 /* A run can be paused independently by an operator and by applications (owners), such as a release train. */
 
-/**
- * Returns the active pauses, oldest first. State from earlier releases has only a flag, which counts as an
- * operator's pause.
- */
+/** State from earlier releases has only a flag, which counts as an operator's pause. */
 export function pausesOf(state: Pick<RunState, 'status' | 'pauses'>): readonly Pause[] {
   const { pauses = [] } = state;
   return pauses.length === 0 && isPauseRequested(state) ? [{ by: 'an operator', reason: '' }] : pauses;
 }
 
-/** Whether the given application, or an operator if `owner` is `undefined`, has paused the run. */
+/** An `owner` of `undefined` means an operator. */
 export const isPausedBy = (state: RunState, owner: string | undefined): boolean =>
   pausesOf(state).some((pause) => pause.owner === owner);
 
-/** Formats the requester and reason of a pause, such as `ann (lunch)`. */
 export const describePause = ({ owner, by, reason }: Pause): string =>
   `${owner ?? by}${reason === '' ? '' : ` (${reason})`}`;
 

@@ -52,9 +52,9 @@ const minSpanMs = 1000;
 export type Meter = (measurement: Measurement, nowMs: number) => DataProgress;
 
 /**
- * Creates a meter for one operation. The first measurement is only a baseline, so work from before a restart does
- * not count toward the rate.
- * @param minIntervals The number of further measurements that a rate needs. The rate covers up to 15 times as many.
+ * The first measurement is only a baseline, so work from before a restart does not count toward the rate.
+ * @param minIntervals The number of further measurements that a rate needs. The rate covers up to 15 times as
+ * many.
  */
 export function createMeter(minIntervals = 2): Meter {
   let samples: { readonly ms: number; readonly done: number; readonly share: number }[] = [];

@@ -394,7 +394,6 @@ export interface RunRecord extends HookState, PolicyState, SafetyState {
   progressReports?: number;
 }
 
-/** The complete state of a run, as one serializable object that is passed through continue-as-new. */
 export type RunState = RunStates[KindName];
 
 export interface CommonInput<S extends RunState = RunState> {

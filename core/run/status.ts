@@ -129,7 +129,6 @@ export function phaseOf({ status }: WithStatus): Phase {
   return status.kind === 'ended' ? status.outcome : status.kind;
 }
 
-/** The phases in which an active run is waiting for an external event. */
 export const waitingPhases: readonly Phase[] = [
   'blocked',
   'paused',

@@ -30,7 +30,6 @@ const nodeTones: Readonly<Record<string, Tone>> = { pending: 'plain', complete: 
 
 export const toneOfNode = (status: string): Tone => nodeTones[status] ?? 'busy';
 
-/** Wraps each list of lines in a block, and omits empty blocks. */
 export const blocksOf = (parts: readonly (ViewBlock | readonly ViewLine[])[]): ViewBlock[] =>
   parts
     .map((part): ViewBlock => ('kind' in part ? part : { kind: 'lines', lines: part }))

@@ -459,10 +459,7 @@ function reportLines(state: RunState): ViewLine[] {
   ];
 }
 
-/**
- * Shows the command to follow or continue the run. A finished run has one only if a new run can continue its
- * work.
- */
+/** A finished run has a command only if a new run can continue its work. */
 function resumeLines({ status, resumeHint }: RunState): ViewLine[] {
   const isWatch = resumeHint.startsWith('rollgate watch ');
   if (resumeHint === '' || (status.kind === 'ended' && isWatch)) return [];

@@ -45,7 +45,6 @@ export function showValue(fact: Pick<Fact, 'value' | 'isPublic'> | undefined): s
 
 export const showNext = (fact: Fact | undefined): string => showValue(fact && { ...fact, ...fact.next });
 
-/** Formats each distinct text with the nodes that it applies to. */
 export function byNodes(
   entries: readonly (readonly [NodeId, string])[],
   format: (nodes: string, text: string) => string = (nodes, text) => `${nodes}: ${text}`,

@@ -93,7 +93,6 @@ export const userEditObstacles = (nodes: readonly Reported[]): Obstacle[] =>
     };
   });
 
-/** Reports the pending changes that appeared after the plan. */
 export const unplannedObstacles = (
   node: Reported,
   { changes, appliesEdits }: Pick<NodeCheck, 'changes' | 'appliesEdits'>,

@@ -1,4 +1,4 @@
-/** The rules that the engine enforces. Each text completes the phrase "rollgate verifies that". */
+/** Each text completes the phrase "rollgate verifies that". */
 export const safetyRules = {
   restart: 'a restart changes only what the plan says',
   candidate: 'a promotion candidate can replace the primary',

@@ -101,7 +101,7 @@ function spansAround(windows: readonly WindowSpec[], today: number): readonly Sp
 /** Indexed by days since the Unix epoch, which was a Thursday. */
 const weekdays = ['thu', 'fri', 'sat', 'sun', 'mon', 'tue', 'wed'] as const;
 
-/** Returns the occurrence of a window on a local date (in days since the epoch), if there is one. */
+/** `day` is a local date, in days since the epoch. */
 function spanOn({ days, from, to, timezone, reserve = 0 }: WindowSpec, day: number): Span | undefined {
   if (days?.some((name) => name === weekdays[day % 7]) === false) return undefined;
   // A window such as 22:00 to 02:00 closes on the following day.
@@ -124,15 +124,12 @@ export function parseLocalTime(date: string, zone: string, boundary: 'begin' | '
   return absoluteTime(date) ?? toTimestamp(Date.parse(day) / dayMs, time, zone);
 }
 
-/**
- * Caches `toTimestamp`. A time zone conversion is about 1,000 times slower than a lookup, and trains repeat
- * the same ones.
- */
+/** A time zone conversion is about 1,000 times slower than a lookup, and trains repeat the same ones. */
 const timestampCache = new Map<string, number>();
 
 /**
- * Converts a local date and time to a timestamp. A time skipped by a daylight saving change moves forward by
- * the length of the gap. A time that occurs twice resolves to its first occurrence.
+ * A time skipped by a daylight saving change moves forward by the length of the gap. A time that occurs twice
+ * resolves to its first occurrence.
  */
 function toTimestamp(day: number, time: string, zone: string): number {
   if (time === '24:00') return toTimestamp(day + 1, '00:00', zone);

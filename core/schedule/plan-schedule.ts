@@ -55,9 +55,7 @@ export function withStageCalendars(
   };
 }
 
-/**
- * Converts the cutover window of a major upgrade, which includes its last minute, to a maintenance window.
- */
+/** The cutover window of a major upgrade includes its last minute. */
 function cutoverWindows({ cutover }: Document): WindowSpec[] | undefined {
   const { window } = cutover ?? {};
   return window && [{ from: window.from, to: `${window.to}:59`, timezone: 'UTC' }];

@@ -60,7 +60,6 @@ export const areValidCalendars = (value: unknown): value is RunCalendars =>
 
 const keys = ['windows', 'freezes', 'days', 'from', 'to', 'timezone', 'reserve', 'reason'];
 
-/** Compares calendars regardless of key order. */
 export const areCalendarsEqual = (a: RunCalendars, b: RunCalendars): boolean =>
   (['run', 'cluster'] as const).every(
     (scope) => JSON.stringify(calendarOf(a[scope]), keys) === JSON.stringify(calendarOf(b[scope]), keys),

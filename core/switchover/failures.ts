@@ -22,10 +22,7 @@ export const splitBrain = (primaries: readonly NodeId[]): SwitchoverFailure => (
     'Keep the node that clients have written to as the primary, and rebuild any other primary as its replica. Then retry the step.',
 });
 
-/**
- * Reports a switchover that was not started. `neededMs` is estimated from `checkMs`, the duration of one
- * status check.
- */
+/** `neededMs` is estimated from `checkMs`, the duration of one status check. */
 export const tooSlow = (
   { from }: Move,
   checkMs: number,

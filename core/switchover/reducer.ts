@@ -100,7 +100,7 @@ const reportAfterMs = 2000;
 /** An attempt returns after this share of its timeout, because one that times out has no result. */
 const usableShareOfAttempt = 0.8;
 
-/** Returns the first transition of an attempt. `previous` is the last heartbeat of the attempt before it. */
+/** `previous` is the last heartbeat of the attempt before it. */
 export function startSwitchover(attempt: Attempt, previous: Partial<SwitchoverProgress> = {}): Transition {
   return observe({
     attempt,

@@ -5,10 +5,7 @@ import type { PolicyActivities } from '../../core/policy/state.js';
 import { withAuthorization } from './authorization.js';
 import { idleHeartbeatTimeoutMs } from '../../core/run/idle.js';
 
-/*
- * Functions through which workflows call activities, one for each combination of timeouts and retry policy.
- * The heartbeat timeout determines how quickly Temporal detects a crashed worker.
- */
+/* The heartbeat timeout determines how quickly Temporal detects a crashed worker. */
 
 /**
  * By default, cancellation waits for the activity to finish, so that an undo action never overlaps the change
@@ -55,7 +52,7 @@ export const actOnProbeHost = callerWith({
   heartbeatTimeout: '3s',
   retry: { maximumAttempts: 100 },
 });
-/** Calls a planning activity. Planning blocks no writes, so a busy worker gets a longer heartbeat timeout. */
+/** Planning blocks no writes, so a busy worker gets a longer heartbeat timeout. */
 export const actToPlan = callerWith({ startToCloseTimeout: '15m', heartbeatTimeout: '20s' });
 /** Calls an activity while writes are blocked, with the shortest safe heartbeat timeout. */
 export const actUrgently = callerWith({

@@ -36,8 +36,8 @@ export function acceptRequest(
 }
 
 /**
- * Stores the request's fencing token. Returns false if the owner has already sent a newer one, so that a
- * delayed worker cannot revert a later request.
+ * Returns false if the owner has already sent a newer token, so that a delayed worker cannot revert a later
+ * request.
  */
 function advanceToken(state: RunState, input: ControlInput): boolean {
   const [owner, { token }, { tokens = [] }] = [ownerOf(input), input, state];
@@ -58,7 +58,6 @@ function isRedundant(state: RunState, action: ControlAction, input: ControlInput
   return action === 'resume' && liftedBy(state, input).length === 0;
 }
 
-/** Returns the pauses that a `resume` request lifts: all of them for an operator, or only the owner's. */
 const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
   pausesOf(state).filter(({ owner }) => [undefined, owner].includes(ownerOf(input)));
 

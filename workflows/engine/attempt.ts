@@ -98,7 +98,6 @@ export function attempt(run: Run, step: Step, body: () => Promise<unknown>): Pro
   });
 }
 
-/** Observes the cluster to select the next step. A failure is handled like that of a step. */
 export const attemptObserve = <T extends object>(
   run: Run,
   observe: () => Promise<T>,
@@ -236,7 +235,7 @@ async function handleFailure(
   return (await applyInterrupt(run)) ? 'done' : 'abort';
 }
 
-/** Blocks the run until an operator decides, and applies a `skip`. Returns `undefined` if the wait was parked. */
+/** Returns `undefined` if the wait was parked. */
 export async function awaitDecision(
   run: Run,
   failure: RunFailure,
@@ -265,7 +264,6 @@ function recordObsoleteStep(run: Run, error: unknown, reason: string): void {
   addEvent(run, 'step', error instanceof Deferred ? reason : `Re-evaluating the next step: ${reason}`);
 }
 
-/** Ends a failed rollback, and lists the remaining manual tasks for the report. */
 function giveUp(run: Run): StepResult {
   const error = currentFailure(run.state)?.message ?? '';
   for (const task of run.procedure.remainingWork?.(run) ?? []) run.state.leftUndone.push({ ...task, error });
@@ -292,7 +290,7 @@ function whyStepObsolete({ procedure }: Run, error: unknown): string | undefined
   return procedure.obsoleteStepCodes.includes(code) ? message : undefined;
 }
 
-/** Applies a pending rollback or abort request. Returns false if the run must end as aborted. */
+/** Returns false if the run must end as aborted. */
 export async function applyInterrupt(run: Run): Promise<boolean> {
   await unblockWrites(run);
   const request = run.interrupt;
@@ -305,7 +303,6 @@ export async function applyInterrupt(run: Run): Promise<boolean> {
   return true;
 }
 
-/** Rollback steps never wait for approval. */
 const needsApproval = ({ state }: Run, id: string): boolean =>
   state.direction === 'forward' &&
   !state.approved.includes(id) &&

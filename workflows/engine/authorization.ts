@@ -32,7 +32,7 @@ export function withAuthorization<T>(input: T): T {
 export const declaredPolicies = ({ spec }: RunState): Policy[] =>
   clustersOf(spec).flatMap(({ policy }) => policy ?? []);
 
-/** Moves the tokens from a plan into the state. Refuses the plan if the worker does not enforce a declared policy. */
+/** Refuses the plan if the worker does not enforce a declared policy. */
 export function storeAuthorization(
   state: RunState,
   { pin, authorization, ...plan }: Plan & PlanTokens,

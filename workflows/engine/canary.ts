@@ -17,13 +17,11 @@ export const sendCanary = (run: Run, name: string, from: NodeId, replicas: NodeI
     pollMs: run.settings.poll,
   });
 
-/** Fails the step unless the canary written on `from` reached `node`. */
 export function requireCanary(run: Run, canary: GateVerdict, from: NodeId, node: NodeId): void {
   const remedy = `Find out why writes on ${from} are not replicated to ${node}, then retry the step.`;
   requirePass(run, { ...canary, node }, 'CANARY_MISSING', remedy);
 }
 
-/** Returns whether the plan includes {@link testInitialReplication} in the run's first step, `prepare`. */
 export const needsInitialCanary = ({ state }: Run): boolean =>
   state.plan?.steps.some(({ id, gates }) => id === 'prepare' && gates.includes('canary-replicated')) ===
     true && patched('canary-before-the-first-stop');

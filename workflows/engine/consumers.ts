@@ -23,10 +23,7 @@ export const mayHaveAbandonedConsumers = ({ state, settings }: Run): boolean =>
   (settings.accept.length > 0 || state.consumers.some(({ kind }) => kind === 'archive')) &&
   patched('abandoned-consumers-are-reported');
 
-/**
- * Records what the operator has to clean up on previous primaries. A failure of this check does not fail the
- * run.
- */
+/** A failure of this check does not fail the run. */
 export async function reportAbandonedConsumers(run: Run): Promise<void> {
   const { state, settings, target } = run;
   const nodes = [...new Set(state.switchovers.map(({ from }) => from))];

@@ -19,7 +19,7 @@ import { needsSignature } from './signed-requests.js';
 import { isCheckStep } from '../../core/hooks/check-steps.js';
 import { nodeOfFailedRestart } from './record.js';
 
-/* Decides whether a control request applies to the current state of a run. `controls.ts` lists the conditions. */
+/* `controls.ts` lists the conditions under which each request applies. */
 
 /** Returns the reason for rejecting a request, or `undefined` if it can be applied. */
 export function whyRejected(

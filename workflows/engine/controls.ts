@@ -102,7 +102,7 @@ function normalizeInput(action: ControlAction, payload: ControlInput | undefined
   return { ...payload, by, reason, owner: owner === '' ? undefined : owner };
 }
 
-/** Resolves the step names `start` and `finalize`. Earlier releases ignored such a signal, and their histories must replay. */
+/** Earlier releases ignored a signal that named `start` or `finalize`, and their histories must replay. */
 function withStepId({ state }: Run, input: ControlInput, channel: 'update' | 'signal'): ControlInput {
   const { step: name } = input;
   const step = name === undefined ? name : stepIdOf(name, state.plan?.steps[0]?.id);

@@ -4,7 +4,7 @@ import type { RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import type { ParkedWait } from '../../core/run/state.js';
 
-/** Returns the current workflow time, which the Temporal sandbox keeps identical on replay. */
+/** The Temporal sandbox keeps this time identical on replay. */
 export const now = (): string => new Date().toISOString();
 
 class StepFailure extends Error {

@@ -3,7 +3,6 @@ import { addEvent } from './record.js';
 import type { Run } from './run.js';
 import { unverifiedIn } from '../../core/safety/unverified.js';
 
-/** Adds the tasks that the report does not list yet. */
 export function addFollowUps(run: Run, tasks: readonly FollowUp[] = []): void {
   for (const task of tasks) {
     if (run.state.followUps?.some(({ what }) => what === task.what)) continue;

@@ -115,7 +115,6 @@ function failOnTimeout(
   );
 }
 
-/** Records a verdict returned by an activity, and fails the step unless it is a pass. */
 export function requirePass(run: Run, verdict: GateVerdict, code: Code, remedy: string): void {
   recordVerdicts(run, [verdict]);
   if (verdict.verdict !== 'pass') {

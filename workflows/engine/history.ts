@@ -8,7 +8,7 @@ import { patched, workflowInfo } from '@temporalio/workflow';
 /** Returns false when replaying an earlier release, whose waits neither slowed their monitors nor continued as new. */
 export const supportsIdleWaits = (): boolean => patched('waits-are-idle');
 
-/** Returns whether Temporal suggests continue-as-new, by default at 4,096 events or 4 MiB. */
+/** By default, Temporal suggests continue-as-new at 4,096 events or 4 MiB. */
 export const isHistoryLong = (): boolean => workflowInfo().continueAsNewSuggested;
 
 /** Returns whether the history has reached half of the size at which Temporal terminates the workflow. */

@@ -10,10 +10,7 @@ import type { Run } from './run.js';
  * monitors replication roles and reconciles the primary and its replicas when they change.
  */
 
-/**
- * Reconciles the cluster, so that clients can write during a long wait. Records any error and returns false
- * in that case.
- */
+/** Lets clients write during a long wait. */
 export async function tryReconcile(run: Run): Promise<boolean> {
   try {
     await run.procedure.reconcile?.(run);
@@ -24,10 +21,8 @@ export async function tryReconcile(run: Run): Promise<boolean> {
   }
 }
 
-/** The delay before a failed reconciliation is retried. */
 const retryMs = 60_000;
 
-/** The poll interval is multiplied by this factor while no step is running. */
 const idlePollFactor = 50;
 
 /**
@@ -78,7 +73,6 @@ export async function waitAndReconcile(
 const describeRoles = (roles: string): string =>
   roles.replaceAll(': silent', ': unknown').replaceAll(/: (replica|learner) /g, ': $1 of ');
 
-/** Waits until the roles differ from `run.roles`, and stores them there. */
 async function watchRoles(run: Run): Promise<void> {
   try {
     run.roles = await watchIdly('watchPrimaries', 'Monitor the cluster for failovers', {

@@ -36,7 +36,6 @@ export async function executeRun<S extends RunState>(
   await (ending === undefined ? kind.execute(run) : finish(run, ending));
 }
 
-/** Calls the plan activity of the spec's kind. */
 export function requestPlan(spec: RunSpec, run: Omit<Target, 'cluster'>): Promise<Plan> {
   const { planActivity, title } = kindOfSpec(spec);
   const { runId, identities } = run;

@@ -27,7 +27,6 @@ const finalRetriesMs = 20_000;
 
 const send = callerWith({ startToCloseTimeout: '20s', retry: { maximumAttempts: 1 } });
 
-/** Notifies the receivers whenever the run needs an approval or is blocked. Returns when the run has ended. */
 export async function notifyOfWaits(run: Run): Promise<void> {
   const { state } = run;
   if (receiversOf(state).length === 0) return;

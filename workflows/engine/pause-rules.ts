@@ -28,12 +28,9 @@ export const cannotWait = (run: Run, node: NodeId | undefined): boolean =>
   run.procedure.isHalfDone?.(run) === true ||
   run.state.nodes.some((n) => n.id === node && isOutOfService(n));
 
-/** An operator's pause applies to every step. */
 export const mustPause = (run: Run): boolean => isPausedBy(run.state, undefined) || mustPauseForOwner(run);
 
-/**
- * Returns whether an owner's pause applies. It never delays a rollback or the completion of a partial change.
- */
+/** An owner's pause never delays a rollback or the completion of a partial change. */
 export function mustPauseForOwner(run: Run): boolean {
   const { state } = run;
   const hasOwnerPause =

@@ -61,10 +61,7 @@ export async function startProbe(run: Run): Promise<void> {
   addEvent(run, 'probe', `Started the write probe with ${counted(writers, 'writer')}`);
 }
 
-/**
- * Calls `plan` unless the run already has a plan. Returns the run's outcome if it must end now, or
- * `undefined` if there are steps to execute.
- */
+/** Returns the run's outcome if it must end now, or `undefined` if there are steps to execute. */
 export async function ensurePlan(run: Run, plan: () => Promise<void>): Promise<Ending | undefined> {
   const { state, beforePlan } = run;
   if (state.plan) return undefined;

@@ -10,7 +10,7 @@ export function showProgress({ state }: Run, progress: readonly DataProgress[]):
   publish(state);
 }
 
-/** Removes the progress when `work` ends. It returns the same promise, so the order of commands is unaffected. */
+/** Returns the same promise, so the order of commands is unaffected. */
 export function clearProgressAfter<T>(run: Run, work: Promise<T>): Promise<T> {
   const clear = (): void => {
     // Without a handler, Temporal would keep a late signal for the next operation.
@@ -21,7 +21,6 @@ export function clearProgressAfter<T>(run: Run, work: Promise<T>): Promise<T> {
   return work;
 }
 
-/** Shows the progress that an activity signals, until the activity ends. */
 export function withProgress<T>(run: Run, activity: Promise<T>): Promise<T> {
   setHandler(signal, (payload) => {
     if (Array.isArray(payload) && payload.every(isProgress)) showProgress(run, payload);

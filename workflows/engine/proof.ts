@@ -17,7 +17,6 @@ import { ensureBackup, hasBackupTool } from './backups.js';
 
 /* Enforces the rules that what worked before works afterward, and that nothing irreversible happens without proof. */
 
-/** Fails the step, unless an operator has skipped this check. */
 function failUnlessSkipped(
   run: Run,
   code: DeletionCheck,
@@ -88,7 +87,7 @@ export async function requireBackup(
   return [];
 }
 
-/** Compares the probe's journal with the cluster that accepts writes. The probe may still be running. */
+/** The probe may still be running. */
 export const readWriteLedger = (run: Run): Promise<WriteLedger> =>
   actOnProbeHost('readWriteLedger', "Verify the probe's acknowledged writes", {
     ...run.target,

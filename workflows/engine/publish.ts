@@ -3,7 +3,6 @@ import type { RunState } from '../../core/run/state.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
 import { buildRunView } from '../../core/run/view.js';
 
-/** Displays the run's status, node table and suggested commands in the Temporal UI. */
 export function publish(state: RunState): void {
   setCurrentDetails(renderRunMarkdown(state));
 }

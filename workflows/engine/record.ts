@@ -43,7 +43,7 @@ export function recordEvent(run: Run, event: Omit<TimelineEvent, 'at' | 'step'>,
   publish(run.state);
 }
 
-/** Bounds the lists that grow with each request or retry. Every addition to them is accompanied by an event. */
+/** Every addition to these lists is accompanied by an event. */
 function trimRecords({ decisions, steps, switchovers }: Run['state']): void {
   // Ignored requests are dropped first, so that they cannot displace the record of an accepted one.
   trim(decisions, (d) => !d.accepted);
@@ -53,7 +53,6 @@ function trimRecords({ decisions, steps, switchovers }: Run['state']): void {
   trim(switchovers, (s) => s.result === 'restored');
 }
 
-/** Drops the oldest expendable records beyond the limit, but never the first or last record. */
 function trim<T>(records: T[], isExpendable: (record: T) => boolean): void {
   while (records.length > maxRecords) {
     const index = records.slice(1, -1).findIndex(isExpendable);
@@ -63,9 +62,10 @@ function trim<T>(records: T[], isExpendable: (record: T) => boolean): void {
 }
 
 /**
- * Records the changes that an activity reported, each with its own time. Workers of earlier releases report no times.
+ * Workers of earlier releases report no times.
  *
- * @param scheduledAt when the activity was scheduled. A worker's clock may run behind, so no event is placed earlier.
+ * @param scheduledAt when the activity was scheduled. A worker's clock may run behind, so no event is placed
+ * earlier.
  */
 export function recordChanges(
   run: Run,

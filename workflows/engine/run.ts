@@ -261,17 +261,13 @@ async function runCancelable<T>(
   }
 }
 
-/**
- * Cancels the shielded wait if writes are stalled and a rollback or abort is pending. Returns whether it did
- * so.
- */
 export function cancelIfStalled(run: Run): boolean {
   if (run.interrupt === undefined || !run.state.stall || !run.shieldedWait) return false;
   run.shieldedWait.cancel();
   return true;
 }
 
-/** Runs a critical section. Operator requests are deferred until the next safe point between steps. */
+/** Operator requests are deferred until the next safe point. */
 export async function shielded<T>(run: Run, body: () => Promise<T>): Promise<T> {
   run.shielded = true;
   try {

@@ -21,10 +21,7 @@ import { typeOf } from '../../core/plan/step-types.js';
  * before the run has continued as new, the current execution resumes it instead.
  */
 
-/**
- * Runs between two steps. Waits while the run is paused, and continues as new if the history is long.
- * @throws Interrupted if a rollback or abort is pending.
- */
+/** @throws Interrupted if a rollback or abort is pending. */
 export async function safePoint(run: Run, work: Work): Promise<void> {
   const { state } = run;
   if (state.parked && (await resumeParkedWait(run)) === 'in-step') return;

@@ -15,10 +15,7 @@ export async function lockNodes(run: Run): Promise<void> {
   await pinIdentities(run, cluster);
 }
 
-/**
- * Starts the probe unless it is running. It may have crashed, or its lease may have expired during a long
- * wait.
- */
+/** The probe may have crashed, or its lease may have expired during a long wait. */
 export async function ensureProbe(run: Run, summary: string): Promise<void> {
   const { state, settings, target } = run;
   state.probePlace = await actOnProbeHost('startProbe', summary, {
@@ -61,10 +58,7 @@ export async function compareAtEnd(run: Run): Promise<void> {
   if (direction === 'forward' && comparesAtEnd(plan?.means)) await compareCopies(run);
 }
 
-/**
- * Compares the nodes' data and saves a backup, if the system supports it. `name` must be unique within the
- * run, because a retry verifies and reuses the existing file.
- */
+/** `name` must be unique within the run, because a retry verifies and reuses the existing file. */
 export async function compareAndBackUp(run: Run, name: string): Promise<void> {
   const { state, target } = run;
   await compareCopies(run);

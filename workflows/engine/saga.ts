@@ -43,7 +43,7 @@ export function manualReturn(run: Run, node: NodeId, staysDrained = false): stri
 
 const settingName = ({ name, node }: TemporaryChange): string => `${name} on ${node ?? 'the cluster'}`;
 
-/** Records an undo action unless it already exists. Call this function before making the change. */
+/** Call this function before making the change. */
 export function pushUndo(run: Run, compensation: Compensation): void {
   if (!hasCompensation(run, compensation.id)) run.state.compensations.push(compensation);
 }
@@ -64,11 +64,10 @@ export function dropUndo(run: Run, id: string): void {
 
 type Undo = Compensation extends infer C ? (C extends Compensation ? Omit<C, 'id'> : never) : never;
 
-/** A ledger entry whose time defaults to the moment at which it is recorded. */
 export type LedgerEntry = Omit<TemporaryChange, 'borrowedAt'> & { readonly borrowedAt?: string };
 
 /**
- * Records a temporary change in the ledger. Call this function before making the change.
+ * Call this function before making the change.
  *
  * @param undo The compensation. Omit it if another compensation or an operator reverts the change.
  */
@@ -79,7 +78,6 @@ export function trackChange(run: Run, entry: LedgerEntry, undo?: Undo): void {
 }
 
 /**
- * Overrides settings temporarily and records their previous values.
  * @param reapply Also applies overrides that are already in the ledger, in case the setting was changed
  * externally.
  */
@@ -124,8 +122,8 @@ export async function overrideSettings(
 }
 
 /**
- * Returns instructions for restoring a setting manually. If the override unblocked writes (`opens` is set),
- * the previous value is not recommended, because it would block them again.
+ * If the override unblocked writes (`opens` is set), the previous value is not recommended, because it would
+ * block them again.
  */
 function restoreInstructions(
   { node, setting, opens, restoreBy }: OverrideRequest,
@@ -183,10 +181,7 @@ export async function restoreSettings(run: Run): Promise<void> {
   if (isInLedger(run, retentionId) && (await releaseRetention(run))) forgetChange(run, retentionId);
 }
 
-/**
- * Runs all undo actions except those in `kept`, newest first, in a scope that cannot be canceled. A failed
- * action is recorded with manual instructions, and the others still run.
- */
+/** A failed undo action is recorded with manual instructions, and the others still run. */
 export async function compensate(run: Run, kept: readonly Compensation[] = []): Promise<void> {
   const skipped = [...kept];
   await CancellationScope.nonCancellable(async () => {

@@ -46,7 +46,7 @@ const verifying = new WeakSet<Run>();
 
 export const isVerifying = (run: Run): boolean => verifying.has(run);
 
-/** Passes the verdict on a signature to `use`. Requests take turns, because each one extends the previous grant. */
+/** Requests take turns, because each one extends the previous grant. */
 export const withVerdict = <T>(
   run: Run,
   action: ControlAction,
@@ -83,7 +83,6 @@ async function verify(
   return verdict;
 }
 
-/** Marks the request that was just recorded as verified if its optional signature is valid. */
 export function verifyInBackground(run: Run, action: ControlAction, request: ControlInput): void {
   const decision = run.state.decisions.at(-1);
   if (!decision || !run.state.authorization || typeof request.signature !== 'string') return;

@@ -8,7 +8,6 @@ import { publish } from './publish.js';
 
 const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
 
-/** Sets the status of a run. If its phase changes, also updates the search attribute and the Temporal UI. */
 export function changeStatus(state: RunState, status: RunStatus): void {
   const previous = phaseOf(state);
   state.status = status;
@@ -21,7 +20,6 @@ export function changeStatus(state: RunState, status: RunStatus): void {
   publish(state);
 }
 
-/** Returns a `running` status that preserves the current work, pause request and failure. */
 export const runningStatus = (state: RunState): Extract<RunStatus, { kind: 'running' }> => ({
   kind: 'running',
   work: state.status.kind === 'ended' ? 'finishing' : state.status.work,
@@ -32,6 +30,5 @@ export const runningStatus = (state: RunState): Extract<RunStatus, { kind: 'runn
 export const setWork = (state: RunState, work: Work): void =>
   changeStatus(state, { ...runningStatus(state), work });
 
-/** `undefined` clears the failure. */
 export const setFailure = (state: RunState, failure: RunFailure | undefined): void =>
   changeStatus(state, { ...runningStatus(state), failure });

@@ -21,7 +21,6 @@ import { isPreliminary } from '../../core/plan/step-types.js';
 /** A run is suspended for waits longer than this. The write probe's lease would expire after a day. */
 export const longWaitMs = 3_600_000;
 
-/** Returns whether no step other than `prepare` and custom checks has completed. */
 export const isAtStart = ({ state }: Run): boolean =>
   state.steps.every((s) => isPreliminary(s) || s.result !== 'done');
 

@@ -136,7 +136,7 @@ export async function awaitRejoinRequest(run: Run, node: NodeId): Promise<void> 
   checkInterrupt(run);
 }
 
-/** Waits for a `rejoin`, rollback or abort request. Returns false if the history has grown long first. */
+/** Returns false if the history has grown long first. */
 export async function waitUntilRejoinRequested(run: Run): Promise<boolean> {
   const { state } = run;
   const { resumeHint } = state;
@@ -150,7 +150,7 @@ export async function waitUntilRejoinRequested(run: Run): Promise<boolean> {
   return true;
 }
 
-/** Blocks the run after a failed step. Returns the operator's decision, or `undefined` if the history is long. */
+/** Returns the operator's decision, or `undefined` if the history is long. */
 export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblock | undefined> {
   changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
   await condition(orHistoryLimit(() => run.unblock !== undefined));
@@ -159,7 +159,7 @@ export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblo
   return decision;
 }
 
-/** Waits for a period, or until a rollback or abort request arrives. The procedure must set `reentersWaits`. */
+/** The procedure must set `reentersWaits`. */
 export async function sleepInStep(run: Run, ms: number): Promise<void> {
   const isInterrupted = (): boolean => run.interrupt !== undefined;
   run.isSleeping = true;

@@ -125,10 +125,7 @@ const idPrefix = (step: string | undefined): string | undefined => step?.split('
 export const isProceeding = ({ proceeding }: RunState, step: string | undefined): boolean =>
   proceeding !== undefined && idPrefix(proceeding) === idPrefix(step);
 
-/**
- * Checks the schedule, and repeats the check if it was replaced in the meantime. A run without calendars
- * calls no activity, which keeps older histories replayable.
- */
+/** A run without calendars calls no activity, which keeps older histories replayable. */
 async function checkSchedule(run: Run): Promise<CalendarStatus> {
   const { state } = run;
   for (;;) {
@@ -184,10 +181,7 @@ async function waitUntilOpen(run: Run, first: Closed, isAtLimit: () => boolean):
   }
 }
 
-/**
- * Returns the open wait record, or starts a new one if the step or reason changed. The report lists each
- * reason separately.
- */
+/** The report lists each reason separately. */
 function ensureWaitRecord(state: RunState, { why }: Closed): WindowWait {
   const { waits = [], step = '' } = state;
   const last = waits.at(-1);

@@ -22,10 +22,7 @@ async function watchWriters(run: Run): Promise<void> {
   }
 }
 
-/**
- * Waits until the stall status changes, and records it. Returns false if the system cannot report blocked
- * writes.
- */
+/** Returns false if the system cannot report blocked writes. */
 async function recordNextChange(run: Run): Promise<boolean> {
   const { state } = run;
   const previous = state.stall;

@@ -51,7 +51,7 @@ function needsLauncher(operation: Operation, input: unknown): boolean {
   return info.parent !== undefined || info.workflowId !== workflowIdOf(cluster.name);
 }
 
-/** Creates the Temporal workflow that plans an operation. It accepts the same input as the operation itself. */
+/** The workflow accepts the same input as the operation itself. */
 export const planEntry =
   <Input, Result>(operation: Operation, plan: (input: Input) => Promise<Result>) =>
   async (input: Input): Promise<Result> => {
@@ -59,7 +59,6 @@ export const planEntry =
     return plan((await resolveRequest(operation, input)).input as Input);
   };
 
-/** Creates a Temporal workflow that accepts only the input that rollgate's client builds. */
 export const internalEntry =
   <Input, Result>(isValid: Shape, perform: (input: Input) => Promise<Result>) =>
   async (input: Input): Promise<Result> => {
@@ -71,7 +70,7 @@ export const internalEntry =
     );
   };
 
-/** Creates the workflow of a kind of run. A pipeline finds the kind's loop in the `loop` property. */
+/** A pipeline finds the kind's loop in the `loop` property. */
 export function runWorkflow<K extends KindName>(name: K, loop: KindLoop<RunStates[K]>) {
   const workflow = runEntry(name, async (input: CommonInput<RunStates[K]>): Promise<RunState> => {
     const spec = specIn(runKinds[name], input);

@@ -1,6 +1,6 @@
 import type { AcceptedRisks } from '../../core/run/activities.js';
 import type { Run } from '../engine/run.js';
 
-/** Returns the input with which a repeated preflight check rejects new risks. No risk may block a rollback. */
+/** No risk may block a rollback. */
 export const acceptedRisks = ({ state, settings }: Run): AcceptedRisks =>
   state.direction === 'back' ? {} : { accept: settings.accept };

@@ -123,7 +123,6 @@ const findBackupQueues = (run: Run, runId: string): Promise<readonly string[]> =
     .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId }])
     .catch((error: unknown) => reportUnavailable(run, error));
 
-/** Calls `runBackup` for each task queue, and cancels those calls when `monitored` returns. */
 function monitorFrom<T>(
   run: Run,
   queues: readonly string[],

@@ -20,7 +20,6 @@ import { hasTemplate } from './template.js';
  * undo action, because `returnPreviousLeader` runs after every outcome, and again when a failed step is retried.
  */
 
-/** Whether the switchover from this leader also upgrades it. */
 export function upgradesLeader(run: Run, node: NodeId): boolean {
   const { direction, plan } = run.state;
   const { status, from, to } = progressOf(run, node);

@@ -36,7 +36,6 @@ import { checkReload } from '../engine/node-facts.js';
  *   back in service                       unset       no                   -
  */
 
-/** The delay before a failed attempt to drain the node again is retried. */
 const retryMs = 10_000;
 
 /**

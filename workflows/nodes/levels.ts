@@ -114,7 +114,6 @@ function ensureRecord(run: Run, { group, how, to }: LevelChangeStep, view: Clust
 export const targetVersions = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
   Object.fromEntries(nodes.map((n) => [n.id, direction === 'forward' ? n.to : n.from]));
 
-/** Waits for the preconditions of a level change, and records the observation that satisfied each one. */
 export async function passPreconditions(
   run: Run,
   to: string,
@@ -198,6 +197,6 @@ export function recordLevelReached(
 export const approvedGroups = ({ switches }: RunState, level: string | undefined): GroupId[] =>
   switches.filter((s) => s.how === 'by-last-node' && isInitiated(s) && s.to === level).map((s) => s.group);
 
-/** Returns the feature level for the run's direction, or `undefined` if the plan does not change it. */
+/** Returns `undefined` if the plan does not change the feature level. */
 export const targetLevel = (state: RunState): string | undefined =>
   state.direction === 'forward' ? state.plan?.levels?.to : state.plan?.levels?.from;

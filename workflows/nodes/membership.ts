@@ -87,17 +87,13 @@ export async function addMember(
 
 const learnerId = (node: NodeId): string => `learner/${node}`;
 
-/** Enables client traffic to a new member, unless that has already been done. */
 export async function enableTraffic(run: Run, node: NodeId): Promise<void> {
   if (!hasCompensation(run, routingId(node))) return;
   await act('restoreNode', `Enable client traffic to ${node}`, { ...run.target, node });
   forgetChange(run, routingId(node));
 }
 
-/**
- * Transfers leadership with an ordinary switchover. No node stops, so the gates do not require spare
- * redundancy.
- */
+/** No node stops, so the gates do not require spare redundancy. */
 export async function moveLeader(
   run: Run,
   { candidates, from, version }: { candidates: readonly NodeId[]; from: NodeId; version: string },
@@ -111,7 +107,6 @@ export async function moveLeader(
   await switchOver(run, { kind: 'switchover', ...step }, view, gates);
 }
 
-/** Returns the state that the members report, or fails the step if they did not respond. */
 export const requireView = ({ view }: MembersView): ClusterView =>
   view ??
   failStep(

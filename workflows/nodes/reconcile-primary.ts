@@ -79,7 +79,6 @@ function maxWaitForPrimaryMs({ ending, settings }: Run): number | undefined {
   return ending === 'aborted' ? 0 : settings.timeouts.start;
 }
 
-/** The activity arguments that {@link reconcilePrimary} carries from one call to the next. */
 type ReconcileRequest = Pick<ReconcileInput, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
 
 /**

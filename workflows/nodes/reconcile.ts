@@ -24,9 +24,8 @@ import { reconcilePrimary } from './reconcile-primary.js';
  */
 
 /**
- * Reconciles every group, if the system leaves that to rollgate.
- * @param outOfService The stopped nodes that must not be restarted, because a later step or an operator handles
- * them.
+ * @param outOfService The stopped nodes that must not be restarted, because a later step or an operator
+ * handles them.
  */
 export async function reconcileGroups(run: Run, outOfService = nodesOutOfService(run.state)): Promise<void> {
   for (const group of new Set(run.state.nodes.map((n) => n.group))) {
@@ -111,7 +110,6 @@ export async function reconcileAndObserve(run: Run): Promise<ClusterView> {
   return view;
 }
 
-/** Restores client traffic to nodes that were promoted externally while out of service. */
 async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
   for (const node of nodesOutOfService(run.state)) {
     const isPrimary = view.groups.some((g) => g.primaries.includes(node));

@@ -29,10 +29,7 @@ import { acceptedRisks } from './accepted-risks.js';
  * the replicas, switches over to restart the primary, and switches back. See R-PROOF 3 in test/RULES.md.
  */
 
-/**
- * Executes the next step of the restart test. Returns `undefined` if all nodes have restarted and no
- * switchover remains.
- */
+/** Returns `undefined` if all nodes have restarted and no switchover remains. */
 export function testRestarts(run: Run, view: ClusterView): Promise<StepResult> | undefined {
   const recovery = recoverNode(run, view);
   if (recovery) return recovery;
@@ -71,7 +68,7 @@ const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<Step
     restart(run, node, view),
   );
 
-/** Executes the next planned replica restart, if any. A node that has become the primary is left running. */
+/** A node that has become the primary is left running. */
 export function testReplicaRestarts(run: Run, view: ClusterView): Promise<StepResult> | undefined {
   const primaries = view.groups.flatMap((group) => group.primaries);
   const next = (run.state.plan?.steps ?? [])
@@ -80,7 +77,6 @@ export function testReplicaRestarts(run: Run, view: ClusterView): Promise<StepRe
   return recoverNode(run, view) ?? (next === undefined ? undefined : restartReplica(run, next, view));
 }
 
-/** Executes the next step of the restart test after a complete upgrade, if `spec.restart` is set. */
 export function testRestartsIfRequested(
   run: Run<UpgradeRunState>,
   view: ClusterView,
@@ -162,7 +158,6 @@ export function movePrimary(run: Run, from: NodeId, view: ClusterView): Promise<
   return switchOver(run, step, view, switchoverGates({ ...step, version, versions }, run.settings));
 }
 
-/** Returns a step that takes a node out of service and back without changing its version. */
 export function sameVersionStep(run: Run, node: NodeId): NodeStep {
   const { group, to } = progressOf(run, node);
   return { kind: 'replace', node, group, to, resume: false };

@@ -208,8 +208,7 @@ export async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'd
 }
 
 /**
- * Records a drain and its undo action. Even without a proxy, the record marks the node as out of service, and
- * the undo action verifies its health.
+ * Even without a proxy, the record marks the node as out of service, and the undo action verifies its health.
  * If the node was already drained (`staysDrained`), the undo action restores only its eligibility for
  * leadership.
  */
@@ -296,7 +295,6 @@ export function stopNode(run: Run, node: NodeId, status: 'upgrading' | 'restarti
   });
 }
 
-/** Starts a node as a replica unless it is running, and waits until it serves the expected version. */
 export async function startReplica(run: Run, step: NodeStep): Promise<void> {
   const { settings } = run;
   const { node, to } = step;

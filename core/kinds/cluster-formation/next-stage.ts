@@ -56,10 +56,7 @@ export function nextStage(
   return { stage: 'complete' };
 }
 
-/**
- * Returns the stage if it was requested. Otherwise the run is complete, because later stages depend on this
- * one.
- */
+/** An unrequested stage completes the run, because later stages depend on it. */
 const ifRequested = (
   stages: readonly FormationStage[],
   step: Extract<NextStage, { node: NodeId }>,

@@ -140,10 +140,7 @@ function nodeRefusals({ cluster, formation }: FormationPlanInput): Refusal[] {
   return refusals;
 }
 
-/**
- * Rejects a removal from fewer than three members. Quorum needs both of two members, so the gate would never
- * pass.
- */
+/** Quorum needs both of two members, so the gate of such a removal would never pass. */
 function tooFewRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const voters = knownMembers(view).filter((m) => m.role === 'voter');
   // Before the cluster exists, the seed counts as its only member.
@@ -252,9 +249,7 @@ function memberRefusals({ view, cluster }: FormationPlanInput): Refusal[] {
   }));
 }
 
-/**
- * Requires an empty data directory on each new node, unless an interrupted run has already added the node.
- */
+/** An interrupted run may already have added a node. */
 function targetRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   return nodesIn(steps, 'expand')
     .filter((node) => !membersOf(view).includes(node))
@@ -270,10 +265,7 @@ function softwareRefusals(
   return [...needed].flatMap((node) => artifactRefusals(artifacts, { node, version, purpose: 'upgrade' }));
 }
 
-/**
- * Rejects approvals of unknown steps. Any stage step is allowed, so that the spec stays valid after the step
- * is done.
- */
+/** Any stage step is allowed, so that the spec stays valid after the step is done. */
 function unknownApprovals({ formation }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const known = new Set(['start', 'prepare', ...steps.map((s) => s.id), 'finish']);
   const stage = /^(init|serve|expand|transfer-leader|remove-member)\/.+$/;

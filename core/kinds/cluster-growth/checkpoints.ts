@@ -25,7 +25,7 @@ export type Checkpoint = keyof typeof checkpoints;
 
 const order = Object.keys(checkpoints);
 
-/** Whether the node has reached a checkpoint. The checkpoints of a cluster formation do not count. */
+/** The checkpoints of a cluster formation do not count. */
 export const hasReached = (record: ModeRecord | undefined, checkpoint: Checkpoint): boolean =>
   order.indexOf(record?.checkpoint ?? '') >= order.indexOf(checkpoint);
 

@@ -194,9 +194,7 @@ function nodesOf(input: PlanInput, { cluster, wanted, start }: GrowthPlanInput):
   ];
 }
 
-/**
- * Checks the request itself. If one of these checks fails, the other checks are meaningless and are skipped.
- */
+/** If one of these checks fails, the other checks are meaningless and are skipped. */
 function documentRefusals(input: GrowthPlanInput): Refusal[] {
   const { cluster, growth, wanted, prospect, facts, unlistedEmptyNodes } = input;
   if (!prospect) {

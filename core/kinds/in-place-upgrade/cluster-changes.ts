@@ -7,7 +7,6 @@ export const changedCluster = (state: RunState): ClusterSpec | undefined =>
     ? state.plan?.inPlace?.upgraded
     : undefined;
 
-/** Lists the keys of the cluster file that the run has outdated, each with its new value. */
 export const clusterChanges = ({ inPlace, spec, plan }: InPlaceRunState): string[] =>
   inPlace.stage === 'opened' ? differences(spec.cluster, plan?.inPlace?.upgraded, 'spec') : [];
 

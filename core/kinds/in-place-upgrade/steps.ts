@@ -40,7 +40,6 @@ const step = (
   effects,
 });
 
-/** Returns the steps of a new upgrade, or those that complete or roll back an unfinished one. */
 export function inPlaceSteps(
   input: PlanInput,
   spec: InPlaceUpgradeSpec,

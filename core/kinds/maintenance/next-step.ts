@@ -19,7 +19,6 @@ export const stepIdOf = ({ kind, node }: NodeWork): string => `${kind}/${node}`;
 export const titleOf = ({ task = '' }: MaintenanceSpec, { kind, node }: NodeWork): string =>
   kind === 'maintain' ? `Run task ${task} on ${node}` : `Restart ${node}`;
 
-/** Sorts the remaining nodes of a group: promotable replicas, special-purpose replicas, and then the primary. */
 export function maintenanceOrder(group: GroupView, remaining: readonly NodeId[]): NodeId[] {
   const rank = (node: NodeView): number =>
     group.primaries.includes(node.id) ? 2 : Number(isSpecialReplica(node));

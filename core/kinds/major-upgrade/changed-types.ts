@@ -4,14 +4,12 @@ import type { FollowUp } from '../../ports/consumers.js';
 
 const maxNames = 30;
 
-/** Names the types, in a sentence without a final period. Returns `undefined` if there are none. */
 export function describeChangedTypes(types: readonly string[] = []): string | undefined {
   if (types.length === 0) return undefined;
   const more = types.length > maxNames ? ` and ${types.length - maxNames} more` : '';
   return `The row copy changes the OIDs of these types: ${types.slice(0, maxNames).join(', ')}${more}`;
 }
 
-/** Returns the warning for the plan and the cutover approval, if {@link describeChangedTypes} has a result. */
 export const restartWarning = (changedTypes: string | undefined): string[] =>
   changedTypes === undefined
     ? []
@@ -19,7 +17,6 @@ export const restartWarning = (changedTypes: string | undefined): string[] =>
         `${changedTypes}. Applications that use them must restart after each cutover or failback, because drivers with cached OIDs can fail or silently return wrong values. With copy.from: standby, the OIDs are preserved.`,
       ];
 
-/** Returns the task that remains once writes have moved, if {@link describeChangedTypes} has a result. */
 export const restartTasks = (changedTypes: string | undefined): FollowUp[] =>
   changedTypes === undefined
     ? []

@@ -65,7 +65,7 @@ export const mergeComparisons = (a: Comparison, b: Comparison): Comparison => ({
   hasExtraRows: a.hasExtraRows || b.hasExtraRows,
 });
 
-/** Returns the size of a value as UTF-8 JSON. Workflow code has no `Buffer`. */
+/** Workflow code has no `Buffer`. */
 const jsonBytes = (value: unknown): number =>
   encodeURIComponent(JSON.stringify(value)).replaceAll(/%../g, '.').length;
 

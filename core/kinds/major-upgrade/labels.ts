@@ -1,6 +1,5 @@
 import type { MigrationPhase } from './state.js';
 
-/** The name of a cluster's role in messages. Specs, state and JSON output use `destination`. */
 export const sideName = (side: string): string => (side === 'destination' ? 'target' : side);
 
 export const phaseDescriptions: Readonly<Record<MigrationPhase, string>> = {

@@ -219,7 +219,6 @@ export interface PassedValidation {
   readonly [passed]: true;
 }
 
-/** Returns `undefined` if the validation found a difference or had no tables. */
 export function passedFrom(validation: Validation): PassedValidation | undefined {
   const { id, cut, position, tables, differing, left: deferredTables = 0, mismatches } = validation;
   if (tables + deferredTables === 0 || mismatches > 0 || differing.length > 0) return undefined;

@@ -109,7 +109,6 @@ function whyCannotValidate(state: MigrationState): string | undefined {
 export const copyValidationName = 'at-export';
 /** The name of the source snapshot that is kept open until the initial copy has been validated. */
 export const exportSnapshotName = 'export';
-/** Returns the name of the validation that authorizes the next cutover. */
 export const preCutoverValidationName = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `before-cutover-${1 + countCutovers({ switches })}`;
 /** Returns the name of the validation of the snapshots taken during the latest cutover. */
@@ -159,7 +158,6 @@ function whyNotPassed(validation: Validation | undefined, name: string): string 
     : `validation ${validation.cut} found ${counted(validation.mismatches, 'mismatched row')}`;
 }
 
-/** Rejects a validation that belongs to an earlier export. */
 function whyExportStale(state: MigrationState): string | undefined {
   const validation = validationOf(state, copyValidationName);
   return validation?.position.text === state.export?.position.text

@@ -28,8 +28,8 @@ export function rangePages(tables: readonly TableSize[], streams: number): numbe
 }
 
 /**
- * Splits the tables into ranges, largest table first. The last range of each table is open-ended, so it
- * covers any row that is visible in the snapshot beyond the measured size.
+ * The last range of each table is open-ended, so it covers any row that is visible in the snapshot beyond the
+ * measured size.
  * @param streams The number of ranges that are processed concurrently.
  */
 export function splitIntoRanges(

@@ -157,11 +157,9 @@ export const lostSide = ({ course }: Pick<MigrationState, 'course'>): Side | und
 export const unreachableSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'back' ? course.silent : undefined;
 
-/** Whether to remove the upgrade's objects once the source accepts writes. */
 export const shouldDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   (course.kind === 'back' || course.kind === 'alone') && course.discard;
 
-/** Returns `undefined` until the check is complete. */
 export const checkedIndexes = ({
   standby,
 }: Pick<MigrationState, 'standby'>): StandbyProgress['indexes'] | undefined =>

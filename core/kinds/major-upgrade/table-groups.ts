@@ -70,7 +70,6 @@ const isBetween = (name: string, { from, below }: Pick<TableGroup, 'from' | 'bel
 export const sortedByName = (tables: readonly TableSize[]): TableSize[] =>
   [...tables].sort((a, b) => (a.table < b.table ? -1 : 1));
 
-/** Selects the tables of a group from the result of {@link sortedByName}. */
 export function tablesIn({ from, below, except }: TableGroup, sorted: readonly TableSize[]): TableSize[] {
   const countBelow = (name: string): number => {
     let [low, high] = [0, sorted.length];
@@ -89,7 +88,7 @@ export function tablesIn({ from, below, except }: TableGroup, sorted: readonly T
 export const totalOf = (groups: readonly TableGroup[], key: 'ranges' | 'bytes' | 'work'): number =>
   groups.reduce((sum, group) => sum + group[key], 0);
 
-/** Splits a list into consecutive parts. Only a part with a single item can exceed `maxWeight`. */
+/** Only a part with a single item can exceed `maxWeight`. */
 export function partition<T>(
   items: readonly T[],
   weightOf: (item: T) => number,

@@ -35,7 +35,6 @@ export function explainApproval(state: MigrationRunState): string | undefined {
   return [effects, ...restartWarning(state.plan?.changedTypes)].join(' ');
 }
 
-/** Formats the write pause of the last cutover or rollback, or returns an empty string if there was none. */
 function lastPauseText(switches: MigrationState['switches']): string {
   const last = switches.findLast((s) => s.result === 'done')?.writeGapMs;
   return last === undefined ? '' : ` (the last pause was ${Math.round(last)} ms)`;
@@ -48,9 +47,8 @@ type CutoverAction =
   { readonly kind: 'now' } | { readonly kind: 'wait'; readonly ms: number } | { readonly kind: 'compare' };
 
 /**
- * Schedules the cutover within its daily window. If the validation would expire before the window opens, it
- * is repeated at a time chosen so that it finishes as the window opens, based on its previous duration.
- * @param validation The validation that authorizes the cutover, if there is one.
+ * If the validation would expire before the window opens, it is repeated at a time chosen so that it finishes
+ * as the window opens, based on its previous duration.
  * @param time The current time, in ISO 8601 format.
  */
 export function scheduleCutover(

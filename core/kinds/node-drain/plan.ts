@@ -60,8 +60,8 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
 }
 
 /**
- * Lists in-sync replicas first. Only replicas on the lowest version qualify, because an older replica may be
- * unable to replicate from a newer primary.
+ * Only replicas on the lowest version qualify, because an older replica may be unable to replicate from a
+ * newer primary.
  */
 export function drainCandidates(
   group: GroupView,

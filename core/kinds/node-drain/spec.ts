@@ -3,7 +3,7 @@ import { Duration, Name, NodeName } from '../../spec-values.js';
 import { runFields } from '../../spec.js';
 import { unknownNodes, nodeReferences, type RunRequest } from '../document.js';
 
-/** The settings of a node drain. They come from command-line options and defaults instead of a document. */
+/** These settings come from command-line options and defaults instead of a document. */
 export const NodeDrainSpec = z.strictObject({
   name: z.string().min(1),
   cluster: Name,

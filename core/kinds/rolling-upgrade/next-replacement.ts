@@ -78,7 +78,7 @@ export interface PairState extends Pair {
   readonly left: boolean;
 }
 
-/** Returns the progress of each pair, sorted by name with the leader last. See R-ROLL 11 in test/RULES.md. */
+/** The leader comes last. See R-ROLL 11 in test/RULES.md. */
 export function pairStates(pairs: readonly Pair[], observed: MembersView): PairState[] {
   const leader = observed.view?.groups[0]?.primaries[0];
   return [...pairs]

@@ -72,10 +72,7 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
   });
 }
 
-/**
- * Rejects an automatic feature level change in several groups. Each group would rise at a different time, but
- * the downgrade command applies to all of them.
- */
+/** The level of each group would rise at a different time, but the downgrade command applies to all of them. */
 const autoLevelRefusals = (input: PlanInput): Refusal[] =>
   plannedLevels(input)
     ? severalGroupsRefusals(
@@ -127,7 +124,6 @@ const transactionNotes = ({ view, change }: PlanInput, changes: readonly PlanNod
     ];
   });
 
-/** Reports health problems of a cluster that already runs the target version. */
 const upToDateNotes = (input: PlanInput): readonly string[] => [
   ...stateRefusals(input, /* changed nodes */ []).map(
     (r) => `all nodes run ${input.change.to}, but a health check failed: ${r.message}`,
@@ -136,7 +132,6 @@ const upToDateNotes = (input: PlanInput): readonly string[] => [
   ...runningBadNotes(input),
 ];
 
-/** Reports groups whose feature level does not match the version that all their nodes run. */
 const levelNotes = ({ change, rules, view }: PlanInput): string[] =>
   rules.levels === undefined
     ? []
@@ -228,7 +223,6 @@ function startNotes({ view, capabilities: { switchover, attaches, startsAsReplic
   ];
 }
 
-/** Reports the risks that the operator acknowledged with `--accept` but that this plan does not incur. */
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
   const offered = acceptableNames(input);
   const used = new Set<string>(changes.flatMap((n) => acceptedStopRisk(input, n.id)?.name ?? []));

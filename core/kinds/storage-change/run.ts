@@ -10,13 +10,11 @@ export type OtherStorage = 'kept' | 'half removed';
 
 export type StorageViews = Readonly<Record<NodeId, Observed<StorageView>>>;
 
-/** Returns a node with its target storage, expanding `{node}` in the directory. */
 export const changingNode = ({ storageChange: { to } }: StorageRunSpec, node: NodeId): ChangingNode => ({
   node,
   to: { ...to, ...(to.directory !== undefined && { directory: to.directory.replaceAll('{node}', node) }) },
 });
 
-/** Returns the nodes that the spec selects, which by default are all nodes. */
 export const changingNodes = (spec: StorageRunSpec): ChangingNode[] =>
   spec.cluster.nodes
     .filter(({ id }) => spec.storageChange.nodes?.includes(id) ?? true)

@@ -57,9 +57,7 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
   });
 }
 
-/**
- * Returns the level to switch from. After an interrupted run, some groups may already be at the target level.
- */
+/** After an interrupted run, some groups may already be at the target level. */
 function currentLevel(groups: readonly GroupView[], to: string): string {
   const levels = groups.flatMap((g) => activeLevel(g) ?? []);
   return levels.find((level) => level !== to) ?? levels[0] ?? '';

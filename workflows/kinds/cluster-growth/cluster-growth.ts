@@ -48,7 +48,6 @@ import { runWorkflow, planWorkflow } from '../../launch/entry.js';
  *   no          no       -                                   removed, or never started
  */
 
-/** Removes the nodes that a completed growth added, after a later pipeline stage has failed. */
 async function undoGrowth(run: GrowthRun): Promise<void> {
   run.state.members = run.state.nodes.map((n) => n.id);
   installControls(run);
@@ -168,7 +167,7 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
   return view;
 }
 
-/** Joins the next node or continues the restart test. Returns `undefined` if no step remains. */
+/** Returns `undefined` if no step remains. */
 function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {
   const { open } = run.state;
   const [node] = open;

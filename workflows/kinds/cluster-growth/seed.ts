@@ -152,7 +152,6 @@ async function restore(run: GrowthRun, seed: NodeId): Promise<void> {
 export const isSeedDown = ({ state }: GrowthRun): boolean =>
   state.seed?.mode === 'preparing' || state.seed?.mode === 'seeded';
 
-/** Returns the seed to service when a run ends during the conversion. */
 export async function restoreSeedAtEnd(run: GrowthRun): Promise<void> {
   const { seed } = run.state.spec.growth;
   if (seed === undefined) return;

@@ -60,7 +60,6 @@ interface PrimaryProcess {
   readonly startedAt: string;
 }
 
-/** Identifies the node's server process, or returns `undefined` if the node is not known to be the primary. */
 function primaryProcess(view: ClusterView, node: NodeId): PrimaryProcess | undefined {
   const observed = findNode(view, node);
   if (!observed || valueOf(observed.role) !== 'primary') return undefined;

@@ -36,13 +36,11 @@ const definitionOf = ({ state: { spec } }: TaskRun): TaskSpec =>
 const taskProgress = (run: TaskRun, node: NodeId): TaskProgress =>
   progressOf(run, node).task ?? failInternal(`the task was not checked on ${node}`);
 
-/** Repeats the preflight checks while the node is still in service. */
 export async function beforeTask(run: TaskRun, node: NodeId): Promise<void> {
   const services = await act('preflightTask', `Check that the task can run on ${node}`, targetOf(run, node));
   progressOf(run, node).task ??= { services, done: [], failedJobs: [] };
 }
 
-/** Performs the parts of the task that remain on a drained node. */
 export async function runTask(run: TaskRun, node: NodeId): Promise<void> {
   const task = definitionOf(run);
   const { done } = taskProgress(run, node);

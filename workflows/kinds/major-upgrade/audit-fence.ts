@@ -61,7 +61,6 @@ async function keepAuditing(run: MigrationRun): Promise<never> {
   }
 }
 
-/** Waits for an audit whose findings differ from the key `known`, and records it. */
 async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
   const { pair, pairInput } = migrationParts(run);
   for (;;) {
@@ -121,8 +120,8 @@ function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed
 }
 
 /**
- * The result `unverified` does not fail here, because a comparison of both clusters replaces it before finalization.
- * @throws StepFailure FENCE_BYPASSED
+ * The result `unverified` does not fail here, because a comparison of both clusters replaces it before
+ * finalization.
  */
 export async function requireFenceIntact(run: MigrationRun): Promise<void> {
   const { pair, pairInput } = migrationParts(run);

@@ -56,10 +56,7 @@ import { createBatchMeter } from '../../../core/kinds/major-upgrade/batch-meter.
 /** A table that is truncated or rewritten after the snapshots were taken requires another attempt. */
 const maxAttempts = 3;
 
-/**
- * Takes matching snapshots, compares them, and records the result under `name`.
- * @param direction The direction of replication, or `undefined` if it has not started.
- */
+/** @param direction The direction of replication, or `undefined` if it has not started. */
 export async function compareNewSnapshots(
   run: MigrationRun,
   name: string,

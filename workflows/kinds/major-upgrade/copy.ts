@@ -37,10 +37,6 @@ import { createBatchMeter } from '../../../core/kinds/major-upgrade/batch-meter.
  * `validating-export`, and `dual-writing` (replication).
  */
 
-/**
- * Creates the replication slot that retains all later changes, exports its snapshot, and copies roles and
- * schema.
- */
 export async function exportSource(run: MigrationRun): Promise<void> {
   const { state, pairInput } = migrationParts(run);
   trackChange(run, streamEntry(toTarget));
@@ -125,10 +121,7 @@ export async function copyInitialData(run: MigrationRun): Promise<void> {
   enterPhase(run, 'validating-export');
 }
 
-/**
- * Validates the copy against the exported snapshot. Replication has not started, so writes need not be
- * paused.
- */
+/** Replication has not started, so writes need not be paused. */
 export async function compareExport(run: MigrationRun): Promise<void> {
   try {
     await compareNewSnapshots(run, copyValidationName, undefined);
@@ -183,8 +176,8 @@ export async function startForwardReplication(run: MigrationRun): Promise<void> 
 const maxRestarts = 3;
 
 /**
- * Returns to the export phase after MIGRATION_RESTART, which means that the copy is unusable, for example
- * because the source lost the snapshot or slot. Any other error is rethrown.
+ * MIGRATION_RESTART means that the copy is unusable, for example because the source lost the snapshot or
+ * slot.
  */
 export function restartCopyOrThrow(run: MigrationRun, error: unknown): never {
   const { code, message } = toRunFailure(error);

@@ -104,10 +104,7 @@ export async function cutOver(run: MigrationRun, approval: () => Promise<void>):
   enterPhase(run, 'observing');
 }
 
-/**
- * Waits for the cutover window. Returns to the validation phase if the last validation would be too old by
- * then. A rollback does not use this wait.
- */
+/** A rollback does not use this wait. */
 async function awaitCutoverWindow(run: MigrationRun): Promise<void> {
   const { spec, state } = migrationParts(run);
   for (;;) {

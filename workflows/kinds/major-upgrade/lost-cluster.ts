@@ -106,10 +106,7 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
   enterPhase(run, 'discarded');
 }
 
-/**
- * Finalizes the upgrade without the source. Settings are restored first, because synchronous commits on the
- * target may be waiting for the source.
- */
+/** Settings are restored first, because synchronous commits on the target may be waiting for the source. */
 async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
   const { state, pair, pairInput } = migrationParts(run);
   await shielded(run, async () => {

@@ -131,7 +131,6 @@ function stepsBySituation(run: MigrationRun): Record<Exclude<Situation, 'finaliz
   };
 }
 
-/** Makes a step start by waiting for an operator's approval, if the plan requires one. */
 const afterApproval = (...[id, type, title, body]: Step): Step => [
   id,
   type,

@@ -23,7 +23,6 @@ import type { StepType } from '../../../core/plan/step-types.js';
 
 export type MigrationRun = Run<MigrationRunState>;
 
-/** The stored names of the directions in which changes are replicated or writes are moved. */
 export const toTarget = 'forward';
 export const toSource = 'back';
 
@@ -119,7 +118,6 @@ export async function listTables(
   return { tables: tables.filter(({ table }) => selection.onlyTables?.includes(table) ?? true) };
 }
 
-/** Enters a phase, or fails the step if its preconditions are not met. */
 export function enterPhase(run: MigrationRun, phase: MigrationPhase): void {
   const { state } = migrationParts(run);
   const reason = whyCannotEnterPhase(state, phase);

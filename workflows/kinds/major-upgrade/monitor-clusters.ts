@@ -144,10 +144,7 @@ const blockerVerdict = (blockers: readonly Obstacle[]): GateVerdict => ({
   required: 'no failed preflight checks',
 });
 
-/**
- * Records the verdicts of `check` repeatedly until canceled. If a check fails, its gates become `unknown`
- * instead of keeping stale verdicts.
- */
+/** If a check fails, its gates become `unknown` instead of keeping stale verdicts. */
 async function pollVerdicts(
   run: MigrationRun,
   minDelayMs: number,
@@ -187,7 +184,6 @@ async function checkOrUnknown(
 /** Each poll costs two Temporal actions: an activity and a timer. */
 const serverPollMs = 3 * 60_000;
 
-/** Shows the state of the target's replicas and of reverse replication in the status, until canceled. */
 function watchServers(run: MigrationRun): Promise<void> {
   const { spec, pair } = migrationParts(run);
   const gates = [...replicaGates(spec), ...streamGates(toSource, spec)];

@@ -122,10 +122,7 @@ async function switchClusters(
   }
 }
 
-/**
- * Returns the validation that permits the move. A rollback uses the cutover's validation, because the source
- * has since received only the target's writes.
- */
+/** A rollback uses the cutover's validation, because the source has since received only the target's writes. */
 function validationFor(run: MigrationRun, direction: Direction): PassedValidation {
   const { state } = migrationParts(run);
   // `cutoverValidation` finds the validation for the next cutover, so a rollback passes the history before
@@ -143,7 +140,6 @@ function validationFor(run: MigrationRun, direction: Direction): PassedValidatio
   return passed;
 }
 
-/** Starts replication from the cluster that will accept writes to the one that accepts them now. */
 async function startReverseReplication(
   run: MigrationRun,
   direction: Direction,
@@ -301,7 +297,6 @@ export function recordClientRouting(
   else addEvent(run, 'failure', `Could not route client connections to ${node}: ${clients.error}`);
 }
 
-/** Stops replication in a direction that is no longer needed. Does nothing if it is already stopped. */
 export async function endStream(run: MigrationRun, direction: Direction): Promise<void> {
   if (!isInLedger(run, streamId(direction))) return;
   // Disable synchronous commits immediately before stopping the replication that they wait for.
@@ -310,7 +305,7 @@ export async function endStream(run: MigrationRun, direction: Direction): Promis
   forgetChange(run, streamId(direction));
 }
 
-/** Releases the snapshots taken at the fence, which hold back vacuum on both clusters. */
+/** The snapshots hold back vacuum on both clusters. */
 export async function releaseFenceSnapshots(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   if (!state.fenceCut) return;
@@ -318,7 +313,6 @@ export async function releaseFenceSnapshots(run: MigrationRun): Promise<void> {
   state.fenceCut = undefined;
 }
 
-/** Waits until the receiver's nodes are running and its replicas are streaming. */
 export async function requireReplicas(run: MigrationRun, direction: Direction): Promise<void> {
   const { spec, pair } = migrationParts(run);
   const cluster = pair[receiverOf(direction)];

@@ -80,10 +80,6 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
   if (!validation || !passedFrom(validation)) await compareNewSnapshots(run, name, direction);
 }
 
-/**
- * Monitors the target for the period `observe.for`, then waits for reverse replication to catch up. A
- * rollback request interrupts the wait.
- */
 async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
   const { spec, state } = migrationParts(run);
   state.observedSince ??= now();

@@ -127,8 +127,8 @@ async function upgrade(run: MigrationRun): Promise<void> {
 }
 
 /**
- * Runs `pg_upgrade`. The first rejection can be retried after a fix on this host. The second restarts the
- * copy, because a fix on the source reaches only a standby that is still streaming.
+ * The first rejection can be retried after a fix on this host. The second restarts the copy, because a fix on
+ * the source reaches only a standby that is still streaming.
  */
 async function runPgUpgrade(run: MigrationRun): Promise<void> {
   const { spec, pairInput } = migrationParts(run);
@@ -159,8 +159,7 @@ function describeRestart(run: MigrationRun): string {
 }
 
 /**
- * Ensures that the target is running and replicating. It may have been stopped, or the source may have failed
- * over, while the run waited for an operator.
+ * The target may have been stopped, or the source may have failed over, while the run waited for an operator.
  */
 async function ensureReplicating(run: MigrationRun): Promise<void> {
   const { node } = standbyOf(run);
@@ -196,10 +195,7 @@ function recordIndexCheck(run: MigrationRun, { checked, rebuilt, some: examples 
     addEvent(run, 'migration', `Rebuilt ${counted(rebuilt, 'index', 'indexes')}: ${listed(examples)}`);
 }
 
-/**
- * Validates the target. The result also permits the cutover, unless it expires while the replicas are
- * created.
- */
+/** The result also permits the cutover, unless it expires while the replicas are created. */
 async function compare(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   await ensureReplicating(run);

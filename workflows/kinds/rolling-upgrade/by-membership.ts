@@ -75,7 +75,6 @@ async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complet
   return executeStep(run, next, membership);
 }
 
-/** Pairs each member to remove (`old`) with its replacement (`fresh`), according to the run's direction. */
 function replacementPairs(run: Run<UpgradeRunState>): Pair[] {
   const { replacements } = run.state.spec.upgrade;
   return Object.entries(replacements).map(([old, fresh]) =>
@@ -83,7 +82,6 @@ function replacementPairs(run: Run<UpgradeRunState>): Pair[] {
   );
 }
 
-/** Returns the version for a joining node: the target version, or its previous version in a rollback. */
 function versionFor(run: Run<UpgradeRunState>, node: NodeId): string {
   return run.state.direction === 'forward' ? run.state.spec.upgrade.to : progressOf(run, node).from;
 }
@@ -160,9 +158,6 @@ function downgradeLevel(run: Run): string | undefined {
   return [levels.from, levels.to].some((other) => compareVersions(level, other) < 0) ? level : undefined;
 }
 
-/**
- * Returns the version that each member must report. Members that are not joining keep their observed version.
- */
 function expectedVersions(run: Run<UpgradeRunState>, view: ClusterView): Record<NodeId, string> {
   const joining = replacementPairs(run).map((pair) => pair.fresh);
   return Object.fromEntries(

@@ -69,7 +69,6 @@ import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
 type UpgradeRun = Run<UpgradeRunState>;
 
-/** Rolls back a completed upgrade after a later pipeline stage has failed. */
 async function undoUpgrade(run: UpgradeRun): Promise<void> {
   installControls(run);
   const ending = await prepareStageRollback(run);

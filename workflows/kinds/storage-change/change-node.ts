@@ -78,10 +78,7 @@ export async function changeNode(
   run.state.changed.push(node);
 }
 
-/**
- * Returns a node to its old storage. The copies are not compared, because faulty new storage may be the
- * reason for the rollback.
- */
+/** The copies are not compared, because faulty new storage may be the reason for the rollback. */
 export async function revertNode(run: StorageRun, pending: PendingNode, view: ClusterView): Promise<void> {
   const node = pending.node.id;
   const step = sameVersionStep(run, node);
@@ -196,9 +193,7 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
   addEvent(run, 'step', `Switched ${node} to the ${use} storage`, node);
 }
 
-/**
- * Records that a node has two copies. The entry has no undo action, so a run that ends early only reports it.
- */
+/** The entry has no undo action, so a run that ends early only reports it. */
 export const trackSecondCopy = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
   trackChange(run, {
     id: `second-storage/${node}`,

@@ -117,10 +117,7 @@ async function iterate(run: StorageRun): Promise<StepResult | 'complete'> {
   return step ?? verify(run);
 }
 
-/**
- * Reads and records which storage each node uses. An unknown result is tolerated only for a node that the run
- * took out of service.
- */
+/** An unknown result is tolerated only for a node that the run took out of service. */
 async function observeStorage(run: StorageRun): Promise<StorageViews> {
   const nodes = changingNodes(run.state.spec);
   const storages = await act('observeStorage', 'Check which storage each node uses', {

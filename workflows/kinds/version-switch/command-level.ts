@@ -34,9 +34,6 @@ type LevelChange = Pick<SwitchRecord, 'from' | 'to'>;
 export const isAtLevel = ({ groups }: ClusterView, level: string): boolean =>
   groups.every((g) => activeLevel(g) === level);
 
-/**
- * Describes a group that is at none of the expected levels, or returns `undefined` if there is no such group.
- */
 export const whyLevelUnexpected = (
   { groups }: ClusterView,
   levels: readonly string[],
@@ -128,9 +125,7 @@ async function recheck(run: SwitchRun, { from, to }: LevelChange, gates: readonl
   await passGates(run, { what, gates });
 }
 
-/**
- * Issues the command. After an error, observes the cluster, because the command may still have taken effect.
- */
+/** After an error, observes the cluster, because the command may still have taken effect. */
 async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: NotAfter): Promise<void> {
   try {
     await actPersistently('changeLevel', `Switch the feature level from ${from} to ${to}`, {

@@ -33,7 +33,6 @@ import { healthyAtLevelGates } from '../../../core/gates/level-change-gates.js';
 import { requestPlan } from '../../engine/kind.js';
 import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 
-/** Rolls back a completed version switch after a later pipeline stage has failed. */
 async function undoSwitch(run: SwitchRun): Promise<void> {
   installControls(run);
   const ending = await prepareStageRollback(run);
@@ -79,7 +78,7 @@ async function iterate(run: SwitchRun): Promise<StepResult | 'complete'> {
   );
 }
 
-/** Returns the level change for the run's direction, or `undefined` if a rollback has nothing to revert. */
+/** Returns `undefined` if a rollback has nothing to revert. */
 function levelChange(state: SwitchRunState): Plan['levels'] {
   const { levels } = state.plan ?? {};
   if (state.direction === 'forward') return levels;

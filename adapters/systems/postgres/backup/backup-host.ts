@@ -74,7 +74,7 @@ const withEnvironment = ({ dataDir }: BackupHost, script: ShortScript): ShortScr
   env: { BACKUP_DATA_DIR: dataDir, BACKUP_EXPORTS: exportsOf(script.env) },
 });
 
-/** Returns the output of a successful script. `purpose` completes "could not …". */
+/** `purpose` completes "could not …". */
 export function outputOf(
   { node }: BackupHost,
   purpose: string,
@@ -91,7 +91,6 @@ export function outputOf(
 export const runOnHost = async (host: BackupHost, purpose: string, script: ShortScript): Promise<string> =>
   outputOf(host, purpose, await runScript(host, withEnvironment(host, script), host.ctx));
 
-/** Returns the directory of the cluster's backup job. Read-only. */
 export async function jobDirectory(host: BackupHost, cluster: string): Promise<string> {
   const parent = await runOnHost(host, 'find a directory for the backup job', {
     script: `for dir in "$1" "\${HOME-}"; do if [ -w "$dir" ]; then printf %s "$dir"; exit; fi; done

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { Duration } from '../../../../core/spec.js';
 import { AbsolutePath, Command, HostConnection, NameArgument, UserName } from '../../../shell/settings.js';
 
-/* The schema of `settings.backup`. The command line loads this module, so it must not import the adapter. */
+/* The command line loads this module, so it must not import the adapter. */
 
 const maxAge = Duration.default(8 * 86_400_000).describe(
   'The age above which the plan reports the last backup as too old. Default: 8d.',

@@ -7,7 +7,7 @@ import { settingsOf } from '../server/sessions.js';
 import { parseArchiveCommand } from './pgbackrest/archive-command.js';
 import type { BackupSettings } from './settings.js';
 
-/** A target inherits pgBackRest. It inherits no commands, which might back up the source instead. */
+/** A target inherits no backup commands, which might back up the source instead. */
 export function targetBackup({ source, destination }: Pair): BackupSettings | undefined {
   const [inherited, own] = [settingsOf(source).backup, settingsOf(destination).backup];
   if (own || inherited?.tool !== 'pgbackrest') return own;

@@ -70,8 +70,8 @@ async function inEachDatabase(
 }
 
 /**
- * Prepares a source database once DDL is blocked. `substituteAllTables` must also run before rollgate writes its first
- * row, but the tables are final only now.
+ * Runs once DDL is blocked. `substituteAllTables` must also run before rollgate writes its first row, but the
+ * tables are final only now.
  */
 export async function prepareConsumers(source: Server, ctx: EffectContext): Promise<void> {
   await substituteAllTables(source, ctx);
@@ -95,7 +95,6 @@ export const consumerRoles = (client: ClientBase): Promise<string[]> =>
       WHERE ${isUserSlot} AND s.plugin = 'pgoutput' AND r.rolname <> current_user`,
   );
 
-/** Copies the publications if the sender accepts writes. */
 export const handOverPublications = (primaries: Primaries, direction: Direction): Promise<void> =>
   onBoth(primaries, async (onSender, onReceiver) => {
     if ((await readSideState(onSender, senderOf(direction))).open)
@@ -175,7 +174,7 @@ async function createSlots(client: ClientBase, slots: readonly UserSlot[]): Prom
     );
 }
 
-/** Drops the receiver's counterparts of the slots that ignore publications. They contain no write of a client. */
+/** These slots contain no write of a client. */
 const dropUnmutedSlots = (
   onReceiver: ClientBase,
   slots: readonly UserSlot[],

@@ -101,7 +101,6 @@ export const restoreSourceSlots = (source: Server, ctx: EffectContext): Promise<
       if (!usesPublications(slot)) await client.query(createSlotSql(slot, await majorVersion(client)));
   }, slowStatements);
 
-/** Restores the publications of a cluster that no longer receives replicated changes. */
 export const releaseConsumerObjects = (server: Server, ctx: EffectContext): Promise<void> =>
   server.withClient(async (client) => {
     if (!(await hasBookkeeping(client))) return;

@@ -22,7 +22,7 @@ export const readKeptSlots = (client: ClientBase): Promise<string[]> =>
       WHERE starts_with(slot_name, '${prefix}') AND database = current_database()`,
   );
 
-/** Renames a slot, and disconnects its consumer. PostgreSQL copies neither `two_phase` nor `failover`. */
+/** Disconnects the slot's consumer. PostgreSQL copies neither `two_phase` nor `failover`. */
 export async function renameSlot(
   client: ClientBase,
   from: string,

@@ -1,8 +1,6 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import { queryRows, scalar } from '../server/query.js';
 
-/* Reads and recreates the logical slots of users. README.md explains how a major upgrade moves them. */
-
 export interface SlotDefinition {
   readonly name: string;
   readonly database: string;
@@ -50,7 +48,6 @@ export const databasesOf = (slots: readonly SlotDefinition[]): string[] => [
   ...new Set(slots.map(({ database }) => database)),
 ];
 
-/** Whether publications decide what the slot delivers. */
 export const usesPublications = ({ plugin }: SlotDefinition): boolean => plugin === 'pgoutput';
 
 /**
@@ -63,7 +60,6 @@ export const writesOnReceipt = ({ consumer }: UserSlot): boolean => consumer ===
 export const mustConfirmInPause = (slot: UserSlot): boolean =>
   !usesPublications(slot) && !writesOnReceipt(slot);
 
-/** Returns a statement that creates a slot unless it exists, with the options that version `major` supports. */
 export function createSlotSql({ name, plugin, twoPhase, failover }: SlotDefinition, major: number): string {
   const options = [false, ...(major >= 14 ? [twoPhase] : []), ...(major >= 17 ? [failover] : [])];
   return `SELECT pg_create_logical_replication_slot(${escapeLiteral(name)}, ${escapeLiteral(plugin)}, ${options.join(', ')})

@@ -21,7 +21,6 @@ import type { Member } from './members.js';
  */
 
 /**
- * Builds the options and environment for `pg_basebackup` from another node.
  * @param slot The slot through which WAL is streamed. Without one, WAL is fetched at the end of the backup.
  * @param maxRate The transfer limit in bytes per second.
  */

@@ -52,13 +52,12 @@ export async function changeHost(hostCtx: HostContext, purpose: string, script: 
   return runChecked(hostCtx, purpose, { ...script, args: [hostCtx.dataDir, ...script.args] });
 }
 
-/** Runs a script whose exit code the caller interprets. */
 export const runUnchecked = ({ host, ctx }: HostContext, script: ShortScript): Promise<ToolResult> =>
   runScript(host, script, ctx);
 
 export type CloneJob = Omit<Job, 'directory'>;
 
-/** Runs a background job, whose script receives the data directory as its first argument. */
+/** The job's script receives the data directory as its first argument. */
 export const runCloneJob = (
   { host, dataDir, ctx }: HostContext,
   directory: string,
@@ -78,7 +77,7 @@ export const runForLines = async (...input: Parameters<typeof runChecked>): Prom
 export const runForValue = async (hostCtx: HostContext, purpose: string, script: string): Promise<string> =>
   (await runChecked(hostCtx, purpose, { script, args: [] })).trim();
 
-/** Returns the items for which the shell command `test` fails. The command receives each item in `$item`. */
+/** The shell command `test` receives each item in `$item`. */
 export const filterFailing = async (
   hostCtx: HostContext,
   test: string,
@@ -91,7 +90,6 @@ export const filterFailing = async (
         args: items,
       });
 
-/** Returns the text of a file, or an empty string if it does not exist. */
 export const readHostText = (hostCtx: HostContext, path: string): Promise<string> =>
   runChecked(hostCtx, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
 

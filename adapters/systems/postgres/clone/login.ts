@@ -16,9 +16,8 @@ export interface Login {
 }
 
 /**
- * Returns the connection options and environment for `psql` and `pg_basebackup`. The password goes into the
- * environment, because every user of the host can read arguments. `sslpassword` is omitted, because it has no
- * environment variable.
+ * The password goes into the environment, because every user of the host can read arguments. `sslpassword` is
+ * omitted, because it has no environment variable.
  */
 export function connectionFor({ conninfo, env }: Login, upstream: Member) {
   const { host, port } = endpointOf(upstream.spec);
@@ -103,7 +102,6 @@ async function tlsOptionsFor(
   return verifyWith(trustStores.find((path) => !missing.includes(path)) ?? 'system');
 }
 
-/** Builds the replication login from the cluster file: `settings.replication`, or else rollgate's own role. */
 export async function configuredLogin(
   secrets: SecretResolver,
   hostCtx: HostContext,

@@ -183,7 +183,6 @@ export function cloneDirectoryObstacles(
   );
 }
 
-/** Returns the binary directories of the Debian and Red Hat packages. */
 export const packageBinDirs = (major: number): string[] => [
   `/usr/lib/postgresql/${major}/bin`,
   `/usr/pgsql-${major}/bin`,

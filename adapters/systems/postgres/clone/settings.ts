@@ -1,7 +1,7 @@
 import { parseStandbyNames } from '../server/standby-names.js';
 import { writeSetting } from '../upgrade/auto-conf.js';
 
-/** Settings by name. The values may contain a password, so never log them or return them from an activity. */
+/** The values may contain a password, so never log them or return them from an activity. */
 export type Settings = Readonly<Record<string, string>>;
 
 /** A standby needs at least its upstream's values: https://www.postgresql.org/docs/18/hot-standby.html#HOT-STANDBY-ADMIN */
@@ -29,7 +29,6 @@ export const waitsForStandbys = (settings: Settings): boolean =>
 export const acceptsAnyStandby = (settings: Settings): boolean =>
   parseStandbyNames(settings['synchronous_standby_names'] ?? '')?.names.includes('*') === true;
 
-/** Writes the settings that have a value into the text of a configuration file. */
 export const settingsText = (settings: Partial<Settings>, original = ''): string =>
   Object.entries(settings).reduce(
     (text, [name, value]) => (value === undefined ? text : writeSetting(text, name, value)),

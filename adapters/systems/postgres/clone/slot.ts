@@ -23,11 +23,10 @@ export const backupName = 'pg_basebackup';
 
 const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physical'";
 
-/** Whether the slot exists and has not been invalidated. */
 export const retainsWal = (server: Server, name: string): Promise<boolean> =>
   server.withClient((client) => yieldsRows(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
 
-/** Creates the slot unless it retains WAL. `discard` first removes an invalidated slot and whatever depended on it. */
+/** `discard` removes an invalidated slot and whatever depended on it. */
 export async function reserveSlot(server: Server, name: string, discard: () => Promise<void>): Promise<void> {
   if (await retainsWal(server, name)) return;
   await discard();

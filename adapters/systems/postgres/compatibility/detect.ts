@@ -159,7 +159,7 @@ export const versionOf = async ({ withClient }: Server): Promise<string> =>
     scalar<string>(client, "SELECT split_part(current_setting('server_version'), ' ', 1)"),
   )) ?? '';
 
-/** Checks a rolling upgrade. Other checks report a missing primary and a target in another major version. */
+/** Other checks report a missing primary and a target in another major version. */
 export async function checkMinorUpgrade(
   sessions: Sessions,
   cluster: ClusterSpec,

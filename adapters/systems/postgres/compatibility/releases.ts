@@ -29,7 +29,6 @@ export function unreviewedNotes(version: string): string[] {
   ];
 }
 
-/** The minor releases of each date. */
 export const may2025 = ['13.21', '14.18', '15.13', '16.9', '17.5'];
 export const august2026 = ['14.24', '15.19', '16.15', '17.11', '18.6'];
 export const november2026 = ['14.25', '15.20', '16.16', '17.12', '18.7'];

@@ -17,8 +17,6 @@ import { applicationNameHint } from '../upgrade/obstacles.js';
 import { parseStandbyNames } from '../server/standby-names.js';
 import { hostPart } from '../../../util/address.js';
 
-/* Implements `rollgate discover` for PostgreSQL without Patroni. */
-
 interface ServerInfo {
   readonly inRecovery: boolean;
   readonly version: string;
@@ -62,7 +60,6 @@ const statement = `
 const defaultPort = 5432;
 
 /**
- * Discovers the cluster to which a server belongs.
  * @param text A libpq connection string. Its hosts are tried in order. If it contains a password, `secrets`
  * must provide that password as `env:PGPASSWORD`.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
@@ -85,7 +82,6 @@ interface SeedServer {
 }
 
 /**
- * Discovers a cluster from a server that has already been queried.
  * @param findOwnAddress Checks over SSH, on the host at the second argument, whether the first is a virtual
  * IP. Returns the host's fixed address if so, and otherwise `undefined`.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
@@ -163,7 +159,6 @@ export async function discoverFromSeed(
   };
 }
 
-/** @throws USAGE if the connection string is invalid. */
 export function requireConninfo(text: string): Conninfo {
   const conninfo = tryParse(() => parseConninfo(text));
   if (conninfo) return conninfo;
@@ -253,9 +248,7 @@ function toSettings(conninfo: Conninfo): Record<string, unknown> {
 
 const isLoopback = (address: string): boolean => /^(localhost|127\.|\[?::1\b)/.test(address);
 
-/**
- * Returns the address of a standby's upstream. A socket or loopback address refers to the standby's own host.
- */
+/** A socket or loopback address refers to the standby's own host. */
 function upstreamOf({ senderHost, senderPort }: ServerInfo, address: string): string {
   const host =
     senderHost === null || senderHost.startsWith('/') || isLoopback(senderHost) ? undefined : senderHost;
@@ -271,7 +264,6 @@ export const singleNode = (settings: Record<string, unknown>, address: string): 
   routing: { kind: 'none' },
 });
 
-/** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
 export function queryServerInfo(
   sessions: Sessions,
   settings: Record<string, unknown>,

@@ -123,7 +123,6 @@ const omit = (settings: object, ...keys: readonly string[]): Record<string, unkn
 const mayBeMember = ({ nodes }: DiscoveredCluster, address: string, isSeed: boolean): boolean =>
   isSeed || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
 
-/** Replaces the REST API addresses of the source's members with a port that applies to all target nodes. */
 const withApiPort = (patroni: unknown, port: number): object => ({
   ...omit(patroni ?? {}, 'addresses'),
   port,
@@ -204,7 +203,6 @@ function queryUsage(sessions: Sessions, settings: DiscoveredCluster['settings'],
   );
 }
 
-/** Matches the errors that mean that no server is listening or reachable. */
 const noServerPattern = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|timeout/;
 
 /** Returns the server version, or `undefined` if no server responds at the address. */

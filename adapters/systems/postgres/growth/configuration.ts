@@ -77,7 +77,6 @@ interface Installation {
   readonly isNewerMajor?: true;
 }
 
-/** Reads up to 16 MiB of a file through SQL. The result is empty if the file does not exist. */
 const readServerBytes = async (member: Member, path: string): Promise<Buffer> =>
   (await member.withClient((client) =>
     scalar<Buffer | null>(client, 'SELECT pg_read_binary_file($1, 0, 16777216, true)', [path]),
@@ -105,7 +104,6 @@ function serviceConfigFile(words: readonly string[] = []): string | undefined {
     : `/etc/postgresql/${version}/${name}/postgresql.conf`;
 }
 
-/** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
 export function externalConfigFile(
   { dataDir, host, ctx }: HostContext,
   next: NextStart | undefined,
@@ -357,10 +355,6 @@ async function requiredSettings(
   };
 }
 
-/**
- * Returns the data directory from the configuration or service if it differs from the one in the cluster
- * file.
- */
 async function findWrongDataDir(
   hostCtx: HostContext,
   primary: Member,

@@ -64,7 +64,7 @@ export async function inspectDiskLayout(
   return { configDir, directories };
 }
 
-/** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
+/** All jobs share one directory, so each terminates its predecessor. */
 async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
   const script = `${workScript}\nmkdir -p -m 700 "$work_dir" && printf %s "$work_dir/job"`;
@@ -81,10 +81,6 @@ interface Backup extends Pick<DiskLayout, 'directories'> {
   readonly tablespaces: readonly Tablespace[];
 }
 
-/**
- * Takes a complete base backup next to the data directory.
- * @throws SYSTEM_REFUSED
- */
 export function stageBaseBackup(
   hostCtx: HostContext,
   { bin, options, env, tablespaces, directories }: Backup,
@@ -110,10 +106,7 @@ export const discardCopy = (hostCtx: HostContext): Promise<void> =>
     args: [],
   });
 
-/**
- * Makes the base backup the data directory. `autoConf` is passed on standard input because it may contain a
- * password.
- */
+/** `autoConf` is passed on standard input because it may contain a password. */
 export async function installBaseBackup(hostCtx: HostContext, autoConf: Buffer): Promise<void> {
   const install = { script: installScript, args: [], input: autoConf.toString('base64') };
   await changeHost(hostCtx, 'move the base backup into place', install);
@@ -130,10 +123,7 @@ export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
 export const saveConfigFiles = (hostCtx: HostContext): Promise<void> =>
   runGrowthJob(hostCtx, 'save the configuration files', { script: saveConfigScript, args: [] });
 
-/**
- * Kills leftover backups. If Patroni is stopped during a base backup, the WAL streaming process may run
- * indefinitely.
- */
+/** If Patroni is stopped during a base backup, the WAL streaming process may run indefinitely. */
 export async function killBaseBackups(hostCtx: HostContext): Promise<void> {
   await changeHost(hostCtx, 'stop the base backup', { script: killBackupsScript, args: [] });
 }
@@ -166,7 +156,6 @@ export async function moveDirectoriesAside(
   return moveLinksAside(hostCtx, movedPath, suffix);
 }
 
-/** Renames the WAL and tablespace directories of a data directory that has been moved to `movedPath`. */
 export async function moveLinksAside(
   hostCtx: HostContext,
   movedPath: string,

@@ -124,10 +124,6 @@ export function hostContextFor(
   return createHostContext(host(nodeSpec(cluster, node)), ctx);
 }
 
-/**
- * Returns the primary, which must not be the node whose data is about to be moved aside.
- * @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE
- */
 export async function requireOtherPrimary(
   deps: GrowthDependencies,
   cluster: ClusterSpec,

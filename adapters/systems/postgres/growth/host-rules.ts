@@ -97,7 +97,7 @@ export function hbaAllows(text: string, connection: HbaConnection): Match {
   return possible.has(true) ? undefined : false;
 }
 
-/** Resolves a host name. If that fails, this returns the name, for which address rules are undecidable. */
+/** If the lookup fails, address rules are undecidable for the name. */
 export const resolveHostName = (host: string): Promise<string> =>
   lookup(host).then(
     (result) => result.address,
@@ -132,7 +132,6 @@ export async function workerConnectionTo(
   return { user, database, from, isEncrypted: tls !== undefined, lacksPassword: password === undefined };
 }
 
-/** Formats the rules that would allow the connections. Encrypted client connections get `hostssl`. */
 export const formatHbaRules = (connections: readonly HbaConnection[]): string =>
   listed([
     ...new Set(

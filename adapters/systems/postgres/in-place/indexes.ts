@@ -59,7 +59,6 @@ const staleIndexes = (changes: readonly string[]): string =>
       .join(' OR '),
   );
 
-/** Returns the variables with which scripts/upgrade.sh invalidates the indexes. */
 export const invalidationVariables = ({ changes, files }: StaleIndexes): Record<string, string> => ({
   stale_databases: files.map(([database]) => quoted(database)).join(' '),
   invalidate_indexes: `UPDATE pg_index SET indisvalid = false WHERE indexrelid IN (SELECT c.oid FROM ${staleIndexes(changes)} AND NOT ${enforcesConstraint})`,

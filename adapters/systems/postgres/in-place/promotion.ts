@@ -32,10 +32,6 @@ export const observeReplicas = (upgrade: Upgrade, ids: readonly NodeId[]): Promi
     }),
   );
 
-/**
- * Returns the first of the replicas that is running as a primary.
- * @throws SYSTEM_UNREACHABLE if none is, although one was promoted on that version.
- */
 export function findPromoted(replicas: readonly Replica[], version: Version): NodeId | undefined {
   const running = replicas.find(({ isPrimary }) => isPrimary);
   const promoted = replicas.find(({ state }) => state?.[`promoted-${version}`]);

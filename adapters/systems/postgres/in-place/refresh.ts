@@ -49,7 +49,6 @@ const fullStatistics: Pass = {
   settings: { lock_timeout: '10s' },
 };
 
-/** Returns the pass for the indexes that the cutover has not rebuilt, if the upgrade invalidated any. */
 async function indexPasses(upgrade: Upgrade): Promise<Pass[]> {
   const indexes = await recordedIndexes(upgrade);
   return indexes
@@ -170,7 +169,6 @@ export async function remainingTasks(upgrade: Upgrade): Promise<FollowUp[]> {
 /** The detail of this error names the objects. The details of other errors can contain row data. */
 const dependentObjects = '2BP01';
 
-/** Runs each statement that `query` returns, and returns the error message of each that fails. */
 async function executeAll(client: ClientBase, query: string): Promise<Map<string, string>> {
   const failed = new Map<string, string>();
   for (const statement of await queryValues<string>(client, query)) {

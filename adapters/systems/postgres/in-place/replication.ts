@@ -30,7 +30,6 @@ export async function recreateSlots(
   });
 }
 
-/** Waits briefly until a replica that has just been started streams from its upstream. */
 export function becomesStreaming(upgrade: Upgrade, id: NodeId, upstream: NodeId): Promise<boolean> {
   return withUngatedClient(upgrade, { id: upstream }, (sender) =>
     withUngatedClient(upgrade, { id }, (receiver) => {

@@ -153,7 +153,6 @@ export async function readState(hostCtx: HostContext): Promise<NodeState | undef
   return output === '' ? undefined : parseState(hostCtx, output);
 }
 
-/** Returns the states of the nodes on which an upgrade is in progress. */
 export const readStates = async (upgrade: Upgrade, ids = nodeIds(upgrade)): Promise<NodeState[]> =>
   (await allFinished(ids.map((id) => readState(hostOf(upgrade, id))))).filter((node) => node !== undefined);
 
@@ -206,7 +205,6 @@ export async function allFinished<T>(operations: readonly Promise<T>[]): Promise
 export const isHostUnreachable = (error: unknown): error is RollgateError =>
   error instanceof RollgateError && error.code === 'HOST_UNKNOWN';
 
-/** Runs an operation for each replica, and returns the results of those that succeed. */
 export async function onAvailable<Item, Result>(
   { ctx }: Upgrade,
   replicas: readonly Item[],

@@ -45,7 +45,6 @@ export const isExtensionMember = (catalog: string, oid: string): string =>
 export const userTables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
    AND c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}`;
 
-/** An SQL expression for the qualified name of relation `c` in schema `n`, quoted only where necessary. */
 export const relationName = "format('%I.%I', n.nspname, c.relname)";
 
 /** An SQL expression for a qualified name that is always quoted, so that all server versions spell it alike. */
@@ -125,7 +124,7 @@ export async function createBookkeeping(
   );
 }
 
-/** Idempotent. @throws SYSTEM_REFUSED if a user schema has the same name */
+/** Idempotent. */
 export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
     exclusiveTransaction(client, async () => {
@@ -133,7 +132,6 @@ export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promi
     }),
   );
 
-/** @throws SYSTEM_REFUSED if a user schema has the name of the bookkeeping schema */
 export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
   hasRollgateSchema(
     client,
@@ -153,13 +151,12 @@ export const exclusiveTransaction = <T>(client: ClientBase, body: () => Promise<
     return body();
   });
 
-/** Returns a fact, or `undefined` if the fact or the bookkeeping schema does not exist. */
 export const readFact = async <T>(client: ClientBase, name: string): Promise<T | undefined> =>
   (await hasBookkeeping(client))
     ? scalar<T>(client, `SELECT value FROM ${factTable} WHERE name = $1`, [name])
     : undefined;
 
-/** Inserts or replaces a fact. Call it in the transaction that makes the recorded change. */
+/** Call it in the transaction that makes the recorded change. */
 export async function writeFact(client: ClientBase, name: string, value: unknown): Promise<void> {
   await client.query(
     `INSERT INTO ${factTable} (name, value) VALUES ($1, $2)

@@ -214,10 +214,7 @@ async function isLoadedFrom(client: ClientBase, cut: ExportCut): Promise<boolean
   return fact?.position === cut.position.text;
 }
 
-/**
- * Prevents the target from being reset for another snapshot until the caller's transaction ends.
- * @throws MIGRATION_RESTART if a newer snapshot has replaced `cut`
- */
+/** Prevents the target from being reset for another snapshot until the caller's transaction ends. */
 export async function lockCopySnapshot(client: ClientBase, cut: ExportCut): Promise<void> {
   if ((await scalar(client, `SELECT ${copySnapshotFunction}`)) === cut.position.text) return;
   throw new RollgateError(

@@ -257,7 +257,7 @@ export async function describeTables(client: ClientBase, names: readonly string[
 }
 
 /**
- * Looks up a table. The name must equal the catalog's quoted name, which makes it safe to use in a statement.
+ * The name must equal the catalog's quoted name, which makes it safe to use in a statement.
  * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
  * @throws SYSTEM_REFUSED if the table does not exist
  */

@@ -59,10 +59,7 @@ export async function setDdlGuard(
   }, catalogScan);
 }
 
-/**
- * Allows DDL again. Idempotent.
- * @throws SYSTEM_REFUSED if an event trigger remains
- */
+/** Idempotent. */
 export async function removeDdlGuard(
   sessions: Sessions,
   cluster: ClusterSpec,

@@ -99,7 +99,6 @@ export const createDiscard =
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
 
-/** Returns whether the upgrade was finalized on the target while the source was unreachable. */
 async function wasFinalizedWithout(source: Server, destination: Server): Promise<boolean> {
   const { fence } = await source.withClient((client) => readSideState(client, 'source'));
   // A fence without a recorded LSN never permitted the target to accept writes.

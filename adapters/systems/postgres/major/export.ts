@@ -81,7 +81,6 @@ export const createExport =
     });
   };
 
-/** Returns the recorded export, or `undefined` if there is none or its slot or snapshot is gone. */
 async function readExport(source: Server): Promise<ExportCut | undefined> {
   const snapshotId = await findHeldSnapshot(source, exportName);
   return source.withClient(async (client) => {
@@ -91,20 +90,13 @@ async function readExport(source: Server): Promise<ExportCut | undefined> {
   });
 }
 
-/**
- * Returns the table sizes as of the export, so that a resumed copy uses the same page ranges.
- * @throws MIGRATION_RESTART
- */
+/** The sizes are those at the export, so that a resumed copy uses the same page ranges. */
 export async function exportedTables(source: Server): Promise<readonly TableSize[]> {
   const tables = await source.withClient((client) => readFact<readonly TableSize[]>(client, tablesFact));
   if (tables === undefined) throw exportLostError(source.node);
   return tables;
 }
 
-/**
- * Returns the current export.
- * @throws MIGRATION_RESTART if it is no longer usable or differs from `cut`
- */
 export async function requireExport(source: Server, cut?: ExportCut): Promise<ExportCut> {
   const existing = await readExport(source);
   if (existing && (cut === undefined || existing.position.text === cut.position.text)) return existing;
@@ -119,7 +111,7 @@ export const exportLostError = (node: string, cut?: ExportCut, cause?: unknown):
     { cause },
   );
 
-/** Serializes concurrent attempts with an advisory lock, which is released when its session ends. */
+/** The advisory lock is released when its session ends. */
 const withExportLock = <T>(source: Server, ctx: EffectContext, body: () => Promise<T>): Promise<T> =>
   longSession(source, ctx, { name: 'export' }, async (client) => {
     const lock = (): Promise<boolean> => tryAdvisoryLock(client, bookkeeping, exportName);

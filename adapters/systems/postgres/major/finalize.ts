@@ -77,10 +77,7 @@ export const createAccept =
     await requireClean(sessions, cleaned, without === 'source' ? undefined : unreachable);
   };
 
-/**
- * Verifies that no node of a cluster is reachable. A cluster that merely lacks a primary may soon elect one.
- * @throws SYSTEM_REFUSED
- */
+/** A cluster that merely lacks a primary may soon elect one, so no node may be reachable. */
 export async function requireLost(sessions: Sessions, cluster: ClusterSpec, remedy: string): Promise<void> {
   const nodes = await findRespondingNodes(sessions, cluster);
   if (nodes.length === 0) return;
@@ -98,7 +95,7 @@ async function releaseAllHeld({ withClient }: Server): Promise<void> {
   await withClient((client) => terminateBackends(client, isHolder, [holdPrefix], 10_000));
 }
 
-/** Cleans all migrated databases of a cluster. The main database is last, because it lists the others. */
+/** The main database is last, because it lists the others. */
 export async function removeUpgradeObjects(
   sessions: Sessions,
   server: Server,
@@ -172,7 +169,6 @@ export const listResidue = (client: ClientBase): Promise<string[]> =>
     rollgatePublications,
   ]);
 
-/** @throws SYSTEM_UNREACHABLE */
 export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
   onPrimary(sessions, cluster, listResidue);
 

@@ -50,10 +50,6 @@ export async function holdSnapshot(
   );
 }
 
-/**
- * Returns the ID of the snapshot held under a name, or `undefined` if there is none.
- * @throws SYSTEM_UNREACHABLE
- */
 export const findHeldSnapshot = (server: Server, name: string): Promise<string | undefined> =>
   server.withClient((client) =>
     scalar(
@@ -98,7 +94,7 @@ function holderName(name: string): string {
 /** No timeout may end a session that holds a snapshot, and it must not notice that its client is gone. */
 const holderSettings = { ...withoutTimeouts, client_connection_check_interval: '0', track_activities: 'on' };
 
-/** Opens a holder session. The caller must close it unless it calls {@link exportAndSleep}. */
+/** The caller must close the session unless it calls {@link exportAndSleep}. */
 export const openHolder = (server: Server, name: string, config?: OpenOptions['config']) =>
   server.open({ name: holderName(name), settings: holderSettings, config });
 

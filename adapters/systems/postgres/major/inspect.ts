@@ -130,7 +130,6 @@ export async function fenceNotes(source: Inspected, destination: Inspected): Pro
   ];
 }
 
-/** Returns the result of an inspection that had to stop early. */
 export const blockedView = (obstacles: readonly Obstacle[]): MigrationView => ({
   versions: { source: 'unknown', destination: 'unknown' },
   obstacles,
@@ -140,10 +139,6 @@ export const blockedView = (obstacles: readonly Obstacle[]): MigrationView => ({
   observedAt: new Date().toISOString(),
 });
 
-/**
- * Returns a blocker if the configured database does not exist.
- * @throws SYSTEM_UNREACHABLE if the primary is unreachable for any other reason
- */
 export async function databaseObstacle(
   sessions: Sessions,
   side: Side,
@@ -209,10 +204,7 @@ async function findObstacles(
   return [...(await runChecks(source, onSource)), ...(await runChecks(destination, onTarget))];
 }
 
-/**
- * Reads the table sizes and the number of sequences. Reading a size can time out on a lock, which becomes a
- * blocker.
- */
+/** Reading a size can time out on a lock, which becomes a blocker. */
 export async function measureContent(server: Inspected): Promise<{
   tables: TableSize[];
   sequences: number;

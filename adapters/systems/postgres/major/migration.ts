@@ -219,7 +219,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   });
 }
 
-/** Reports each completed step of a cutover in a heartbeat, which the Temporal UI displays. */
+/** The Temporal UI displays these heartbeats. */
 const reportSteps =
   (ctx: EffectContext) =>
   (kind: string): Promise<void> => {
@@ -242,10 +242,8 @@ export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: Effec
 }
 
 /**
- * Runs a step that writes to the target, and makes a full disk a non-retryable error. A server whose WAL
- * volume is full reports the same SQLSTATE before it shuts down.
+ * A server whose WAL volume is full reports the same SQLSTATE before it shuts down.
  * https://www.postgresql.org/docs/17/disk-full.html
- * @throws SYSTEM_REFUSED
  */
 async function failOnFullDisk<T>({ source, destination }: Pair, body: () => Promise<T>): Promise<T> {
   try {

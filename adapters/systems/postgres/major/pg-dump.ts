@@ -19,7 +19,7 @@ import { subscriptionConninfo } from './stream/subscription.js';
 
 const run = promisify(execFile);
 
-/** Maps connection parameters to libpq's variables. https://www.postgresql.org/docs/17/libpq-envars.html */
+/** https://www.postgresql.org/docs/17/libpq-envars.html */
 const variables: Readonly<Record<string, string>> = {
   host: 'PGHOST',
   port: 'PGPORT',

@@ -185,7 +185,7 @@ export const readSettings = (client: ClientBase, database?: string): Promise<Sco
     [database],
   );
 
-/** Returns the statements that replace the settings of `roles`, in which `null` stands for all roles. */
+/** In `roles`, `null` stands for all roles. */
 export function settingStatements(
   settings: readonly ScopedSettings[],
   database: string,

@@ -21,7 +21,6 @@ import { requireCompatibleRoles } from './obstacles/roles.js';
 /** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
 
-/** Lists the roles in {@link rolesFact}, and the placeholders that the DDL journal has created. */
 export const createdRoles = async (target: ClientBase): Promise<string[]> => [
   ...((await readFact<string[]>(target, rolesFact)) ?? []),
   ...(await readRoles(target)).filter(({ comment }) => comment === ownerComment).map(({ name }) => name),
@@ -213,7 +212,6 @@ export const readMemberships = (client: ClientBase): Promise<Membership[]> =>
       ORDER BY r.rolname COLLATE "C", m.rolname COLLATE "C", g.rolname COLLATE "C"`,
   );
 
-/** Returns the GRANT statements for the memberships of the `copied` roles. */
 function membershipStatements(
   memberships: readonly Membership[],
   copied: ReadonlySet<string>,

@@ -7,7 +7,6 @@ import { dropFacts, readFact, relationName, userTables, writeFact } from './book
 /** The fact on a fenced cluster that lists the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 export const unforcedFact = 'unforced';
 
-/** Returns the quoted names of the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 export const unforcedTables = async (client: ClientBase): Promise<readonly string[]> =>
   (await readFact<readonly string[]>(client, unforcedFact)) ?? [];
 
@@ -28,7 +27,7 @@ export async function suspendForcedRls(client: ClientBase): Promise<void> {
   await writeFact(client, unforcedFact, [...new Set([...(await unforcedTables(client)), ...forced])]);
 }
 
-/** Restores FORCE ROW LEVEL SECURITY in the caller's transaction. Call it before clients are admitted. */
+/** Runs in the caller's transaction. Call it before clients are admitted. */
 export async function restoreForcedRls(client: ClientBase): Promise<void> {
   const tables = await unforcedTables(client);
   if (tables.length === 0) return;

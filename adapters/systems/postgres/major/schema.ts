@@ -121,10 +121,7 @@ export function withoutColumnVersion(statement: SchemaStatement): SchemaStatemen
 const isValidatedCheck = ({ entry = '', sql }: SchemaStatement): boolean =>
   entry.startsWith('CHECK CONSTRAINT ') && !/ NOT VALID;?$/.test(sql);
 
-/**
- * Returns whether the first phase is complete, after which every user object on the target belongs to the
- * upgrade.
- */
+/** Once the first phase is complete, every user object on the target belongs to the upgrade. */
 export const isSchemaCopied = async (client: ClientBase): Promise<boolean> =>
   (await readFact(client, preData)) !== undefined;
 
@@ -316,7 +313,7 @@ function match(text: string, at: number): readonly [Token['kind'] | 'skip', numb
   return ['other', 1];
 }
 
-/** Returns the offset after a block comment. SQL block comments can be nested. */
+/** SQL block comments can be nested. */
 function endOfBlockComment(text: string, from: number): number {
   const delimiter = /\/\*|\*\//g;
   delimiter.lastIndex = from;

@@ -19,10 +19,6 @@ export const pairPrimaries = async (sessions: Sessions, pair: Pair): Promise<Ser
   destination: await locatePrimary(sessions, pair.destination),
 });
 
-/**
- * Locates the publisher and the subscriber of a direction concurrently, with `locatePrimary` or
- * `primaryOrError`.
- */
 export const streamPrimaries = <T>(
   sessions: Sessions,
   pair: Pair,

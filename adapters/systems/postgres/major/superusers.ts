@@ -14,7 +14,6 @@ import { applyRole } from '../server/objects.js';
 /** The bookkeeping fact that lists the target's superusers from before anything was copied. */
 const superusersFact = 'superusers';
 
-/** Returns the names of all superusers, quoted if necessary. */
 const readSuperusers = (client: ClientBase): Promise<string[]> =>
   queryValues(
     client,
@@ -22,7 +21,6 @@ const readSuperusers = (client: ClientBase): Promise<string[]> =>
  AND NOT (rolname = '${applyRole}' AND EXISTS (SELECT FROM pg_subscription WHERE subowner = r.oid)) ORDER BY 1`,
   );
 
-/** Records the target's superusers, unless they are already recorded. */
 export const recordSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
   onPrimary(sessions, destination, (client) =>
     transaction(client, async () => {

@@ -16,7 +16,6 @@ import type { Servers } from './servers.js';
 /** The fact on the target that records the move, so that a rollback reverts it. */
 const movedFact = 'tablespace';
 
-/** Returns the default tablespace of the database, or `undefined` for `pg_default`. */
 export const readDatabaseTablespace = (client: ClientBase): Promise<string | undefined> =>
   scalar(
     client,
@@ -27,7 +26,7 @@ export const readDatabaseTablespace = (client: ClientBase): Promise<string | und
 export const hasTablespace = (client: ClientBase, name: string): Promise<boolean> =>
   yieldsRows(client, 'SELECT FROM pg_tablespace WHERE spcname = $1', [name]);
 
-/** Moves the target database, unless it already has a dedicated tablespace or lacks the source's. Idempotent. */
+/** Idempotent. */
 export async function moveToSourceTablespace(
   sessions: Sessions,
   { source, destination }: Servers,

@@ -150,7 +150,6 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
   };
 }
 
-/** Returns the address of a node's REST API as `host:port`. */
 export function addressOf(cluster: ClusterSpec, node: NodeId): string {
   const { addresses, port } = settingsOf(cluster).patroni;
   const { host } = endpointOf(nodeSpec(cluster, node));

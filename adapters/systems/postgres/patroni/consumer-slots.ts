@@ -34,7 +34,6 @@ export async function protectSlots(
   if (added.length > 0) await patchConfig(client, cluster, { ignore_slots: [...entries, ...added] });
 }
 
-/** Removes the entries of {@link protectSlots} whose slots no longer exist. */
 export async function forgetDroppedSlots(
   client: PatroniClient,
   { cluster, withClient }: Server,

@@ -8,17 +8,14 @@ import { createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
-/*
- * Implements `rollgate discover` for Patroni. Read-only. `tls` holds the certificate paths for the REST API
- * only.
- */
+/* Discovery is read-only. `tls` holds the certificate paths for the REST API only. */
 
 /** A placeholder ID for the member at the given URL, whose name is not known yet. */
 const entryNode = 'first';
 
 type Tls = { readonly ca?: string; readonly cert?: string; readonly key?: string };
 
-/** Returns whether the URL leads to Patroni. An etcd URL has the same form. */
+/** An etcd URL has the same form. */
 export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<boolean> =>
   createPatroniClient(secrets)
     .get(stubCluster(url, tls), entryNode, '/patroni', NodeStatus)

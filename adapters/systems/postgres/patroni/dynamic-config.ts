@@ -2,10 +2,7 @@ import type { ClusterSpec, NodeId } from '../../../../core/index.js';
 import type { PatroniClient } from './client.js';
 import { ClusterStatus, DynamicConfig } from './status.js';
 
-/**
- * Patches the configuration through the first node that accepts the request. Lists are replaced, and `null`
- * removes a key.
- */
+/** Lists are replaced, and `null` removes a key. */
 export const patchConfig = (client: PatroniClient, cluster: ClusterSpec, settings: object): Promise<void> =>
   tryEachNode(cluster, async (node) => {
     // Check that Patroni responds. A hung Patroni would apply the change later, when it may no longer be
@@ -35,7 +32,6 @@ export const readDynamicConfig = (client: PatroniClient, cluster: ClusterSpec): 
     return client.get(cluster, node, '/config', DynamicConfig);
   });
 
-/** Tries the nodes in order and returns the first result. If all fail, throws the first node's error. */
 async function tryEachNode<T>({ nodes }: ClusterSpec, request: (node: NodeId) => Promise<T>): Promise<T> {
   const errors: unknown[] = [];
   for (const { id } of nodes) {

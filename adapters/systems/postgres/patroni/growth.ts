@@ -150,11 +150,7 @@ const eligibleStandbys = async (client: PatroniClient, primary: Member): Promise
     .filter((m) => streamingFrom(primary).includes(m.name.toLowerCase()) && !hasTag(m, 'nosync'))
     .map((m) => m.name);
 
-/**
- * Triggers the leader's HA loop and waits for `isDone`. Most changes take one loop, but a stopped member is
- * removed only after `ttl` (30 s by default).
- * @throws `SYSTEM_REFUSED` on timeout.
- */
+/** Most changes take one HA loop, but a stopped member is removed only after `ttl` (30 s by default). */
 async function awaitLeaderAction(
   client: PatroniClient,
   { cluster, node }: Member,
@@ -172,7 +168,6 @@ async function awaitLeaderAction(
   );
 }
 
-/** Returns a member's state, or `undefined` if its Patroni is unreachable. */
 export const readState = (
   client: PatroniClient,
   cluster: ClusterSpec,

@@ -24,7 +24,6 @@ const ignoredSlotNames = ({ names }: Slots, settings: DynamicConfig | undefined)
 export const ignoredUpgradeSlots = (settings: DynamicConfig | undefined): string[] =>
   (settings?.ignore_slots ?? []).map(nameOf).filter((name) => new RegExp(rollgateSlotPattern).test(name));
 
-/** Adds the slots to `ignore_slots`, or removes them if `ignore` is false. Other entries are preserved. */
 export async function ignoreSlots(
   client: PatroniClient,
   cluster: ClusterSpec,

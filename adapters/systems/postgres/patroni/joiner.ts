@@ -54,14 +54,13 @@ export const patronictl = ({ executable, file, env }: PatroniConfig, ...args: re
   env,
 });
 
-/** Runs `patronictl list`. A failure includes only the last line of the error, because the others may quote passwords. */
+/** A failure includes only the last line of the error, because the others may quote passwords. */
 export async function listMembers(node: HostContext, config: PatroniConfig) {
   const { code, stdout, stderr } = await runUnchecked(node, patronictl(config, 'list', '--extended'));
   const reason = summarizeStderr(stderr.trim().split('\n').at(-1) ?? '') || 'no output';
   return { stdout, failure: code === 0 ? undefined : `patronictl list failed: ${reason}` };
 }
 
-/** Returns the directories in which Patroni searches for the PostgreSQL binaries. */
 export function binDirectories(config: PatroniConfig): string[] {
   const configured = config.setting('postgresql.bin_dir');
   return configured ? [configured] : (config.env['PATH'] ?? '').split(':');

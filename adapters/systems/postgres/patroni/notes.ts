@@ -1,7 +1,6 @@
 import type { ClusterSpec } from '../../../../core/index.js';
 import { settingsOf } from '../server/sessions.js';
 
-/** Returns plan notes that tell the approver about the side effects of a switchover under Patroni. */
 export function patroniNotes(cluster: ClusterSpec): string[] {
   const { switchover, quickAcknowledgements } = settingsOf(cluster).patroni;
   const routes =

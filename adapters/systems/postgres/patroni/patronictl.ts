@@ -31,10 +31,7 @@ export async function requirePatronictl(host: NodeHost, scope: string, ctx: Effe
   );
 }
 
-/**
- * Runs a script that reads Patroni's configuration or runs a callback, and returns its output. The data directory
- * is its first argument.
- */
+/** The script receives the data directory as its first argument. */
 export async function runScript(
   host: NodeHost,
   script: string,

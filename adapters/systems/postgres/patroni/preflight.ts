@@ -63,10 +63,7 @@ export async function checkPatroniSwitchover(
   return [...unreachable, ...obstacles.flat()];
 }
 
-/**
- * Reads the replication password, which all nodes share, from a node's password file. Returns `undefined` if
- * it is unavailable.
- */
+/** All nodes share the replication password. */
 async function readPassword(
   { host }: SwitchoverDependencies,
   { spec, conninfo }: PreflightNode,

@@ -107,6 +107,5 @@ export function hasTag({ tags }: Pick<Member, 'tags'>, tag: keyof typeof priorit
 /** Before Patroni 4.0, some responses call the leader's role `master`. */
 export const isLeader = ({ role }: Pick<Member, 'role'>): boolean =>
   ['leader', 'master', 'primary'].includes(role);
-/** Returns whether a member acknowledges commits, individually or as part of a quorum. */
 export const isSyncStandby = ({ role }: Member): boolean => ['sync_standby', 'quorum_standby'].includes(role);
 export const isStreaming = ({ state }: Member): boolean => state === 'streaming';

@@ -54,7 +54,6 @@ export async function findStopCallback(
   return [callback.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
 }
 
-/** Runs the callback, unless the fence has been reverted in the meantime. */
 export async function runStopCallback(
   deps: Deps,
   cluster: ClusterSpec,

@@ -23,7 +23,7 @@ import {
   requireMaintenance,
 } from './switchover-context.js';
 
-/** The timeout of a restart request. Patroni responds only after the restart. */
+/** Patroni responds to a restart request only after the restart. */
 const restartMs = 120_000;
 /** How long a crashed primary may take to restart before Patroni elects another. `prepare` has run a checkpoint. */
 const recoverMs = 15_000;
@@ -195,9 +195,7 @@ async function awaitLeader(
   );
 }
 
-/**
- * Waits until Patroni selects a synchronous standby. After a promotion, commits are asynchronous until then.
- */
+/** After a promotion, commits are asynchronous until then. */
 async function awaitSynchronous(
   { client, maintenance }: Dependencies,
   cluster: ClusterSpec,

@@ -193,7 +193,6 @@ const prepareFence =
     ctx.signal.throwIfAborted();
   };
 
-/** Returns whether to promote `candidate` directly. If that cannot be determined, Patroni promotes it. */
 async function choosePromotion(
   deps: PatroniSwitchoverDeps,
   cluster: ClusterSpec,

@@ -31,7 +31,6 @@ import { createPatroniSwitchover } from './switchover.js';
 import { createBackupTool } from '../backup/facet.js';
 import { protectDcs } from './dcs-quorum.js';
 
-/** Reports hosts without watchdog support, which is needed to end maintenance mode after a worker crash. */
 const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): Obstacle[] =>
   cluster.nodes
     .filter((node) => !host(node).has('watchdog'))

@@ -15,10 +15,7 @@ import { loweredOn, nodesToRestartFirst, prematureLimits, type RestartNode } fro
 import { memoryObstacles } from './memory.js';
 import { readRestartNode } from './read-node.js';
 
-/**
- * Reports the pending settings of every node and the order in which they can be applied.
- * @param adjust Adds what only the cluster manager knows about a node's next start.
- */
+/** @param adjust Adds what only the cluster manager knows about a node's next start. */
 export async function inspectRestarts(
   sessions: Sessions,
   cluster: ClusterSpec,

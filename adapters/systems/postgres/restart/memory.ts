@@ -24,7 +24,7 @@ const statement = String.raw`
                 CASE WHEN huge THEN 'huge pages, which huge_pages = on requires' ELSE 'memory' END)
     FROM sizes WHERE required > available`;
 
-/** Reports pending settings that exceed a host's memory. The trial start exits before it allocates shared memory. */
+/** The trial start exits before it allocates shared memory. */
 export async function memoryObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,

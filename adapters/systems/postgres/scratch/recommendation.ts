@@ -17,8 +17,8 @@ const estimateCutoverMs = (sizes: readonly SchemaSize[]): number =>
 const rounded = (ms: number): string => (ms <= 59_000 ? `${Math.ceil(ms / 1000)} s` : formatMs(ms));
 
 /**
- * Returns the plan note that recommends a method.
- * @param options.additionalMs The time that an in-place upgrade needs to copy the data files and restart Patroni.
+ * @param options.additionalMs The time that an in-place upgrade needs to copy the data files and restart
+ * Patroni.
  * @param options.againstBlueGreen The reason why blue/green does not suit this cluster, if one is known.
  */
 export function recommendMethod(

@@ -10,7 +10,7 @@ export interface SchemaSize {
   readonly catalogBytes: number;
 }
 
-/** Lists the databases that accept connections. A limit of -2 marks an interrupted `DROP DATABASE`. */
+/** A limit of -2 marks an interrupted `DROP DATABASE`. */
 export const listDatabases = (server: Server): Promise<string[]> =>
   server.withClient((client) =>
     queryValues(

@@ -124,7 +124,6 @@ export function leadsTo(
 /** Matches loopback addresses and Unix sockets (an empty host, a directory or an abstract `@` name). */
 const isLocal = (host: string): boolean => /^($|[/@]|localhost$|127\.0\.0\.1$|::1$)/.test(host);
 
-/** Returns `host:port`, and adds the brackets around an IPv6 address if they are missing. */
 export const formatAddress = (host: string, port: number | string): string =>
   host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`;
 

@@ -39,7 +39,6 @@ export const rollgateSlots: readonly string[] = [streamName('forward'), streamNa
 const slotSuffix = '(_[0-9a-f]{12})?';
 export const rollgateSlotPattern = `^(${rollgateSlots.join('|')})${slotSuffix}$`;
 
-/** An SQL condition that is true if `name` is one of {@link rollgateSlots}, for any database. */
 export const isRollgateSlot = (name: string): string => `(${name} ~ '${rollgateSlotPattern}')`;
 
 /**

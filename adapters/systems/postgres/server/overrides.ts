@@ -12,7 +12,6 @@ const prefix = 'rollgate.previous_';
 
 const isOverride = (value: string | undefined): value is `+${string}` => value?.startsWith('+') === true;
 
-/** Sets the value, or removes the entry if the value is empty. */
 async function alterSystem(client: ClientBase, name: string, value = ''): Promise<void> {
   // Before PostgreSQL 17, `ALTER SYSTEM` accepts a custom setting only if the session knows it.
   if (name.startsWith(prefix)) await client.query("SELECT set_config($1, '', true)", [name]);
@@ -21,7 +20,7 @@ async function alterSystem(client: ClientBase, name: string, value = ''): Promis
   );
 }
 
-/** Overrides a setting and reloads the configuration. This is idempotent. */
+/** Idempotent. */
 export async function overrideSetting(client: ClientBase, name: string, value: string): Promise<void> {
   const previous = await queryAutoSetting(client, name);
   if (!isOverride(previous)) await alterSystem(client, prefix + name, previous ?? 'unset');
@@ -29,7 +28,7 @@ export async function overrideSetting(client: ClientBase, name: string, value: s
   await client.query('SELECT pg_reload_conf()');
 }
 
-/** Reverts every override. A value that an operator has set in the meantime is kept. This is idempotent. */
+/** A value that an operator has set in the meantime is kept. Idempotent. */
 export async function revertOverrides(client: ClientBase): Promise<void> {
   const records = await queryValues<string>(
     client,

@@ -41,10 +41,6 @@ export const onPrimary = async <T>(
   body: (client: ClientBase) => Promise<T>,
 ): Promise<T> => (await locatePrimary(sessions, cluster)).withClient(body);
 
-/**
- * Returns the primary, or the SYSTEM_UNREACHABLE error that explains why there is none. Other errors are
- * thrown.
- */
 export const primaryOrError = (sessions: Sessions, cluster: ClusterSpec): Promise<Server | RollgateError> =>
   locatePrimary(sessions, cluster).catch((error: unknown) => {
     if (isUnreachable(error)) return error;
@@ -61,7 +57,6 @@ export const ifReachable = <T>(operation: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-/** Tests all nodes concurrently, and returns the IDs of those that pass. */
 export async function filterNodes(
   { nodes }: ClusterSpec,
   test: (node: NodeSpec) => Promise<boolean | undefined>,
@@ -123,6 +118,5 @@ export function formatLsn(offset: bigint): Position {
   };
 }
 
-/** Runs a query that returns one LSN. */
 export const queryLsn = async (client: ClientBase, statement: string): Promise<Position> =>
   parseLsn((await scalar<string>(client, statement)) ?? '');

@@ -213,7 +213,6 @@ interface Session {
   end(): void;
 }
 
-/** Returns a session on the first node that accepts one, and closes the others. */
 async function openAny(nodes: readonly ProbedNode[], timeoutMs: number): Promise<Session> {
   const attempts = nodes.map((endpoint) => open(endpoint, timeoutMs));
   const chosen = await firstSuccess(attempts);
@@ -258,7 +257,6 @@ async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
   return session;
 }
 
-/** Like `Promise.any`, but the error message lists every reason. */
 async function firstSuccess<T>(attempts: readonly Promise<T>[]): Promise<T> {
   try {
     return await Promise.any(attempts);

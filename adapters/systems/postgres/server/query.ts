@@ -28,7 +28,6 @@ export const queryAll = async <T extends QueryResultRow>(
   script: string,
 ): Promise<QueryResult<T>[]> => [await client.query<T>(script)].flat();
 
-/** Returns the first row of a query that always has one. */
 export async function queryRow<T extends QueryResultRow>(
   client: ClientBase,
   statement: string,
@@ -39,7 +38,6 @@ export async function queryRow<T extends QueryResultRow>(
   return row;
 }
 
-/** Returns the first column of every row. */
 export async function queryValues<T>(
   client: ClientBase,
   statement: string,
@@ -49,7 +47,6 @@ export async function queryValues<T>(
   return rows.map(([value]) => value);
 }
 
-/** Returns the first column of the first row, or `undefined` if there are no rows. */
 export const scalar = async <T>(
   client: ClientBase,
   statement: string,
@@ -69,11 +66,9 @@ export const yieldsRows = async (
 export const relationExists = (client: ClientBase, name: string): Promise<boolean> =>
   yieldsRows(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [name]);
 
-/** Returns the session's values of the given settings, in the same order. */
 export const currentSettings = (client: ClientBase, ...names: readonly string[]): Promise<string[]> =>
   queryValues(client, 'SELECT current_setting(name) FROM unnest($1::text[]) name', [names]);
 
-/** Repeats `query` until its result is empty, and returns the rows that remain at the timeout. */
 export const pollUntilEmpty = <T>(
   query: () => Promise<T[]>,
   options: PollOptions,
@@ -128,10 +123,7 @@ export const hasSqlState = (error: unknown, ...conditions: readonly (keyof typeo
 /** The SQLSTATE of a connection that `pg_hba.conf` rejects. */
 export const invalidAuthorization = '28000';
 
-/**
- * Whether rollgate's schema exists. It must be owned by a superuser and have one of `markers` as its comment.
- * @throws SYSTEM_REFUSED if a different schema has the same name.
- */
+/** The schema counts as rollgate's only if a superuser owns it and its comment is one of `markers`. */
 export async function hasRollgateSchema(
   client: ClientBase,
   schema: string,

@@ -43,7 +43,6 @@ export const createScratchDatabase = (primary: Server): Promise<void> =>
     await client.query(`CREATE DATABASE ${scratchDatabase} TEMPLATE template0 CONNECTION LIMIT 0`);
   }, checkpointTimeout);
 
-/** Drops the database if it exists, and terminates its sessions. */
 export const dropScratchDatabase = (primary: Server): Promise<void> =>
   primary.withClient(async (client) => {
     if (await hasScratchDatabase(client)) await client.query(`DROP DATABASE ${scratchDatabase} WITH (FORCE)`);

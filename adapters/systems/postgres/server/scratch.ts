@@ -142,7 +142,6 @@ const schemaExists = (client: ClientBase, schema: string): Promise<boolean> =>
 const needsOwnDatabase = async (client: ClientBase, schema: string): Promise<boolean> =>
   (await publicationsOfAllTables(client)).length > 0 && !(await schemaExists(client, schema));
 
-/** A note for the plan if the run creates a database. */
 export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const primary = await primaryOrError(sessions, cluster);
   if (primary instanceof RollgateError) return [];
@@ -200,7 +199,6 @@ const derivePassword = (adminConfig: ClientConfig): string | undefined =>
     ? createHmac('sha256', adminConfig.password).update('rollgate probe').digest('base64url')
     : undefined;
 
-/** Returns the probe's connection settings for a node of either cluster in a major upgrade from `source`. */
 export async function probeConfig(
   sessions: Sessions,
   source: ClusterSpec,
@@ -280,7 +278,6 @@ export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec):
   );
 }
 
-/** Drops the probe's role if it exists, and terminates its sessions. */
 async function dropProbeRole(client: ClientBase): Promise<void> {
   if (!(await hasProbeRole(client))) return;
   await client.query(

@@ -41,13 +41,11 @@ export const settingsOf = (cluster: ClusterSpec): PostgresSettings =>
 export const causeMessageOf = (error: unknown): string =>
   error instanceof Error && error.cause !== undefined ? messageOf(error.cause) : '';
 
-/** Returns a copy of the cluster spec whose sessions connect to another database. */
 export const inDatabase = (cluster: ClusterSpec, database: string): ClusterSpec => ({
   ...cluster,
   settings: { ...cluster.settings, database },
 });
 
-/** Whether Patroni manages the cluster: it starts, stops and promotes the servers. */
 export const isManaged = (cluster: ClusterSpec): boolean => settingsOf(cluster).manager === 'patroni';
 
 /** Provides sessions on the nodes of a cluster, with rollgate's role. */
@@ -275,10 +273,7 @@ interface Fencing {
   readonly host: HostLookup;
 }
 
-/**
- * Appends the fencing token to a session name, so that a newer activity terminates the session. See
- * {@link terminateSuperseded}.
- */
+/** The token lets a newer activity terminate the session. See {@link terminateSuperseded}. */
 export const nameWithToken = (name: string, ctx: Pick<EffectContext, 'token'> | undefined): string =>
   ctx?.token === undefined ? name : `${name} ${ctx.token}`;
 
@@ -322,7 +317,6 @@ export async function connect(options: ClientConfig): Promise<DedicatedSession> 
   return { client, lost: () => lost, end: () => endSession(client) };
 }
 
-/** Opens a session and closes it again. Rejects with the driver's error if the login fails. */
 export const testConnection = async (options: ClientConfig): Promise<void> => (await connect(options)).end();
 
 /**
@@ -385,8 +379,8 @@ async function applySettings(client: Client, settings: Readonly<Record<string, s
 const closeTimeoutMs = 1000;
 
 /**
- * Closes a session with a timeout. With an unresponsive server, a graceful close would otherwise take 15
- * minutes or more. See `tcp_retries2` in https://man7.org/linux/man-pages/man7/tcp.7.html
+ * With an unresponsive server, a graceful close would take 15 minutes or more. See `tcp_retries2` in
+ * https://man7.org/linux/man-pages/man7/tcp.7.html
  */
 const endSession = (client: Client): Promise<void> =>
   withSocketTimeout(closeTimeoutMs, client, () => client.end());

@@ -1,4 +1,4 @@
-/* Converts the values of settings. https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
+/* https://www.postgresql.org/docs/18/config-setting.html#CONFIG-SETTING-NAMES-VALUES */
 
 export interface SettingType {
   /** `null` for a custom setting. */
@@ -40,6 +40,5 @@ function displayDateStyle(text: string): string {
   return `${format}, ${order}`;
 }
 
-/** Splits a comma-separated setting and removes the quotes. */
 export const parseListSetting = (value = ''): string[] =>
   value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);

@@ -62,7 +62,7 @@ export async function removeSlotLimit(client: ClientBase): Promise<void> {
   await client.query('SELECT pg_reload_conf()');
 }
 
-/** Reverts {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
+/** A node that is down must not prevent a rollback. */
 export async function removeSlotLimits(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
   for (const { id } of cluster.nodes) await ifReachable(sessions.withClient(cluster, id, removeSlotLimit));
 }

@@ -35,7 +35,7 @@ function parseNames(list: string): string[] {
   return names;
 }
 
-/** Returns the streaming standbys that the rule lists. Like PostgreSQL, it ignores case. */
+/** Like PostgreSQL, this ignores case. */
 export function matchingStandbys(rule: StandbyRule, streaming: readonly string[]): string[] {
   if (rule.names.includes('*')) return [...streaming];
   const names = rule.names.map((n) => n.toLowerCase());

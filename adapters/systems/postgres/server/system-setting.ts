@@ -3,7 +3,6 @@ import { type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { currentSettings, queryValues, scalar } from './query.js';
 
-/** Returns a setting's value in postgresql.auto.conf, or `undefined` if it has no entry there. */
 export const queryAutoSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,
@@ -12,9 +11,6 @@ export const queryAutoSetting = (client: ClientBase, name: string): Promise<stri
     [name],
   );
 
-/**
- * Returns a setting's value in the other configuration files, or `undefined` if they leave it at the default.
- */
 export const queryBaseSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,

@@ -41,7 +41,6 @@ export async function startArchiveTest(primary: Pick<Server, 'withClient'>): Pro
   };
 }
 
-/** Completes a WAL segment, and waits until the server has archived it. */
 export async function testArchiving(
   primary: Pick<Server, 'withClient'>,
   ctx: EffectContext,

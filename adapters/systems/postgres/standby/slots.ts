@@ -48,7 +48,7 @@ export async function dropSlots(
   for (const { id } of source.nodes) await ifReachable(serverOf(sessions, source, id).withClient(dropAll));
 }
 
-/** Drops the slots of all standbys, and removes them from Patroni's `ignore_slots`. This is idempotent. */
+/** Idempotent. */
 export async function removeStandbySlots(
   deps: StandbyDependencies,
   { source, destination }: Pair,

@@ -91,10 +91,7 @@ export interface TargetNode {
   readonly managed: ManagedConfig | undefined;
 }
 
-/**
- * Returns the installed version, or `undefined` if there is none. A local host defaults to its newest
- * declared artifact.
- */
+/** A local host defaults to its newest declared artifact. */
 export async function findTargetVersion(
   cluster: ClusterSpec,
   { host, ctx }: HostContext,
@@ -164,7 +161,6 @@ export async function inspectTargetNode(
   };
 }
 
-/** Like {@link inspectTargetNode}, but throws SYSTEM_REFUSED instead of returning a blocker. */
 export async function requireTargetNode(...input: Parameters<typeof inspectTargetNode>): Promise<TargetNode> {
   const target = await inspectTargetNode(...input);
   if ('code' in target) throw new RollgateError('SYSTEM_REFUSED', target.message, target.remedy);

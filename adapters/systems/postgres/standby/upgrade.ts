@@ -123,7 +123,6 @@ async function createLogicalSlot(
   await limitRetainedWal(primary, 'forward', limit);
 }
 
-/** @throws MIGRATION_RESTART if the source no longer retains the changes since that LSN. */
 async function readPromotionLsn({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
   const { node, withClient } = await locatePrimary(sessions, source);
   return withClient(async (client) => {
@@ -211,7 +210,6 @@ async function exemptRoles(
   return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...replicaRoles];
 }
 
-/** Installs the target version if the host has none, as on a new local host, and returns the version. */
 export async function ensureTargetInstalled(
   deps: StandbyDependencies,
   { destination }: Pair,

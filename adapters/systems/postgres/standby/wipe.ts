@@ -67,7 +67,6 @@ export async function wipe(
     await runStandbyJob(hostCtx, 'remove the copied data', { script, args: [upgradeName(pair)] });
 }
 
-/** Returns the states of the hosts that this upgrade has reserved, and the first failure to query a host. */
 async function findReservedHosts(pair: Pair, hosts: readonly HostContext[]) {
   const results = await Promise.allSettled(hosts.map(readHostState));
   const states = results.flatMap((result) =>

@@ -218,10 +218,7 @@ async function takeBaseBackup(
   );
 }
 
-/**
- * Records the node's table checksums, or returns the `reason` for a failure. The shadow is stopped first, so
- * that it cannot replay past their LSN.
- */
+/** The shadow is stopped first, so that it cannot replay past the LSN of the checksums. */
 async function recordChecksums(server: StorageServer): Promise<{ position: Position; reason?: string }> {
   // The script prints the earliest LSN at which its copy is consistent.
   const [minLsn = ''] = await server.runJob('stop-shadow', []);

@@ -83,7 +83,7 @@ const checksumScript = `SET default_transaction_isolation = 'read committed';
  */
 const corruptionStates = ['XX001', 'XX002', '58P01'];
 
-/** Describes the progress of reading one storage. Rows are counted when their table is complete. */
+/** Rows are counted when their table is complete. */
 export const rowsRead = (
   { node }: StorageServer,
   storage: 'active' | 'inactive',

@@ -9,9 +9,7 @@ export const autoConf = 'postgresql.auto.conf';
 const linePattern = (name: string): RegExp =>
   new RegExp(`^\\s*${name}\\s*=?\\s*'((?:[^'\\\\]|''|\\\\.)*)'.*$`, 'gm');
 
-/**
- * Returns the value from the setting's last line, which takes precedence, or `undefined` if there is none.
- */
+/** The last line of a setting takes precedence. */
 export const readSetting = (text: string, name: string): string | undefined =>
   [...text.matchAll(linePattern(name))]
     .at(-1)?.[1]

@@ -5,7 +5,6 @@ import { queryInTime } from '../server/response-times.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { matchingStandbys, parseStandbyNames } from '../server/standby-names.js';
 
-/** The minimum timeout of the status query. */
 const minTimeoutMs = 500;
 
 /** The primaries that each monitor last found. Replicas have no waiting commits, so they are polled only to find a new one. */

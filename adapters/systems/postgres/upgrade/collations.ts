@@ -49,7 +49,7 @@ export async function collationObstacles(
 /** The result is cached because the check queries every database and observations are frequent. */
 const cacheMs = 60_000;
 
-/** Creates a cached check for ICU use. A database that cannot be queried is assumed to use ICU. */
+/** A database that cannot be queried is assumed to use ICU. */
 export function createIcuUse(sessions: Sessions): IcuUse {
   const cache = new Map<string, { readonly until: number; readonly result: Promise<boolean> }>();
   return (cluster, node) => {

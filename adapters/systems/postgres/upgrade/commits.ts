@@ -7,10 +7,8 @@ import { queryValues, scalar } from '../server/query.js';
 import { matchingStandbys, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
 import { queryBaseSetting } from '../server/system-setting.js';
 
-/** How long to wait for standbys to reconnect. */
 const reconnectMs = 10_000;
 
-/** Returns whether enough synchronous standbys are streaming for commits to complete. */
 export async function canCommit(client: ClientBase): Promise<boolean> {
   const rule = parseStandbyNames(
     (await scalar<string>(client, "SELECT current_setting('synchronous_standby_names')")) ?? '',

@@ -71,7 +71,6 @@ export async function observe(
   };
 }
 
-/** Reports a node whose address leads to a different server than the one in its data directory. */
 async function checkHostMatch(
   host: SystemDependencies['host'],
   { spec, facts }: NodeReport,

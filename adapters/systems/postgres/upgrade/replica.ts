@@ -73,10 +73,6 @@ export async function repoint(
   });
 }
 
-/**
- * Returns the `primary_conninfo` from `node` to `upstream`, keeping the other options of an existing
- * connection string.
- */
 export const connectionTo = (cluster: ClusterSpec, node: string, upstream: string, options: string): string =>
   formatConninfo(redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream)));
 

@@ -20,16 +20,12 @@ import { queryBaseSetting, queryAutoSetting } from '../server/system-setting.js'
  */
 export const slotOf = (node: string): string => node.toLowerCase().replaceAll(/[^a-z0-9_]/g, '_');
 
-/**
- * Creates a physical slot on a primary or standby, unless it exists.
- * @param reserveWal Whether the slot retains WAL immediately instead of from its first use.
- */
+/** @param reserveWal Whether the slot retains WAL immediately instead of from its first use. */
 export async function ensureSlot(client: ClientBase, name: string, reserveWal = true): Promise<void> {
   if (await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [name])) return;
   await client.query('SELECT pg_create_physical_replication_slot($1, $2)', [name, reserveWal]);
 }
 
-/** Returns the slot through which a node streams as a replica, or `undefined` if it uses none. */
 export const primarySlotName = async (client: ClientBase): Promise<string | undefined> =>
   (await scalar<string>(client, "SELECT current_setting('primary_slot_name')")) || undefined;
 

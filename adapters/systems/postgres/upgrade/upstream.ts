@@ -3,10 +3,7 @@ import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../server/connin
 import { type NodeReport, type NodeFacts, replicationOf } from './facts.js';
 import { isVirtualIp } from './virtual-ip.js';
 
-/**
- * Returns the node from which a replica streams. The known value is `undefined` for a primary, or a replica
- * without a WAL receiver.
- */
+/** The known value is `undefined` for a primary, or a replica without a WAL receiver. */
 export function upstreamOf(
   cluster: ClusterSpec,
   replica: NodeSpec,
@@ -34,7 +31,6 @@ export function upstreamOf(
       );
 }
 
-/** Returns the node that matches the first host in `conninfo`, or `undefined` if none does. */
 export function firstUpstream(cluster: ClusterSpec, replica: NodeSpec, conninfo: string): string | undefined {
   const [target] = targetsOf(parseConninfo(conninfo));
   return target && cluster.nodes.find((n) => leadsTo(target, replica, n))?.id;

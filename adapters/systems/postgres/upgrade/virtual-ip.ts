@@ -115,10 +115,7 @@ export async function bypassVirtualIp(
   }
 }
 
-/**
- * Returns why `address` does not reach the primary, or `undefined` if it does. Servers are compared by start
- * time.
- */
+/** Servers are compared by start time. */
 async function whyNotAtPrimary(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -188,10 +185,6 @@ async function bypassingReplicas(
   return replicas;
 }
 
-/**
- * Returns the problem, or `undefined` if the virtual IP reaches the primary and its replicas use it. The
- * check is read-only.
- */
 export async function whyVirtualIpIsUnused(
   sessions: Sessions,
   cluster: ClusterSpec,

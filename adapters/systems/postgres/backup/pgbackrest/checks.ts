@@ -10,7 +10,7 @@ import { type Context, hostOf, movesOf, onRepositoryHost, stanzaOn, missingSecti
 import { readInfo, type Stanza } from './stanza.js';
 import { checkPgBackRest } from './version.js';
 
-/* Checks during planning that pgBackRest can be handed over to the new version. Read-only. */
+/* These checks are read-only. */
 
 export async function checkInPlace(
   context: Context,

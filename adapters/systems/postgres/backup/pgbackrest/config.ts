@@ -5,7 +5,7 @@ import { replaceAsRoot } from '../settings.js';
 import { variableOf } from './archive-command.js';
 import type { Stanza } from './stanza.js';
 
-/* Reads and edits pgBackRest's configuration files. They contain credentials, so no message includes their text. */
+/* pgBackRest's configuration files contain credentials, so no message includes their text. */
 
 const readScript = loadScript(import.meta.url, './read-config.sh');
 const flushScript = loadScript(import.meta.url, '../../../../shell/flush.sh');

@@ -10,7 +10,6 @@ import type { SchemaSize } from '../../scratch/schema-size.js';
 import type { Sessions } from '../../server/sessions.js';
 import type { UpgradeNode } from '../host/index.js';
 
-/** Returns the release of the new binaries, or `undefined` if they are not installed yet. */
 export async function installedRelease({ old, paths }: UpgradeNode): Promise<string | undefined> {
   const script = '[ ! -x "$1/initdb" ] || "$1/postgres" --version';
   return /\) (\S+)/.exec(

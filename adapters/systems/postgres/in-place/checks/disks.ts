@@ -42,6 +42,5 @@ export async function inspectDisks(
   });
 }
 
-/** Adds up the result of `queryDirectorySizes`, without the WAL. */
 export const totalDataBytes = (sizes: ReadonlyMap<string, number>): number =>
   [...sizes].reduce((sum, [link, bytes]) => (link === 'pg_wal' ? sum : sum + bytes), 0);

@@ -11,7 +11,6 @@ const pathsScript = loadScript(import.meta.url, './check-paths.sh');
 
 type Findings = Pick<InPlaceView, 'obstacles' | 'notes'>;
 
-/** Checks that every host can install the new version and switch to it. Read-only. */
 export async function checkHosts(
   deps: HostDeps,
   request: InPlaceRequest,

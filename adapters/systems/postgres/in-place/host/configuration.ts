@@ -39,7 +39,6 @@ async function readLines({ old, paths }: UpgradeNode): Promise<ConfigLine[]> {
   }));
 }
 
-/** Returns the output of the new binary if it rejects the settings. */
 async function whyRejected(
   { old, paths }: UpgradeNode,
   lines: readonly ConfigLine[],
@@ -148,10 +147,6 @@ export async function inspectConfiguration(
   return { obstacles, notes };
 }
 
-/**
- * Returns notes about what {@link copyConfiguration} omits.
- * @throws SYSTEM_REFUSED if the new version cannot use the configuration.
- */
 export async function checkConfiguration(node: UpgradeNode): Promise<string[]> {
   if (await isSwitched(node)) return [];
   const { obstacles, notes } = await inspectConfiguration(node);

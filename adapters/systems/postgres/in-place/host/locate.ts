@@ -91,7 +91,6 @@ export async function locateNode(...input: Parameters<typeof bindNode>): Promise
   return { ...node, ...((await readRecord(node)) ?? (await describeNode(node))) };
 }
 
-/** Returns the paths of all nodes, starting with the primary. */
 export const locateNodes = (
   deps: HostDeps,
   request: InPlaceRequest,

@@ -84,10 +84,6 @@ export async function endEarlierClients(
   return pollUntilEmpty(confirmed, { timeoutMs, pollMs: 2 }, ctx);
 }
 
-/**
- * Terminates the client sessions of a database that was just fenced and should have none.
- * @throws SYSTEM_REFUSED
- */
 export async function endDatabaseClients(
   client: ClientBase,
   node: string,
@@ -102,9 +98,7 @@ export async function endDatabaseClients(
   );
 }
 
-/**
- * Lists up to ten sessions of roles without `LOGIN`. The database fence and its audit cover the other roles.
- */
+/** The database fence and its audit cover the roles that have `LOGIN`. */
 export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
   queryValues(
     client,
@@ -153,10 +147,7 @@ export const loginRoles = (client: ClientBase, except: readonly string[]): Promi
     [except],
   );
 
-/**
- * Sets `LOGIN` or `NOLOGIN` on those of `roles` that still exist.
- * https://www.postgresql.org/docs/17/sql-alterrole.html
- */
+/** https://www.postgresql.org/docs/17/sql-alterrole.html */
 export async function setLogIn(
   client: ClientBase,
   roles: readonly string[],
@@ -291,10 +282,6 @@ async function tryLockTables(client: ClientBase, tables: readonly string[]): Pro
   }
 }
 
-/**
- * Waits until no long transaction would block a SHARE lock on the tables.
- * @throws FENCE_LATE at the deadline
- */
 export async function waitForOldWriters(
   client: ClientBase,
   tables: readonly string[],

@@ -197,7 +197,6 @@ export async function cutOver(
   return toResult({ ...opened, at: at.toISOString() }, node);
 }
 
-/** Implements `MigrationFacet.confirmCutover`, with the last step of {@link cutOver}. */
 export async function confirmCutover(
   sessions: Sessions,
   pair: Pair,
@@ -377,10 +376,6 @@ async function admitClients(
   await dropFacts(client, [fenceFact(side)]);
 }
 
-/**
- * Returns the result of an earlier activation.
- * @throws FENCE_VOID if it belongs to a different fence
- */
 function recordedResult({ opened }: SideState, identity: FenceIdentity, node: string): CutoverResult {
   if (opened?.fence.position === identity.position && opened.fence.from === identity.from)
     return toResult(opened, node);

@@ -50,7 +50,6 @@ export const withoutFenceSettings = (config: string): string => `ARRAY(
    WHERE entry <> ${loginEntry} AND NOT starts_with(entry, '${fencedSetting}')
      AND NOT (starts_with(entry, 'default_transaction_read_only=') AND ${readOnlyEntry} = ANY (${config})))`;
 
-/** An SQL condition that is true if the database is fenced by either method. */
 export const isFenced = `EXISTS (SELECT FROM ${databaseSettings} entry
   WHERE entry = ${loginEntry} OR starts_with(entry, '${fencedSetting}='))`;
 
@@ -167,7 +166,7 @@ export const endReadOnlySessionsBlock = `
         AND NOT ${isSparedSession};
   END IF;`;
 
-/** Lifts the fence in the caller's transaction. Call {@link endReadOnlySessions} after the commit. */
+/** Runs in the caller's transaction. Call {@link endReadOnlySessions} after the commit. */
 export async function unfenceDatabase(client: ClientBase): Promise<void> {
   await client.query(`DO $$ BEGIN ${unfenceBlock} END $$`);
 }

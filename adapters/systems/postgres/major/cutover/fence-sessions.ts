@@ -251,9 +251,7 @@ export async function openFenceSessions(
   }
 }
 
-/**
- * Terminates fence sessions by PID. Matching the name and role too protects sessions that have reused a PID.
- */
+/** Matching the name and role too protects sessions that have reused a PID. */
 async function terminate(client: ClientBase, pids: readonly number[], waitMs: number): Promise<void> {
   const condition = 'pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user';
   await terminateBackends(client, condition, [pids, fenceSessionName], waitMs);
@@ -320,7 +318,6 @@ async function prepareHolder(
   };
 }
 
-/** @throws CUT_LOST */
 export function requireHeld(held: boolean, node: string): void {
   if (held) return;
   throw new RollgateError(

@@ -24,10 +24,8 @@ export const databaseSettings = settingsOfDatabase('current_database()');
 const trigger = 'rollgate_fence';
 const routine = `${fenceSchema}.reject_write()`;
 
-/** An SQL condition that is true if the database's tables need fence triggers. */
 export const hasFenceFunction = `to_regprocedure('${routine}') IS NOT NULL`;
 
-/** An SQL condition that matches the fence's triggers in `pg_trigger t`. */
 export const isFenceTrigger = `t.tgfoid IS NOT DISTINCT FROM (SELECT to_regprocedure('${routine}')::oid)`;
 
 /**
@@ -112,7 +110,6 @@ export async function dropFenceTriggers(server: Server, ctx: EffectContext): Pro
   });
 }
 
-/** @throws SYSTEM_REFUSED if the user has a schema of that name */
 const hasFenceSchema = (client: ClientBase): Promise<boolean> =>
   hasRollgateSchema(
     client,

@@ -176,10 +176,7 @@ async function prepareDatabase(prepared: FenceSessions, direction: Direction): P
   return { ...prepared, sequences };
 }
 
-/**
- * A new database must not prevent a failback, so the checks that follow the failback report it instead.
- * @throws GATE_HELD
- */
+/** A new database must not prevent a failback, so the checks that follow the failback report it instead. */
 async function requireNoNewDatabase(
   { onSender, sender }: FenceSessions,
   direction: Direction,
@@ -189,9 +186,8 @@ async function requireNoNewDatabase(
 }
 
 /**
- * Verifies that the receiver has not failed over, since earlier checks may be stale. It uses the session that
- * later waits for the last write, so a subsequent failover also fails the fence.
- * @throws GATE_HELD
+ * Earlier checks for a failover may be stale. This one uses the session that later waits for the last write,
+ * so a subsequent failover also fails the fence.
  */
 async function requireSameReceiver(
   { onReceiver, receiver }: FenceSessions,
@@ -474,10 +470,6 @@ async function disableLogins(
   });
 }
 
-/**
- * Waits until the standbys that Patroni could promote have the sender's WAL.
- * @throws FENCE_LATE
- */
 async function requireStandbys(
   { onSender, sender }: FenceSessions,
   direction: Direction,

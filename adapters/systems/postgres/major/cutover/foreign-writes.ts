@@ -45,7 +45,6 @@ async function fencedSince(client: ClientBase, side: Side): Promise<string | und
   return open || fence ? fence?.muted : '0/0';
 }
 
-/** Whether the cluster is fenced and receives replication. */
 export const isAudited = async (client: ClientBase, side: Side): Promise<boolean> =>
   (await fencedSince(client, side)) !== undefined &&
   (await readSubscription(client, streamName(incoming(side)))) !== undefined;

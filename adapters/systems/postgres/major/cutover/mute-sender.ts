@@ -91,9 +91,7 @@ export async function unmuteSender(
   }
 }
 
-/**
- * Counts the row changes committed since the sender was muted. Returns `null` if the WAL cannot be checked.
- */
+/** Returns `null` if the WAL cannot be checked. */
 async function countUnsentChanges(
   client: ClientBase,
   direction: Direction,

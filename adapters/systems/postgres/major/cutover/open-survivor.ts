@@ -141,10 +141,6 @@ const readOwnedSequences = (client: ClientBase): Promise<OwnedSequence[]> =>
       WHERE ${isUserSchema('sn.nspname')} AND a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype)`,
   );
 
-/**
- * Returns the column's maximum, or its minimum for a descending sequence. Returns `undefined` if it has no
- * values.
- */
 async function readLastUsed(client: ClientBase, entry: OwnedSequence): Promise<bigint | undefined> {
   const aggregate = BigInt(entry.increment) > 0n ? 'max' : 'min';
   const value = await scalar<string | null>(
@@ -154,7 +150,6 @@ async function readLastUsed(client: ClientBase, entry: OwnedSequence): Promise<b
   return value == null ? undefined : BigInt(value);
 }
 
-/** Returns the value after `lastUsed`, with headroom, unless the sequence is already past it. */
 function advancePast(
   entry: OwnedSequence,
   lastUsed: bigint,

@@ -69,7 +69,6 @@ export const idIfLast =
 export const afterOwnTransactions = (last: string | null | undefined, count: number): string | null =>
   last == null ? null : String(BigInt(last) + BigInt(count));
 
-/** Describes up to ten sessions with open write transactions, ignoring autovacuum and replication workers. */
 export const openWriters = (client: ClientBase): Promise<string[]> =>
   queryValues(
     client,

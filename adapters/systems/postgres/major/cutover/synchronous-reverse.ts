@@ -6,10 +6,6 @@ import { parseStandbyNames } from '../../server/standby-names.js';
 
 /* If the target's commits wait for the reverse subscription, a failback loses no acknowledged write. */
 
-/**
- * The value of `synchronous_standby_names` for synchronous reverse replication, or the reason why there is
- * none.
- */
 type SynchronousRule =
   | { readonly kind: 'rule'; readonly value: string }
   | { readonly kind: 'refused'; readonly reason: string; readonly remedy: string };

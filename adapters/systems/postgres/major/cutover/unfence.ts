@@ -112,10 +112,7 @@ export async function unfence(
   return sender.node;
 }
 
-/**
- * Lifts a fence that has no recorded LSN. Returns false if there is no such fence, so the receiver must be
- * consulted.
- */
+/** Returns false if no fence without a recorded LSN exists, so the receiver must be consulted. */
 function liftIncompleteFence(client: ClientBase, direction: Direction): Promise<boolean> {
   return transaction(client, async () => {
     // A concurrent `fence` must update this row before it issues the permit, and fails if the row is gone.
@@ -131,7 +128,7 @@ function liftIncompleteFence(client: ClientBase, direction: Direction): Promise<
   });
 }
 
-/** Restores the client access that a fence has removed. Runs in the caller's transaction. */
+/** Runs in the caller's transaction. */
 export async function liftFence(client: ClientBase, side: Side, { logins }: FenceFact): Promise<void> {
   // The cutover suspends FORCE ROW LEVEL SECURITY, which would stop incoming replication.
   await restoreForcedRls(client);

@@ -9,7 +9,6 @@ type Scoped = Pair | Server | { readonly sender: Server };
 const clusterOf = (item: Scoped): ClusterSpec =>
   'source' in item ? item.source : 'sender' in item ? item.sender.cluster : item.cluster;
 
-/** Prefixes a message with its database, unless only one is migrated. */
 export function withDatabaseName(item: Scoped, message: string): string {
   const cluster = clusterOf(item);
   return migratedDatabases(cluster).length === 1 ? message : `database ${databaseOf(cluster)}: ${message}`;

@@ -2,7 +2,6 @@ import { escapeIdentifier } from 'pg';
 import { listed, type Obstacle, type Pair } from '../../../../../core/index.js';
 import { databaseOf, migratedDatabases } from './scope.js';
 
-/** Adds the database to a table's quoted name, unless only one is migrated. */
 export const qualifiedTable = ({ source }: Pick<Pair, 'source'>, table: string): string =>
   migratedDatabases(source).length === 1 ? table : `${escapeIdentifier(databaseOf(source))}.${table}`;
 
@@ -38,7 +37,7 @@ const serverCodes = new Set([
   'PG_WAL_LEVEL',
 ]);
 
-/** Groups identical findings. `found` has one list for each database. */
+/** `found` has one list for each database. */
 function group<T>({ source }: Pair, found: readonly (readonly T[])[]) {
   const groups = new Map<string, { finding: T; names: string[] }>();
   for (const [index, name] of migratedDatabases(source).entries()) {

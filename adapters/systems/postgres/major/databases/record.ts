@@ -45,7 +45,6 @@ export async function missingDatabases(server: Server, names: readonly string[])
   return server.withClient((client) => queryValues(client, query, [names]));
 }
 
-/** @throws SYSTEM_REFUSED if a database was dropped or renamed */
 export async function requireDatabases(server: Server, names: readonly string[]): Promise<void> {
   const missing = await missingDatabases(server, names);
   if (missing.length === 0) return;
@@ -76,7 +75,6 @@ export async function migratedPairs(
   return pairsFor(pair, names);
 }
 
-/** Returns the migrated databases that exist on a server, for cleanup. */
 export async function remainingDatabases(sessions: Sessions, main: Server): Promise<PerDatabase<Server>> {
   const names = (await recordedDatabases(main)) ?? [];
   const missing = await missingDatabases(main, names);

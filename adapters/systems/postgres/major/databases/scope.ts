@@ -15,7 +15,7 @@ interface ScopedCluster extends ClusterSpec {
 
 export const databaseOf = (cluster: ClusterSpec): string => settingsOf(cluster).database;
 
-/** Returns the names of all migrated databases, starting with the main one. */
+/** The main database comes first. */
 export const migratedDatabases = (cluster: ScopedCluster): readonly [string, ...string[]] =>
   cluster.migrated ?? [databaseOf(cluster)];
 
@@ -42,15 +42,14 @@ export function pairsFor(pair: Pair, additional: readonly string[]): PerDatabase
 export const serverIn = (sessions: Sessions, { cluster, node }: Server, database: string): Server =>
   serverOf(sessions, inDatabase(cluster, database), node);
 
-/** Returns access to each migrated database on the same node. */
 export function everyDatabase(sessions: Sessions, server: Server): PerDatabase<Server> {
   const [main, ...additional] = migratedDatabases(server.cluster);
   return [serverIn(sessions, server, main), ...additional.map((name) => serverIn(sessions, server, name))];
 }
 
 /**
- * Returns the name of a database's slot. Unlike publications and subscriptions, slots share one namespace on a
- * server, and their names allow few characters.
+ * Unlike publications and subscriptions, slots share one namespace on a server, and their names allow few
+ * characters.
  */
 export const slotName = (cluster: ClusterSpec, base: string): string =>
   isAdditional(cluster)

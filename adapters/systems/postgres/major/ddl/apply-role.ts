@@ -64,7 +64,7 @@ export async function ensureApplyRole(client: ClientBase, direction: Direction):
   });
 }
 
-/** Drops the role once it owns no subscription in any database. Idempotent. */
+/** Idempotent. */
 export async function dropApplyRole(client: ClientBase): Promise<void> {
   if (
     await yieldsRows(client, `${ownRole} AND NOT EXISTS (SELECT FROM pg_subscription WHERE subowner = r.oid)`)

@@ -25,7 +25,7 @@ import {
 import { trustedCodeSql } from './trusted-code.js';
 import { grantDumpAccess } from '../dumps/access.js';
 
-/* Creates the DDL journal and the routines that write and apply it. They are dropped with the bookkeeping schema. */
+/* The DDL journal and its routines are dropped with the bookkeeping schema. */
 
 /** If there are `role_ids`, the statement is a `format` string for their names. The third role is the grantor. */
 const writeJournal = routine(
@@ -82,7 +82,7 @@ const applyEntry = routine(
    END`,
 );
 
-/** Creates the baseline tables and all routines, in the caller's exclusive transaction. Idempotent. */
+/** Runs in the caller's exclusive transaction. Idempotent. */
 export async function createRoutines(client: ClientBase): Promise<void> {
   await client.query(`${bypassDdlGuard}; SET LOCAL session_replication_role = replica`);
   if (await relationExists(client, baselineTable)) return;

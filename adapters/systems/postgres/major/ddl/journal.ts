@@ -118,7 +118,6 @@ export async function refreshBaseline(client: ClientBase, ctx: EffectContext): P
     .finally(() => clearInterval(heartbeat));
 }
 
-/** Selects the OIDs of the user's tables that logical replication migrates. */
 export const replicatedOids = `SELECT c.oid FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}`;
 
 /** Adds the journal to the tables that a write pause locks, if partitions can change until then. */

@@ -70,7 +70,6 @@ export async function lastingFindings<T>(
   }
 }
 
-/** Runs the schema comparison in this way, and explains its differences with any entries that failed. */
 export async function lastingDifferences(
   sessions: Sessions,
   pair: Pair,

@@ -80,7 +80,6 @@ export async function activeDirection(servers: Servers): Promise<Direction | und
   return source.open ? 'forward' : 'back';
 }
 
-/** Runs {@link synchronizeRoles} from the cluster that accepts writes, unless a cutover is in progress. */
 export async function synchronizeActiveRoles(servers: Servers, ctx: EffectContext): Promise<void> {
   const direction = await activeDirection(servers);
   if (direction === undefined) return;

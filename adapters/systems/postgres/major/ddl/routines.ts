@@ -32,7 +32,7 @@ export const formatEscaped = (text: string): string => `replace((${text})::text,
 /** The private SQLSTATE with which a routine rejects a command. The guard reports its message as the detail. */
 export const rejectedState = 'RG001';
 
-/** Returns PL/pgSQL that rejects the current command. Each `%` in `reason` stands for one of `values`. */
+/** Each `%` in `reason` stands for one of `values`. */
 export const reject = (reason: string, ...values: string[]): string =>
   `RAISE ${[escapeLiteral(reason), ...values].join(', ')} USING ERRCODE = '${rejectedState}';`;
 

@@ -33,7 +33,6 @@ export interface Parsed {
 export const parsed = (kind: Parsed['kind'], context: string, texts: string): string =>
   `jsonb_build_object('kind', '${kind}', 'of', (${context})::text, 'texts', array_remove(${texts}, NULL))`;
 
-/** Returns a FROM item for `pg_parameter_acl`, or an empty substitute before PostgreSQL 15. */
 export const parameterAcl = (major: number): string =>
   major >= 15 ? 'pg_parameter_acl' : '(SELECT NULL::text AS parname, NULL::aclitem[] AS paracl WHERE false)';
 
@@ -58,10 +57,7 @@ export type DefinitionQuery = (majors: MajorVersions) => string;
 /** The prefix of secret values. A difference between them is reported without the values. */
 export const secretPrefix = 'hidden:';
 
-/**
- * Returns an SQL condition that matches user objects outside extensions. OIDs below 16384 are assigned by
- * `initdb`.
- */
+/** OIDs below 16384 are assigned by `initdb`. */
 export const isUserObject = (catalog: string, oid: string): string =>
   `(${oid} >= 16384 AND NOT ${isExtensionMember(catalog, oid)})`;
 
@@ -97,7 +93,6 @@ export const aspects = (pairs: Readonly<Record<string, string>>): string =>
 
 export const yesNo = (condition: string): string => `CASE WHEN ${condition} THEN 'yes' ELSE 'no' END`;
 
-/** Returns an SQL expression that translates a one-letter catalog code into its label. */
 export const codeLabel = (column: string, labels: Readonly<Record<string, string>>): string =>
   `CASE ${column} ${Object.entries(labels)
     .map(([value, meaning]) => `WHEN '${value}' THEN '${meaning}'`)
@@ -106,6 +101,5 @@ export const codeLabel = (column: string, labels: Readonly<Record<string, string
 export const sortedList = (array: string): string =>
   `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${array}) o)`;
 
-/** An SQL expression that describes when a trigger or rule fires. */
 export const firingMode = (column: string): string =>
   codeLabel(column, { O: 'yes', D: 'no', R: 'replica', A: 'always' });

@@ -5,7 +5,6 @@ import { isExtensionMember, userTables } from '../bookkeeping.js';
  * https://www.postgresql.org/docs/18/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
  */
 
-/** Matches the tables that logical replication migrates. */
 export const isReplicated = `c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}`;
 
 const isKeyIndex = `i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indimmediate

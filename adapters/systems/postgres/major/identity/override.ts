@@ -69,7 +69,7 @@ export async function overrideIdentities(source: Server, ctx: EffectContext): Pr
   if (count > 0) await changeIdentities(source, 'temporary', ctx);
 }
 
-/** Copies the record to the target. Call it before the target can be finalized. Idempotent. */
+/** Call this function before the target can be finalized. Idempotent. */
 export async function copyIdentityRecord({ source, destination }: Servers): Promise<void> {
   // Once the target subscribes, the DDL journal keeps its record current.
   if (await destination.withClient((client) => readSubscription(client, streamName('forward')))) return;

@@ -25,9 +25,7 @@ export interface Inspected {
   readonly superuser: boolean;
 }
 
-/**
- * Names a server for messages, as in "the source (pg-1)". Node IDs alone are not unique across the clusters.
- */
+/** Node IDs alone are not unique across the clusters. */
 export const serverLabel = ({ side, node }: Pick<Inspected, 'side' | 'node'>): string =>
   `the ${sideName(side)} (${node})`;
 
@@ -40,10 +38,9 @@ export interface UpgradeCheck {
   run(): Promise<readonly Obstacle[]>;
 }
 
-/** Builds a blocker from a check's findings. The first finding serves as the example in the remedy. */
+/** The first finding serves as the example in the remedy. */
 type ObstacleBuilder<T> = (first: T, all: readonly T[]) => Omit<Obstacle, 'node'>;
 
-/** Builds a check that reports one blocker if `find` returns any items. */
 export const checkFrom = <T>(
   server: Inspected,
   what: string,
@@ -51,7 +48,6 @@ export const checkFrom = <T>(
   obstacle: ObstacleBuilder<T>,
 ): UpgradeCheck => ({ what, run: async () => obstaclesFrom(server, await find(), obstacle) });
 
-/** Builds a check that reports one blocker if a query returns any rows. */
 export const rowCheck = <T extends object>(
   server: Inspected,
   what: string,
@@ -60,7 +56,6 @@ export const rowCheck = <T extends object>(
   values?: readonly unknown[],
 ): UpgradeCheck => checkFrom(server, what, () => queryRows<T>(server.client, statement, values), obstacle);
 
-/** Like {@link rowCheck}, for a query that returns a single column of names. */
 export const nameCheck = (
   server: Inspected,
   what: string,
@@ -70,7 +65,6 @@ export const nameCheck = (
 ): UpgradeCheck =>
   checkFrom(server, what, () => queryValues<string>(server.client, statement, values), obstacle);
 
-/** Returns one blocker for all `rows`, or none if there are no rows. */
 export function obstaclesFrom<T>(
   { node }: Pick<Inspected, 'node'>,
   rows: readonly T[],
@@ -84,11 +78,7 @@ export function obstacleOn({ node }: Pick<Inspected, 'node'>, obstacle: Omit<Obs
   return [{ node, ...obstacle }];
 }
 
-/**
- * Runs checks in order. A check whose query fails becomes a `PG_UNKNOWN` blocker, because an upgrade must not
- * start on unverified assumptions.
- * @throws connection errors, and any other error that the server did not raise for a statement
- */
+/** A check whose query fails becomes a blocker, because an upgrade must not start on unverified assumptions. */
 export async function runChecks(server: Inspected, checks: readonly UpgradeCheck[]): Promise<Obstacle[]> {
   const obstacles: Obstacle[] = [];
   for (const { what, run } of checks) {

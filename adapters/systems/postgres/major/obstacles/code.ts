@@ -21,11 +21,7 @@ import { searchPathCheck } from './search-path.js';
  * other privileges and an empty `search_path`. It could then reject valid rows or escalate privileges.
  */
 
-/**
- * Repeats the privilege escalation checks on the source, to catch objects created after planning. Call it
- * once the DDL guard is installed.
- * @throws SYSTEM_REFUSED
- */
+/** Catches objects that were created after planning. Call it once the DDL guard is installed. */
 export const requireTrustedCode = (sessions: Sessions, source: ClusterSpec): Promise<void> =>
   inspectPrimary(sessions, 'source', source, async (server) => {
     const obstacle = (await privilegedCodeCheck(server).run())[0] ?? (await triggerCheck(server).run())[0];

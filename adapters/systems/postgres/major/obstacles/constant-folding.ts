@@ -36,7 +36,7 @@ interface Scope {
   readonly hasRowParameters: boolean;
 }
 
-/** Returns the untrusted functions that simplifying an expression may run. `routines` is keyed by OID. */
+/** `routines` is keyed by OID. */
 export const foldedRoutines = (tree: string, routines: Scope['routines']): Routine[] =>
   foldedInTree(tree, { routines, callers: [], hasRowParameters: false });
 

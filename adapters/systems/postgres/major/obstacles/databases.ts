@@ -128,7 +128,6 @@ export const hasUserObjects = (
              OR EXISTS (SELECT FROM pg_largeobject_metadata)`,
   );
 
-/** Whether a query returns a row in another database of the same server. */
 const findsIn = (
   sessions: Sessions,
   { cluster, node }: Pick<Server, 'cluster' | 'node'>,
@@ -139,7 +138,6 @@ const findsIn = (
     fresh: true,
   });
 
-/** Returns the checks that both clusters encode and sort text identically. */
 export function localeChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [
     { what: 'the database encoding and locale', run: () => localeObstacles(source, destination) },
@@ -184,7 +182,6 @@ export function readLocale(server: Pick<Inspected, 'client'>): Promise<DatabaseL
   );
 }
 
-/** Returns the options of CREATE DATABASE that reproduce a locale. */
 export const localeOptions = ({
   encoding,
   provider,

@@ -11,7 +11,6 @@ import { roleObstacles } from './roles.js';
 import { hasTablespace, readDatabaseTablespace } from '../tablespace.js';
 import { willCreateDatabase } from './databases.js';
 
-/** Returns the preflight checks that the target is empty and supports everything that the source uses. */
 export function destinationChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [
     { what: 'for existing objects', run: () => checkEmpty(destination) },
@@ -110,9 +109,8 @@ const selectUserObjects = (catalog: string): string =>
 type ConnectedServer = Pick<Inspected, 'side' | 'cluster' | 'node' | 'client'>;
 
 /**
- * Checks again that the target is empty just before objects are created there, which may be long after
- * planning. From then on, a rollback drops every user object on the target.
- * @throws SYSTEM_REFUSED
+ * Runs just before objects are created on the target, which may be long after planning. From then on, a
+ * rollback drops every user object there.
  */
 export async function requireEmpty(server: Omit<ConnectedServer, 'side'>): Promise<void> {
   const [obstacle] = await checkEmpty({ ...server, side: 'destination' });

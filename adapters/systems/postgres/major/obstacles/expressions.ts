@@ -1,7 +1,5 @@
 import { isUserSchema, userTables } from '../bookkeeping.js';
 
-/* SQL fragments for the types and stored expressions of the user's tables. */
-
 /** A FROM clause for the columns (`a`) of the user's tables (`c`). */
 export const userColumns = `${userTables} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped`;
 

@@ -29,7 +29,6 @@ export function textField(node: TreeNode, name: string): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
 
-/** Returns the nodes of a field that holds one node or a list. */
 export function nodesField(node: TreeNode, name: string): TreeNode[] {
   const value = fieldOf(node, name);
   if (typeof value !== 'object') return [];

@@ -18,10 +18,7 @@ const minimumMinor: Readonly<Record<number, number>> = { 13: 21, 14: 18, 15: 13,
 /** The table size above which a sequential scan for each replicated row is noticeably slow. */
 const largeBytes = 8 * 1024 ** 2;
 
-/**
- * Returns the preflight checks for the limitations of older source versions. They run only during planning,
- * and must not block an upgrade in progress.
- */
+/** These checks run only during planning, and must not block an upgrade in progress. */
 export const oldSourceChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   minorCheck(source),
   fullScanCheck(source),

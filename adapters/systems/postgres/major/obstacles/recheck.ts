@@ -41,10 +41,7 @@ export const createRecheck =
       return obstacles;
     });
 
-/**
- * Selects the checks for one cluster. Only the sender's data is checked, and the target's readiness only
- * before a cutover.
- */
+/** Only the sender's data is checked, and the target's readiness only before a cutover. */
 function checksFor(
   sessions: Sessions,
   servers: Readonly<Record<Side, Inspected>>,

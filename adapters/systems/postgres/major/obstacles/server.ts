@@ -110,7 +110,6 @@ export function serverChecks(server: Inspected, source?: Inspected): UpgradeChec
   ];
 }
 
-/** The values that logical replication requires for these settings. */
 const requiredSettings = { transaction_timeout: '0', default_transaction_read_only: 'off' } as const;
 
 /** Values are stored as written: zero with any unit, or an abbreviated Boolean in any case. */
@@ -406,9 +405,6 @@ export async function checkTargetDisks(
   return obstacles.flat();
 }
 
-/**
- * Returns the disk usage for a node's data directory or a subdirectory, or `undefined` if it is unavailable.
- */
 async function inspectDisk(
   host: HostLookup,
   node: NodeSpec,

@@ -161,7 +161,7 @@ export async function readSlot(client: ClientBase, name: string): Promise<Stream
   return rows[0];
 }
 
-/** Creates a logical slot, which waits for all open write transactions. */
+/** Waits for all open write transactions. */
 export async function createSlot(client: ClientBase, name: string): Promise<void> {
   await client.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [name]);
 }

@@ -218,7 +218,6 @@ const isConnectionFailure = (error: unknown): boolean =>
   ) ||
   (hasSqlState(error, 'internal_error') && messageOf(error).includes('could not connect to the publisher'));
 
-/** Runs subscription DDL past the DDL guard. */
 const runDdl = (client: ClientBase, body: () => Promise<void>): Promise<void> =>
   translatingErrors(
     transaction(client, async () => {
@@ -250,10 +249,6 @@ async function translatingErrors(work: Promise<void>): Promise<void> {
   }
 }
 
-/**
- * Returns whether the publisher rejected the connection for a reason other than startup, shutdown or
- * recovery.
- */
 const isRejection = (message: string): boolean =>
   message.includes('FATAL:') && !/starting up|shutting down|recovery/.test(message);
 

@@ -123,7 +123,6 @@ export async function readWalLimit(client: ClientBase, direction: Direction): Pr
   return limit ?? undefined;
 }
 
-/** Explains why the watchdog dropped a slot. Returns `undefined` if it did not. */
 export async function whySlotDropped(client: ClientBase, direction: Direction): Promise<string | undefined> {
   const dropped = await readFact<DroppedSlot>(client, droppedFact(direction));
   return (

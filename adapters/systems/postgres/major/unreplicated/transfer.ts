@@ -30,10 +30,8 @@ export const atSnapshot = <T>(client: ClientBase, body: () => Promise<T>): Promi
     return body();
   });
 
-/** The temporary table on the receiver that {@link stage} fills. */
 export const staged = 'pg_temp.staged';
 
-/** Streams the result of a query on the sender into {@link staged}, which has the given column definitions. */
 export async function stage(
   { sender, receiver, ctx }: Transfer,
   columns: string,

@@ -69,7 +69,6 @@ async function releaseBoth({ source, destination }: Servers, name: string): Prom
   await releaseSnapshot(destination, name);
 }
 
-/** Returns a recorded cut, or `undefined` unless both of its snapshots are still held. */
 async function findHeldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
   const cut = await destination.withClient((client) => readCut(client, name));
   if (!cut) return undefined;
@@ -181,7 +180,6 @@ const RecordedCut = z.object({
 
 const cutFact = (name: string): string => `cut/${name}`;
 
-/** Reads the record on the target that ties the two snapshots of a cut together. */
 async function readCut(client: ClientBase, name: string): Promise<Cut | undefined> {
   const value = await readFact(client, cutFact(name));
   return value === undefined ? undefined : RecordedCut.parse(value);

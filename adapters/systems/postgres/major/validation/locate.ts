@@ -189,10 +189,7 @@ const bucketCount = 1024;
 const bucketSql = (columns: readonly TableColumn[]): string =>
   `(${rowHash(columns)} & ${bucketCount - 1})::int`;
 
-/**
- * Summarizes a table into buckets in one scan.
- * @param keyColumns the columns that determine the bucket. Using few makes fetching a bucket's rows faster.
- */
+/** @param keyColumns the columns that determine the bucket. Using few makes fetching a bucket's rows faster. */
 async function readBuckets(
   { client, table, columns }: TableScan,
   keyColumns: readonly TableColumn[],
@@ -206,7 +203,7 @@ async function readBuckets(
   return new Map(rows.map(({ bucket, rows: count, sum }) => [bucket, { rows: Number(count), sum }]));
 }
 
-/** Returns the rows of some buckets. `keyColumns` must be the same as for {@link readBuckets}. */
+/** `keyColumns` must be the same as for {@link readBuckets}. */
 const readBucketRows = (
   { client, table, columns }: TableScan,
   keyColumns: readonly TableColumn[],

@@ -8,7 +8,7 @@ import type { Version } from '../../in-place/supervisor.js';
 import { type PatroniConfig, requirePatroniConfig } from '../joiner.js';
 import { applyOverrides, type Overrides } from './config-text.js';
 
-/* Changes a node's local Patroni configuration. Patroni reads the paths in it only when it starts. */
+/* Patroni reads the paths in its local configuration only when it starts. */
 
 const script = loadScript(import.meta.url, './config-file.sh');
 
@@ -20,7 +20,6 @@ export interface ConfigState {
   readonly walDir?: string | undefined;
 }
 
-/** Returns the keys of the `postgresql` section that select the new version. */
 export const newPaths = ({ paths, new: upgraded }: UpgradeNode, config: PatroniConfig) => ({
   bin_dir: paths.serviceBin,
   data_dir: upgraded.dataDir,

@@ -40,10 +40,7 @@ const statement = `
             FROM ${senders} WHERE state = 'streaming') AS standbys
    WHERE (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)`;
 
-/**
- * Returns the facts of the reachable nodes, and a blocker for each unreachable one. Nodes on which the role
- * is not a superuser are omitted, because `PG_PRIVILEGES` reports them.
- */
+/** Nodes on which the role is not a superuser are omitted, because `PG_PRIVILEGES` reports them. */
 export async function readPreflightNodes(
   sessions: Sessions,
   cluster: ClusterSpec,

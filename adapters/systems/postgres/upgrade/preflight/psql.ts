@@ -126,10 +126,9 @@ export async function createPsql(
   }
 }
 
-/** The connection options whose values are paths. */
 export const fileOptions = ['passfile', 'sslcert', 'sslkey', 'sslrootcert', 'sslcrl', 'sslcrldir'];
 
-/** Resolves relative paths against the data directory, which is the server's working directory. */
+/** The data directory is the server's working directory. */
 const resolvePaths = (
   options: Readonly<Record<string, string>>,
   directory: string,
@@ -143,7 +142,7 @@ const resolvePaths = (
     }),
   );
 
-/** Joins the error output into one line. With `sslmode=prefer`, libpq reports both connection attempts. */
+/** With `sslmode=prefer`, libpq reports both connection attempts. */
 const formatLibpqError = (stderr: string): string =>
   stderr
     .replaceAll(/^psql: (error: )?/gm, '')

@@ -42,7 +42,6 @@ export async function queryNodes<T>(
   return { results: results.sort(([a], [b]) => nodes.indexOf(a) - nodes.indexOf(b)), unreachable };
 }
 
-/** Builds a query for {@link queryNodes} that returns the first column of every row. */
 export const firstColumn =
   <T = string>(statement: string) =>
   (client: ClientBase): Promise<T[]> =>

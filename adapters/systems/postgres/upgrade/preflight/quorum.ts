@@ -40,7 +40,7 @@ export function quorumObstacles(
     });
 }
 
-/** Returns `undefined` for an empty or invalid value. The stop safety check reports invalid values. */
+/** The stop safety check reports invalid values. */
 function tryParseRule(text: string): StandbyRule | undefined {
   try {
     return parseStandbyNames(text);

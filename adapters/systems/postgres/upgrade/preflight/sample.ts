@@ -23,7 +23,6 @@ const fingerprintQuery = `
            (type, database, user_name, address, netmask, auth_method, options, error)::text, '' ORDER BY line_number), ''))
     FROM pg_hba_file_rules`;
 
-/** Returns all pairs for a small cluster, and a representative sample for a large one. */
 export async function pairsToTry(
   sessions: Sessions,
   cluster: ClusterSpec,

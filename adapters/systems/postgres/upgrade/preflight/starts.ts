@@ -106,10 +106,7 @@ const untried = (node: string, reason: string): Obstacle => ({
   acceptAs: 'start-untried',
 });
 
-/**
- * Reports errors in `pg_hba.conf`. A running server keeps its previous rules, but cannot start with an
- * invalid file.
- */
+/** A running server keeps its previous rules, but cannot start with an invalid file. */
 async function checkHbaSyntax(
   { sessions }: ReplicaDependencies,
   cluster: ClusterSpec,

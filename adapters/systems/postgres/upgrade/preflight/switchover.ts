@@ -9,11 +9,7 @@ import { type PreflightNode, readPreflightNodes } from './node.js';
 import { quorumObstacles } from './quorum.js';
 import { pairsToTry } from './sample.js';
 
-/**
- * Runs the preflight checks for a switchover to any of `candidates`: synchronous quorum, replication logins
- * and client authentication rules.
- * @param staying Replicas that keep their upstream after the switchover.
- */
+/** @param staying Replicas that keep their upstream after the switchover. */
 export async function checkSwitchover(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,

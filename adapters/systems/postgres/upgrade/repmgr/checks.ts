@@ -83,10 +83,7 @@ export async function repmgrInPlaceObstacles(sessions: Sessions, cluster: Cluste
   ];
 }
 
-/**
- * Returns plan notes about how rollgate treats repmgr. An unreachable node has no note, because the plan
- * rejects it.
- */
+/** An unreachable node has no note, because the plan rejects it. */
 export async function repmgrNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const notes = cluster.nodes.map(async ({ id }) => {
     const { results } = await queryNodes(sessions, cluster, [id], async () => {

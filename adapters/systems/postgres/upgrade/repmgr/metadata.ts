@@ -50,7 +50,7 @@ async function readRecords(client: ClientBase): Promise<NodeRecord[]> {
   return rows;
 }
 
-/** Reads repmgr's metadata from `node`. Returns `undefined` if the cluster does not use repmgr. */
+/** Returns `undefined` if the cluster does not use repmgr. */
 export async function findRepmgr(
   sessions: Sessions,
   cluster: ClusterSpec,

@@ -38,7 +38,6 @@ export const hostUnknown = (node: string, reason: string): RollgateError =>
     'rollgate retries the operation automatically.',
   );
 
-/** Returns the other nodes of the same replication group. */
 export const othersOf = (cluster: ClusterSpec, node: string): string[] =>
   cluster.nodes.filter((n) => n.id !== node && n.group === nodeSpec(cluster, node).group).map((n) => n.id);
 
@@ -173,10 +172,6 @@ const unknownFormat = (message: string): RollgateError =>
     'Use a supported PostgreSQL version and build. rollgate must read the final LSN from pg_control to switch over safely.',
   );
 
-/**
- * Verifies that the server at a node's address has the expected system identifier.
- * @throws `IDENTITY_CHANGED`.
- */
 export function requireIdentity(
   cluster: ClusterSpec,
   node: { readonly id: string; readonly identity: string },

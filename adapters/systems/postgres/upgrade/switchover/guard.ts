@@ -22,7 +22,6 @@ const GuardSchema = z.object({
   at: z.string(),
 }) satisfies z.ZodType<Guard>;
 
-/** Returns whether `standby.signal` exists, and the guard in it, if any. */
 export async function readSignal(
   host: NodeHost,
   ctx: EffectContext,

@@ -42,10 +42,7 @@ const minTimeoutMs = 1000;
 /** The minimum timeout while writes are blocked. */
 const quickMs = 200;
 
-/**
- * Observes all nodes of a group. The cached states in `known` save round trips to hosts while writes are
- * blocked.
- */
+/** The cached states in `known` save round trips to hosts while writes are blocked. */
 export const observeNodes =
   (deps: SwitchoverDependencies): FencedSwitchover['look'] =>
   async (cluster, group, { quick, known = [] }, ctx) => {
@@ -237,10 +234,6 @@ function queryStatus(
   });
 }
 
-/**
- * Returns the node from which a replica streams, or else its first configured host. Returns `undefined` if
- * that is not a cluster node.
- */
 function currentOrConfiguredUpstream(
   cluster: ClusterSpec,
   node: string,
@@ -277,10 +270,7 @@ async function isPrimary(
   );
 }
 
-/**
- * Verifies that none of `nodes` is a running primary.
- * @throws `PRIMARY_MOVED` if one is, or `HOST_UNKNOWN` if a role cannot be determined.
- */
+/** @throws `HOST_UNKNOWN` if a role cannot be determined. */
 export async function requireNoPrimary(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,

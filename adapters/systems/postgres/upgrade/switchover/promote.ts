@@ -20,7 +20,6 @@ import { requireNoPrimary } from './node-state.js';
 
 /** The candidate is polled frequently because writes are blocked. */
 const promotionPollMs = 3;
-/** The interval between repeated promotion requests. */
 const requestEveryMs = 10;
 /**
  * The interval between reloads that wake a server which has accepted the request. Each adds a line to the

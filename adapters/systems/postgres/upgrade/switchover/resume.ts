@@ -148,7 +148,6 @@ export async function ensureStopped(
 
 type StopLimits = Limits & { readonly lingerMs: number; readonly isNeeded: () => Promise<boolean> };
 
-/** Returns whether the node is reachable and has the given role. */
 export const respondsAs = (
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
