@@ -171,7 +171,8 @@ export default tseslint.config(
   { ignores: ['test/releases/**'], rules: { 'no-restricted-syntax': ['error', literalSpread] } },
   {
     files: ['{core,adapters,activities,client}/**/*.ts'],
-    ignores: ['core/risks.ts'],
+    // The policy guard restricts which risks may be acknowledged.
+    ignores: ['core/risks.ts', 'activities/inventory/policy/guard.ts'],
     rules: { 'no-restricted-syntax': ['error', literalSpread, acceptLookup] },
   },
   {
@@ -214,7 +215,7 @@ export default tseslint.config(
       'core/**/spec.ts',
       'core/spec-*.ts',
       'core/api/requests.ts',
-      'core/kinds/documents.ts',
+      'core/kinds/document{,s}.ts',
       'core/index.ts',
     ],
     rules: {

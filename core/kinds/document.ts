@@ -1,5 +1,4 @@
-import type { ZodObject } from 'zod';
-import type { ZodType } from 'zod';
+import type { ZodObject, ZodType } from 'zod';
 import type { ClusterSpec, RunSettings } from '../spec.js';
 import { didYouMean } from '../suggest.js';
 

@@ -1,7 +1,6 @@
 import { chmod, readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Pool } from 'pg';
-import { changingActivities, changingMigrationActivities } from '../../client/former-core-names.js';
 import { migrationIn } from '../../core/kinds/major-upgrade/types.js';
 import { outcomeOf, type RunState } from '../../core/index.js';
 import { withOnly } from '../../core/with-only.js';
@@ -30,9 +29,11 @@ import type { RandomRun } from './generate.js';
 import { checkRunInvariants, checkVersions, type Verdict } from './judge.js';
 import { inPlaceVersions, type RandomSample, stageOf } from './stage.js';
 import { countCalls, type Servers, succeeds, World } from './world.js';
+import { inPlaceChanges } from '../../core/kinds/in-place-upgrade/activities.js';
+import { migrationChanges } from '../../core/kinds/major-upgrade/activities.js';
 
 const MiB = 1024 ** 2;
-const inPlaceActivities = changingActivities.filter((name) => name.endsWith('InPlace'));
+const inPlaceActivities = Object.keys(inPlaceChanges).filter((name) => name.endsWith('InPlace'));
 
 /** The infrastructure used for fault injection. Proxies and disks are keyed by node ID. */
 interface Infrastructure {
@@ -213,7 +214,7 @@ const serversOf = (context: Context, infra: Infrastructure): Servers => ({
   // After the cutover, rollgate rejects this request.
   bringUp: async () => context.sample.discard?.(context.client).catch(console.error),
   async effects() {
-    if (context.sample.target) return countCalls(context, changingMigrationActivities);
+    if (context.sample.target) return countCalls(context, Object.keys(migrationChanges));
     const journals = await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))));
     // An in-place upgrade writes few journal entries outside its outage.
     return journals.flat().length + countCalls(context, inPlaceActivities);

@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { changingActivities } from '../../client/former-core-names.js';
 import { nodeSpec } from '../../core/index.js';
 import { sampleContext, until } from '../../lab/postgres/sample-cluster.js';
 import { runOn, sampleUpgrade, type ScenarioContext, type ScenarioSetup } from '../../lab/scenario/run.js';
@@ -12,6 +11,7 @@ import { startKeyClient } from './key-client.js';
 import type { CreateService, Service } from './services.js';
 import { probe, timeouts } from './stage.js';
 import { countCalls, type Servers, succeeds, World } from './world.js';
+import { checksByActivity } from '../../core/run/all-activities.js';
 
 /** Executes a random rolling upgrade of Valkey, Vault or etcd and checks its invariants. */
 export async function runOnService(
@@ -112,7 +112,7 @@ function serversOf(context: ScenarioContext<Service>): Servers {
   }
   return {
     nodes,
-    effects: () => Promise.resolve(countCalls(context, changingActivities)),
+    effects: () => Promise.resolve(countCalls(context, Object.keys(checksByActivity))),
     bringUp: () => Promise.all(nodes.map(start)),
     async suffer(fault, preferred, later) {
       // If the node is stopped or must not be killed, the fault strikes another one.

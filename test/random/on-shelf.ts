@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { changingActivities } from '../../client/former-core-names.js';
 import { groupsIn, outcomeOf, type RunState } from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
@@ -12,6 +11,7 @@ import { checkRunInvariants, type Verdict } from './judge.js';
 import type { KeyClient } from './key-client.js';
 import { startShelfClient } from './shelf-client.js';
 import { type Servers, succeeds, World } from './world.js';
+import { checksByActivity } from '../../core/run/all-activities.js';
 
 /** Executes a random run on shards of the sample service, shelf, and checks its invariants. */
 export async function runOnShelf(plan: RandomRun, temporal: DedicatedTemporal): Promise<Verdict> {
@@ -169,7 +169,7 @@ function serversOf(
   excused: Set<string>,
 ): Servers {
   const { sample } = context;
-  const changing: readonly string[] = changingActivities;
+  const changing = Object.keys(checksByActivity);
   const start = (node: string) => succeeds(() => sample.node(node, 'start'));
   /** Identifies the nodes that the test may start. Only the run starts an empty spare node. */
   const hasData = async (node: string) => (await sample.storages(node).catch(() => [])).length > 0;

@@ -8,6 +8,7 @@ import { startGuarded, type WorkflowType } from '../../support/policy/guarded-ru
 import { createKey } from '../../support/policy/keys.js';
 import { InPlaceModel } from '../../fakes/model-in-place.js';
 import { SwitchoverSpec } from '../../../core/kinds/switchover/spec.js';
+import { NodeDrainSpec } from '../../../core/kinds/node-drain/spec.js';
 import * as spec from '../../../client/core.js';
 
 const bob = createKey('bob');
@@ -180,7 +181,7 @@ it.each<[string, () => Promise<Run>, string[]]>([
   ['a major upgrade', startMajor, ['fenceSide', 'openSide', 'acceptMigration']],
   [
     'a drain of the primary',
-    () => start('nodeDrain', { drain: spec.NodeDrainSpec.parse({ ...common, node: 'a' }) }),
+    () => start('nodeDrain', { drain: NodeDrainSpec.parse({ ...common, node: 'a' }) }),
     ['settlePrimary'],
   ],
 ])('completes %s, and denies its gated activities if only the start is approved', async (_, begin, gated) => {

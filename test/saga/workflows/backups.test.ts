@@ -65,7 +65,7 @@ describe.concurrent('backups in an in-place upgrade', () => {
     const run = await harness.upgradeInPlace(model, { approveFinalize: true });
     const waiting = await run.until('accept', (s) => awaitedApproval(s)?.step === 'accept');
     expect(waiting.plan?.notes).toContain('the last backup is recent');
-    expect(inPlaceUpgrade.approval?.(waiting as InPlaceRunState)).toContain(tool.stored?.finishedAt);
+    expect(inPlaceUpgrade.approval(waiting as InPlaceRunState)).toContain(tool.stored?.finishedAt);
     Object.assign(tool, { stored: undefined, isBroken: true });
     await approve(run, 'accept');
     await blockedAt(run, 'accept');

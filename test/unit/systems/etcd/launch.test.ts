@@ -53,7 +53,7 @@ test('R-SPEC-2: rejects a node without a peer address', () => {
 
 test('R-SPEC-2: validates etcd settings, including the trailing slash of scratchPrefix', () => {
   const settings = systemSettings.etcd;
-  expect(settings?.safeParse({ peers: {} }).success).toBe(true);
-  expect(settings?.safeParse({ peers: {}, scratchPrefix: 'r' }).success).toBe(false);
-  expect(settings?.safeParse({ peers: {}, password: 'plain' }).success).toBe(false);
+  expect(settings.safeParse({ peers: {} }).success).toBe(true);
+  expect(settings.safeParse({ peers: {}, scratchPrefix: 'r' }).success).toBe(false);
+  expect(settings.safeParse({ peers: {}, password: 'plain' }).success).toBe(false);
 });
