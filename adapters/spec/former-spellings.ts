@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { isRecord } from '../../core/api/shapes.js';
 
 /*
  * Every name that changed between releases is declared here, and both spellings remain valid. Input is converted to the
@@ -16,7 +17,7 @@ const inPlaceKind = 'InPlaceUpgrade';
 
 /** A misspelled or missing method selects the schema that fits the other keys, so that only the method is reported. */
 const isInPlace = (spec: unknown): boolean =>
-  isMap(spec) && (spec['method'] === 'pg-upgrade' || ('to' in spec && !('destination' in spec)));
+  isRecord(spec) && (spec['method'] === 'pg-upgrade' || ('to' in spec && !('destination' in spec)));
 
 /** Returns a unique name for the schema of a stored kind. */
 export const schemaName = (kind: string): string => (kind === inPlaceKind ? kind : kindName(kind));
@@ -109,7 +110,7 @@ interface Conflict {
 
 export function withStoredSpellings(document: unknown): { value: unknown; conflicts: Conflict[] } {
   const conflicts: Conflict[] = [];
-  if (!isMap(document) || typeof document['kind'] !== 'string') return { value: document, conflicts };
+  if (!isRecord(document) || typeof document['kind'] !== 'string') return { value: document, conflicts };
   const named = storedKind(document['kind']);
   const kind = named === majorUpgrade.stored && isInPlace(document['spec']) ? inPlaceKind : named;
   let value: unknown = { ...document, kind };
@@ -121,7 +122,7 @@ export function withStoredSpellings(document: unknown): { value: unknown; confli
   for (const key of renamedKeysOf(kind)) {
     const { current, former } = key;
     value = replaceAt(value, key.parent, (map, path) => {
-      if (!isMap(map) || !(current in map || former in map)) return map;
+      if (!isRecord(map) || !(current in map || former in map)) return map;
       if (current in map && former in map) {
         conflicts.push({
           path: [...path, former],
@@ -138,9 +139,6 @@ export function withStoredSpellings(document: unknown): { value: unknown; confli
   return { value, conflicts };
 }
 
-const isMap = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** Copies instead of modifying, because a YAML anchor can share a value with a location where the alias does not apply. */
 function replaceAt(
   value: unknown,
@@ -153,7 +151,7 @@ function replaceAt(
     return Array.isArray(value)
       ? value.map((item, i) => replaceAt(item, rest, replace, [...path, i]))
       : value;
-  if (!isMap(value) || !(part in value)) return value;
+  if (!isRecord(value) || !(part in value)) return value;
   return { ...value, [part]: replaceAt(value[part], rest, replace, [...path, part]) };
 }
 

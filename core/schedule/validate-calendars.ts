@@ -1,17 +1,15 @@
 import type { FreezeSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, type RunCalendars } from './calendar.js';
 import { timePatterns, utcOffset } from './syntax.js';
+import { isRecord } from '../api/shapes.js';
 
 /*
  * Validates the calendars in a `reschedule` request. A signal can carry arbitrary JSON, and workflow code
  * cannot use Zod. Time zones are checked only for syntax, because looking one up requires an activity.
  */
 
-type Fields = Readonly<Record<string, unknown>>;
 type Check = (value: unknown) => boolean;
 
-const isObject = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const text =
   (pattern: RegExp): Check =>
   (value) =>
@@ -27,7 +25,7 @@ const listOf =
 const objectOf =
   (fields: Readonly<Record<string, Check>>): Check =>
   (value) =>
-    isObject(value) &&
+    isRecord(value) &&
     Object.keys(value).every((key) => Object.hasOwn(fields, key)) &&
     Object.entries(fields).every(([key, check]) => check(value[key]));
 

@@ -7,6 +7,6 @@ it('R-SAGA-1: a crash scenario covers every mutating activity', () => {
   const disturbed = new Set(
     Object.values({ ...crashScenarios, ...machineCrashScenarios }).flatMap((s) => s.activities),
   );
-  const all = Object.keys(checksByActivity);
+  const all = Object.keys(checksByActivity) as (keyof typeof checksByActivity)[];
   expect(all.filter((activity) => !disturbed.has(activity))).toEqual([]);
 });
