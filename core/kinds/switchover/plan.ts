@@ -30,7 +30,7 @@ export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan 
   const primary = group && solePrimary(group);
   const move =
     group && primary !== undefined
-      ? { group, from: primary, ...candidatesFor(group, primary, request) }
+      ? { group, from: primary, ...candidatesFor(group, primary, request.to) }
       : undefined;
   const base = sameVersionInput(facts, request, /* blockers */ [], () => true);
   const input: PlanInput = {
@@ -71,7 +71,7 @@ export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan 
 
 type Candidates = ReturnType<typeof drainCandidates>;
 
-export const candidatesFor = (group: GroupView, from: NodeId, { to }: SwitchoverSpec): Candidates =>
+export const candidatesFor = (group: GroupView, from: NodeId, to: NodeId | undefined): Candidates =>
   to === undefined
     ? drainCandidates(group, from)
     : { candidates: [to], version: reportedVersion(group.nodes.find(({ id }) => id === to)) ?? '' };

@@ -81,9 +81,8 @@ describe.concurrent('a switchover', () => {
     expectCleanRun(await run.result());
   });
 
-  it('switches back in a rollback', async () => {
-    const model = new Model();
-    const run = await harness.switchOver(model, { approvals: { before: ['finish'] } });
+  it.each([new Model(), mixed()])('switches back in a rollback (%#)', async (model) => {
+    const run = await harness.switchOver(model, { to: 'c', approvals: { before: ['finish'] } });
     await awaiting(run);
     await run.update('rollback');
     expect(await run.result()).toMatchObject({

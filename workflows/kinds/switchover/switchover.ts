@@ -10,7 +10,7 @@ import { requestPlan } from '../../engine/kind.js';
 import { initialProgress, acceptPlan, needsPrepare, attemptPrepare } from '../../engine/prepare.js';
 import type { Plan } from '../../../core/plan/plan.js';
 import { type StepResult, attemptObserve, attemptFinish, attempt } from '../../engine/attempt.js';
-import { recoverNode, switchBack } from '../../nodes/restarts.js';
+import { recoverNode } from '../../nodes/restarts.js';
 import type { ClusterView, GroupView, NodeId } from '../../../core/view.js';
 import { markSpecialReplicas } from '../../../core/special-replicas.js';
 import { plannedSpecialReplicas, allowedVersions } from '../../nodes/upgrade-node.js';
@@ -19,14 +19,20 @@ import { needsSwitchover } from '../../../core/kinds/switchover/selection.js';
 import { candidatesFor } from '../../../core/kinds/switchover/plan.js';
 import { switchOver } from '../../nodes/switchover.js';
 import { switchoverGates } from '../../../core/gates/step-gates.js';
-import { setNodeStatus, startRollback } from '../../engine/record.js';
+import { setNodeStatus, startRollback, progressOf } from '../../engine/record.js';
 import { verifyFinalState, finish } from '../../engine/finish.js';
 import { failStep } from '../../engine/failure.js';
 import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import { loop } from '../../engine/loop.js';
+import { choosesPrimary } from '../../../core/plan/capabilities.js';
 
 type SwitchoverRun = Run<SwitchoverRunState>;
+
+interface Primary {
+  readonly group: GroupView;
+  readonly from: NodeId;
+}
 
 async function planRun(run: SwitchoverRun, expectedHash: string | undefined): Promise<void> {
   const plan = await planWithRecovery(run, () => requestPlan(run.state.spec, run.target));
@@ -46,16 +52,13 @@ async function iterate(run: SwitchoverRun): Promise<StepResult | 'complete'> {
   if (typeof view === 'string') return view;
   return (
     recoverNode(run, view) ??
-    (run.state.direction === 'forward' ? attemptSwitchover : switchBack)(run, view) ??
+    (run.state.direction === 'forward' ? attemptSwitchover : attemptSwitchBack)(run, view) ??
     attemptFinish(run, () => verify(run))
   );
 }
 
 /** Returns the primary unless the request is satisfied, which a failover since the plan can also achieve. */
-function primaryToReplace(
-  run: SwitchoverRun,
-  view: ClusterView,
-): { group: GroupView; from: NodeId } | undefined {
+function primaryToReplace(run: SwitchoverRun, view: ClusterView): Primary | undefined {
   const request = run.state.spec.switchover;
   const planned = plannedMove(run.state.plan);
   const { groups } = markSpecialReplicas(view, plannedSpecialReplicas(run));
@@ -75,17 +78,43 @@ function attemptSwitchover(run: SwitchoverRun, view: ClusterView): Promise<StepR
   // The run does not compete with an operator or cluster manager that moves the role again.
   if (!primary || hasSwitched(run)) return undefined;
   const { group, from } = primary;
-  const { version, candidates } = candidatesFor(group, from, run.state.spec.switchover);
-  const step = { kind: 'switchover', group: group.id, from, candidates } as const;
-  const versions = run.state.plan?.means?.switchover === 'transfer' ? undefined : allowedVersions(run);
   return attempt(
     run,
     { id: `switchover/${group.id}`, type: 'switchover', title: `Switch over from ${from}`, node: from },
     async () => {
-      await switchOver(run, step, view, switchoverGates({ ...step, version, versions }, run.settings));
+      await promote(run, view, primary, run.state.spec.switchover.to);
       setNodeStatus(run, from, 'complete');
     },
   );
+}
+
+/** The shared `switchBack` does not apply, because it expects every node to run the same version. */
+function attemptSwitchBack(run: SwitchoverRun, view: ClusterView): Promise<StepResult> | undefined {
+  const [forward, back] = run.state.switchovers.filter(({ result }) => result === 'done');
+  const group = view.groups.find(({ id }) => id === forward?.group);
+  if (!forward || back || !group || !choosesPrimary(run.state.plan?.means)) return undefined;
+  const from = solePrimary(group) ?? forward.to ?? forward.from;
+  if (from === forward.from || plannedSpecialReplicas(run)[forward.from]) return undefined;
+  return attempt(
+    run,
+    { id: `return/${group.id}`, type: 'switch-back', title: `Switch back to ${forward.from}`, node: from },
+    () => promote(run, view, { group, from }, forward.from),
+  );
+}
+
+function promote(
+  run: SwitchoverRun,
+  view: ClusterView,
+  { group, from }: Primary,
+  to?: NodeId,
+): Promise<void> {
+  const { version, candidates } = candidatesFor(group, from, to);
+  const step = { kind: 'switchover', group: group.id, from, candidates } as const;
+  // A leadership transfer stops no node, so it needs no gates for stopping one.
+  const versions = run.state.plan?.means?.switchover === 'transfer' ? undefined : allowedVersions(run);
+  // A node that is down reports no version, and must pass the gate when it returns.
+  const required = version === '' ? progressOf(run, to ?? from).from : version;
+  return switchOver(run, step, view, switchoverGates({ ...step, version: required, versions }, run.settings));
 }
 
 async function verify(run: SwitchoverRun): Promise<void> {
