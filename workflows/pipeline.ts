@@ -14,7 +14,7 @@ import { installControls } from './engine/controls.js';
 import { failStep } from './engine/failure.js';
 import { finish } from './engine/finish.js';
 import { workflowResult } from './engine/outcome.js';
-import { planChanged } from './engine/prepare.js';
+import { planChanged, planRefused } from './engine/prepare.js';
 import { type Run, createRun } from './engine/run.js';
 import { setFailure } from './engine/status.js';
 import { type KindLoop, executeRun } from './engine/kind.js';
@@ -101,12 +101,8 @@ async function requireFullPlan(run: Run<StageRunState>, input: PipelineInput): P
   // The target of a major upgrade may not be running yet, and a stage can recover from a terminated run (`cutOff`).
   const refused = stages.find(({ plan }) => plan.kind === 'refused' && plan.cluster === input.cluster.name);
   if (refused && !refused.plan.cutOff) {
-    const { refusals } = refused.plan;
-    failStep(
-      'PLAN_REFUSED',
-      `stage ${refused.name}: ${refusals.map((r) => `${r.code}: ${r.message}`).join('; ')}`,
-      [...new Set(refusals.map((r) => r.remedy))].join(' '),
-    );
+    const { code, message, remedy } = planRefused(refused.plan);
+    failStep(code, `stage ${refused.name}: ${message}`, remedy);
   }
   if (state.pipeline) state.pipeline.absentNodes = absentNodes;
   Object.assign(state.spec, withoutAbsentNodes(state.spec, [], absentNodes));

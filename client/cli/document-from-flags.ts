@@ -21,27 +21,14 @@ export function documentFromFlags<D>(
   );
   if (!parsed.success) {
     const messages = parsed.error.issues.map(({ path, input, message }) => {
-      const flag = String(path.at(-1)).replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
-      return `invalid value ${JSON.stringify(input)} for --${flag}: expected ${message}`;
+      const key = path.findLast((part) => typeof part === 'string');
+      const flag = String(key).replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
+      const isList = key !== path.at(-1) && String(input).includes(',');
+      return `invalid value ${JSON.stringify(input)} for --${flag}: expected ${isList ? 'values separated with spaces, not commas' : message}`;
     });
     throw new RollgateError('USAGE', messages.join('; '), help);
   }
   const [mistake] = [...(check?.(parsed.data) ?? []), ...(checkAgainst?.(parsed.data, cluster) ?? [])];
   if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
   return parsed.data;
-}
-
-export function requireNodes(
-  { name, nodes }: ClusterSpec,
-  requested: readonly string[],
-  remedy: string,
-): void {
-  const ids = nodes.map((n) => n.id);
-  const unknown = requested.filter((id) => !ids.includes(id));
-  if (unknown.length > 0)
-    throw new RollgateError(
-      'USAGE',
-      `cluster ${name} has no node named ${unknown.join(' or ')} (nodes: ${ids.join(', ')})`,
-      unknown.some((id) => id.includes(',')) ? 'Separate node IDs with spaces, not commas.' : remedy,
-    );
 }

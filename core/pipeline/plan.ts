@@ -3,6 +3,7 @@ import type { PlanFacts } from '../plan/input.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { Projection, ObservedStage } from './projection.js';
 import { describeStageRollback, pointOfNoReturnIn } from './reversibility.js';
+import type { RunSpec } from '../run/documents.js';
 
 /**
  * Each stage is planned against the expected result of the earlier ones, so that a missing artifact, invalid
@@ -38,4 +39,14 @@ export function planPipeline(stages: readonly ObservedStage[], digest: PlanFacts
 function overallVerdict(kinds: readonly Plan['kind'][]): Plan['kind'] {
   if (kinds.includes('refused')) return 'refused';
   return kinds.every((k) => k === 'done') ? 'done' : 'possible';
+}
+
+/** Applies a further check to the plan of each stage. The hash is unchanged. */
+export function withStagePlans(
+  pipeline: PipelinePlan,
+  specs: readonly RunSpec[],
+  check: (plan: Plan, spec: RunSpec) => Plan,
+): PipelinePlan {
+  const stages = pipeline.stages.map((s, i) => (specs[i] ? { ...s, plan: check(s.plan, specs[i]) } : s));
+  return { ...pipeline, stages, kind: overallVerdict(stages.map(({ plan }) => plan.kind)) };
 }

@@ -1,5 +1,5 @@
 import { plural } from '../format.js';
-import type { PipelinePlan, Plan, Refusal } from '../plan/plan.js';
+import type { Plan, Refusal } from '../plan/plan.js';
 import type { StorageMigrationSpec } from '../kinds/major-upgrade/spec.js';
 import type { WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
@@ -36,23 +36,6 @@ export function withCalendars(plan: Plan, documents: readonly Document[], now: n
       'Change the maintenance windows of the run and the cluster so that they overlap, or define windows in only one of the documents.',
   };
   return { ...plan, kind: 'refused', refusals: [...plan.refusals, refusal] };
-}
-
-/** `documents` contains one list per stage. */
-export function withStageCalendars(
-  pipeline: PipelinePlan,
-  documents: readonly (readonly Document[])[],
-  now: number,
-): PipelinePlan {
-  const stages = pipeline.stages.map((s, i) => ({
-    ...s,
-    plan: withCalendars(s.plan, documents[i] ?? [], now),
-  }));
-  return {
-    ...pipeline,
-    stages,
-    kind: stages.some((s) => s.plan.kind === 'refused') ? 'refused' : pipeline.kind,
-  };
 }
 
 /** The cutover window of a major upgrade includes its last minute. */

@@ -97,12 +97,7 @@ export function acceptPlan(run: Run, result: Plan, expectedHash: string | undefi
     Object.assign(run.target.cluster.artifacts, plan.artifacts);
   }
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
-  const refused: RunFailure = {
-    code: 'PLAN_REFUSED',
-    message: plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; '),
-    remedy: [...new Set(plan.refusals.map((r) => r.remedy))].join(' '),
-    at: now(),
-  };
+  const refused = planRefused(plan);
   if (changed) {
     const failure = planChanged(plan.hash, expectedHash, command);
     const message = `${failure.message}; ${refused.message}`;
@@ -126,5 +121,12 @@ export const planChanged = (hash: string, expectedHash: string, command: string)
   code: 'PLAN_CHANGED',
   message: `the plan has changed: its hash is now ${hash}, expected ${expectedHash}`,
   remedy: `No steps were executed. Run \`rollgate ${command}\` again and review the new plan.`,
+  at: now(),
+});
+
+export const planRefused = ({ refusals }: Plan): RunFailure => ({
+  code: 'PLAN_REFUSED',
+  message: refusals.map((r) => `${r.code}: ${r.message}`).join('; '),
+  remedy: [...new Set(refusals.map((r) => r.remedy))].join(' '),
   at: now(),
 });

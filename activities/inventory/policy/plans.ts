@@ -18,6 +18,7 @@ import { hasEffect } from '../../../core/plan/step-types.js';
 import { allKinds, kindOfSpec } from '../../../core/kinds/registry.js';
 import { specIn, clustersOf } from '../../../core/run/documents.js';
 import { activitiesOf } from '../../kinds/registry.js';
+import { withStagePlans } from '../../../core/pipeline/plan.js';
 
 /** Other keys of the input must not influence the grant. */
 export function plannedSpec({ activity, input }: GuardedCall): RunSpec | undefined {
@@ -64,17 +65,10 @@ function withPolicy(plan: Plan, spec: RunSpec, policies: readonly Policy[]): Pla
 }
 
 /** A pipeline's plan is only a preview. Each stage gets its grant when it is planned again. */
-export function withStagePolicies(call: GuardedCall, pipeline: PipelinePlan): PipelinePlan {
-  const stages = pipeline.stages.map((stage, index) => {
-    const spec = (call.input['stages'] as readonly RunSpec[])[index];
-    return spec ? { ...stage, plan: withPolicy(stage.plan, spec, policiesOf(narrowTo(call, spec))) } : stage;
-  });
-  return {
-    ...pipeline,
-    stages,
-    kind: stages.some((s) => s.plan.kind === 'refused') ? 'refused' : pipeline.kind,
-  };
-}
+export const withStagePolicies = (call: GuardedCall, pipeline: PipelinePlan): PipelinePlan =>
+  withStagePlans(pipeline, call.input['stages'] as readonly RunSpec[], (plan, spec) =>
+    withPolicy(plan, spec, policiesOf(narrowTo(call, spec))),
+  );
 
 export async function authorizePlan(
   planCall: GuardedCall,

@@ -1,6 +1,6 @@
 import type { Invocation } from '../../cli/cli.js';
 import { type ConfirmOptions, loadCluster, confirmAndLaunch } from '../../cli/launch.js';
-import { documentFromFlags, requireNodes } from '../../cli/document-from-flags.js';
+import { documentFromFlags } from '../../cli/document-from-flags.js';
 import { growthDocument } from '../../../core/kinds/cluster-growth/spec.js';
 
 interface GrowOptions extends ConfirmOptions {
@@ -15,11 +15,6 @@ interface GrowOptions extends ConfirmOptions {
 export async function grow(invocation: Invocation, file: string, options: GrowOptions): Promise<number> {
   const cluster = await loadCluster(invocation, file, 'ClusterGrowth');
   const { seed, add = [], rebuild = [], synchronous, maxRate, restart } = options;
-  requireNodes(
-    cluster,
-    [seed ?? [], add, rebuild].flat(),
-    `Add an entry for each new node to spec.nodes in ${file}.`,
-  );
   const fields = {
     name: 'grow',
     ...(seed !== undefined && { seed }),

@@ -15,6 +15,7 @@ import { poll } from '../../../adapters/util/poll.js';
 import type { RunHandle, WaitOptions } from '../../run-handle.js';
 import type { DrainRunSpec } from '../../../core/kinds/node-drain/types.js';
 import { drainRequest } from '../../../core/kinds/node-drain/spec.js';
+import { unknownNodes, nodeReferences } from '../../../core/kinds/document.js';
 
 /*
  * A drain is a run that takes one node out of service and stays open until the caller returns the node. An
@@ -38,14 +39,8 @@ export async function drainNode(
   runs: { start(): Promise<RunHandle>; get(cluster: string): Promise<RunHandle> },
   options?: WaitOptions,
 ): Promise<RunHandle> {
-  if (!cluster.nodes.some((n) => n.id === node)) {
-    const names = cluster.nodes.map((n) => n.id).join(', ');
-    throw new RollgateError(
-      'USAGE',
-      `cluster ${cluster.name} has no node named ${node}`,
-      `Specify one of these nodes: ${names}.`,
-    );
-  }
+  const [mistake] = unknownNodes(nodeReferences({ node }), cluster);
+  if (mistake) throw new RollgateError('USAGE', mistake.message, mistake.remedy);
   const handle = await runs.start().catch(async (error: unknown) => {
     if (!hasCode(error, 'RUN_ALREADY_RUNNING')) throw error;
     const existing = await runs.get(cluster.name);

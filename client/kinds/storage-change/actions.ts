@@ -1,6 +1,6 @@
 import type { Invocation } from '../../cli/cli.js';
 import { type ConfirmOptions, loadCluster, confirmAndLaunch } from '../../cli/launch.js';
-import { documentFromFlags, requireNodes } from '../../cli/document-from-flags.js';
+import { documentFromFlags } from '../../cli/document-from-flags.js';
 import { storageDocument } from '../../../core/kinds/storage-change/spec.js';
 
 interface StorageOptions extends ConfirmOptions {
@@ -18,7 +18,6 @@ export async function changeStorage(
 ): Promise<number> {
   const cluster = await loadCluster(invocation, file, 'StorageChange');
   const { checksums, engine, nodes, feedFor } = options;
-  requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
   // Remove the trailing slash that shell completion adds.
   const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
   const fields = { name: 'change-storage', to, nodes, feedFor };

@@ -66,7 +66,7 @@ describe('R-SPEC-2: invalid input is reported and starts no run', () => {
   it.each([
     ['no nodes', ['grow', cluster]],
     ['not commas', ['grow', cluster, '--add', 'pg-2,pg-3']],
-    ['pg-9 (nodes: pg-1, pg-2, pg-3)', ['grow', cluster, '--add', 'pg-9']],
+    ['"pg-9" (nodes: pg-1, pg-2, pg-3)', ['grow', cluster, '--add', 'pg-9']],
     ['"pg-2" is listed more than once', ['grow', cluster, '--add', 'pg-2', '--rebuild', 'pg-2']],
     ['"fast" for --max-rate', ['grow', cluster, '--add', 'pg-2', '--max-rate', 'fast']],
     ['no storage change', ['change-storage', cluster]],
