@@ -216,6 +216,7 @@ export default tseslint.config(
       'core/spec-*.ts',
       'core/api/requests.ts',
       'core/kinds/document{,s}.ts',
+      'core/schemas.ts',
       'core/index.ts',
     ],
     rules: {
@@ -225,7 +226,7 @@ export default tseslint.config(
           patterns: [
             { regex: '^(node:|zod|pg|pino)', message: 'Workflow code must not import this module.' },
             {
-              regex: '/(spec|spec-tasks|spec-values|kinds/documents|index)\\.js$',
+              regex: '/(spec|spec-tasks|spec-values|schemas|kinds/documents|index)\\.js$',
               message: 'Workflow code may import only types from this module.',
               allowTypeImports: true,
             },

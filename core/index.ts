@@ -46,6 +46,7 @@ export type { Takeover } from './run/takeover.js';
 export * from './run/status.js';
 export * from './spec.js';
 export * from './kinds/documents.js';
+export * from './schemas.js';
 export { ReleaseTrainSpec } from './train/spec.js';
 export {
   type StoppedPrimary,

@@ -1,4 +1,5 @@
-import { RollgateError, type ClusterSpec, type Kind } from '../../core/index.js';
+import { RollgateError, type ClusterSpec } from '../../core/index.js';
+import type { Kind } from '../../core/schemas.js';
 import type { PipelineSpec } from '../../core/pipeline/spec.js';
 import type { StageSpec, PipelineInput } from '../../core/pipeline/types.js';
 import { documentKinds } from './document-kinds.js';

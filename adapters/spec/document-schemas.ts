@@ -1,12 +1,12 @@
 import { type Document, type LineCounter, type Node, isMap, isNode, isScalar, isSeq } from 'yaml';
 import { z, type ZodType } from 'zod';
-import { apiVersion, ClusterSpec, type Kind, Labels, Name, NodeSpec } from '../../core/index.js';
+import { apiVersion, ClusterSpec, Labels, Name, NodeSpec } from '../../core/index.js';
+import { type Kind, kinds } from '../../core/schemas.js';
 import type { Plugins } from '../registry/plugins.js';
 import { hostSettings, routingSettings, systemSettings } from '../registry/settings.js';
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 import { pairsOf, resolveAlias } from './yaml-keys.js';
-import { kinds } from '../../core/kinds/documents.js';
 import { documentKinds } from './document-kinds.js';
 
 /*

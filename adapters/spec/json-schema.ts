@@ -1,7 +1,7 @@
 import { z, type ZodType } from 'zod';
-import type { Kind } from '../../core/index.js';
-import type { Verb } from '../systems/program/protocol.js';
+import type { Kind } from '../../core/schemas.js';
 import {
+  type Verb,
   responses,
   UnknownOutcome,
   BaseRequest,

@@ -1,5 +1,6 @@
 import type { ZodType } from 'zod';
-import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
+import { apiVersion, type ClusterSpec, RollgateError } from '../../core/index.js';
+import { type Kind, kinds } from '../../core/schemas.js';
 import { loadPlugins, noPlugins, type Plugins } from '../registry/plugins.js';
 import type { Mistake } from '../../core/kinds/document.js';
 import { type AnyDocument, type Specs, clusterReferences, documentsOf } from './specs.js';

@@ -1,4 +1,4 @@
-import type { Kind } from '../../core/kinds/documents.js';
+import type { Kind } from '../../core/schemas.js';
 import { allKinds, kindNamed } from '../../core/kinds/registry.js';
 import { storedKind, kindName } from './former-spellings.js';
 

@@ -6,7 +6,8 @@ import { controlActions } from '../../core/index.js';
 import { noPlugins, type Plugins } from '../registry/plugins.js';
 import { schemaName } from './former-spellings.js';
 import { inputSchema, type JsonSchema } from './json-schema.js';
-import { requestOfKind, type Kind } from '../../core/kinds/documents.js';
+import { requestOfKind } from '../../core/kinds/documents.js';
+import type { Kind } from '../../core/schemas.js';
 import * as messages from './workflow-messages.js';
 
 const ref = (name: string): JsonSchema => ({ $ref: `#/$defs/${name}` });

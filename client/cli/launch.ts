@@ -1,11 +1,5 @@
-import {
-  type ClusterSpec,
-  type Kind,
-  type Plan,
-  RollgateError,
-  type RunSpec,
-  type RunState,
-} from '../../core/index.js';
+import { type ClusterSpec, type Plan, RollgateError, type RunSpec, type RunState } from '../../core/index.js';
+import type { Kind } from '../../core/schemas.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { describePipelinePlan, describePlan } from '../../core/plan/describe.js';
 import { approveCommand, decisionText } from '../../core/run/view.js';

@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type { kinds, runRequests } from '../kinds/documents.js';
+import type { kinds } from '../schemas.js';
+import type { runRequests } from '../kinds/documents.js';
 import type { RunSummary, TrainSummary } from './summary.js';
 import type { KindName } from '../kinds/states.js';
 import type { RunKinds } from '../kinds/registry.js';

@@ -9,9 +9,6 @@ import { migrationDocument } from './major-upgrade/spec.js';
 import { inPlaceDocument } from './in-place-upgrade/spec.js';
 import type { KindName } from './states.js';
 import type { RunRequest } from './document.js';
-import { ClusterSpec } from '../spec.js';
-import { PipelineSpec } from '../pipeline/spec.js';
-import { ReleaseTrainSpec } from '../train/spec.js';
 import { switchoverDocument } from './switchover/spec.js';
 
 /* The part of the registry that needs Zod, and that workflow code therefore cannot load. */
@@ -37,19 +34,3 @@ export const documentedKinds = Object.keys(runDocuments) as DocumentedKind[];
 
 export const requestOfKind = (kind: string): RunRequest<{ cluster: string }> | undefined =>
   Object.entries(runRequests).find(([name]) => name === kind)?.[1];
-
-type Schemas = { readonly [K in DocumentedKind]: RunDocuments[K]['schema'] } & {
-  readonly Cluster: typeof ClusterSpec;
-  readonly Pipeline: typeof PipelineSpec;
-  readonly ReleaseTrain: typeof ReleaseTrainSpec;
-};
-
-/** The schema of each kind of document. */
-export const kinds = {
-  Cluster: ClusterSpec,
-  ...Object.fromEntries(documentedKinds.map((kind) => [kind, runDocuments[kind].schema])),
-  Pipeline: PipelineSpec,
-  ReleaseTrain: ReleaseTrainSpec,
-} as Schemas;
-
-export type Kind = keyof Schemas;

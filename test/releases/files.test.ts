@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { jsonSchema, loadSpecs, parseSpecs } from '../../adapters/spec/index.js';
 import { adapterSchema, type JsonSchema } from '../../adapters/spec/json-schema.js';
-import type { Kind } from '../../core/index.js';
+import type { Kind } from '../../core/schemas.js';
 import { ofRelease, readJson, type Release, releases } from './release.js';
 
 type Parsed = Readonly<

@@ -1,4 +1,5 @@
-import { type Kind, messageOf, RollgateError } from '../../../core/index.js';
+import type { Kind } from '../../../core/schemas.js';
+import { messageOf, RollgateError } from '../../../core/index.js';
 import { digestDirectory } from '../../../adapters/hosts/artifact-digest.js';
 import { loadPlugins } from '../../../adapters/registry/plugins.js';
 import { adapterSchema, jsonSchema, workflowSchema } from '../../../adapters/spec/index.js';

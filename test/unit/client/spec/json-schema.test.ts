@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { kinds, type Kind } from '../../../../core/index.js';
+import { kinds, type Kind } from '../../../../core/schemas.js';
 import { jsonSchema, type JsonSchema } from '../../../../adapters/spec/json-schema.js';
 
 const example = (name: string, of = 'postgres'): unknown =>
