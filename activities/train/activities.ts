@@ -5,7 +5,7 @@ import { calendarOf } from '../../core/schedule/calendar.js';
 import { runQueries, startWithinMs } from '../../core/train/decide/update-progress.js';
 import { decide, type TrainObservation } from '../../core/train/decide/next.js';
 import type { ReleaseTrainSpec } from '../../core/train/spec.js';
-import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../../core/train/upgrade.js';
+import { approvalTerms, buildRunSpec } from '../../core/train/upgrade.js';
 import type { ActionOutcome, RunMark, RunObservation, Train, TrainDecision } from '../../core/train/state.js';
 import { clipText } from '../../core/train/text.js';
 import { type ActivityDependencies, effect, pollInActivity } from '../effect.js';
@@ -13,6 +13,7 @@ import { sha256 } from '../plan-facts.js';
 import { deliveryOutcome } from '../../core/hooks/delivery.js';
 import { trainTarget } from '../../core/train/operation.js';
 import { activitiesOf } from '../kinds/registry.js';
+import type { RunSpec } from '../../core/run/documents.js';
 
 /** The watch returns after a day without a decision, so that the workflow can continue as new. */
 const maxWatchMs = 86_400_000;
@@ -25,7 +26,7 @@ const maxConcurrentQueries = 20;
  */
 export interface TrainDeps extends TrainPorts {
   now(): number;
-  plan(input: TrainRunSpec): Promise<Plan>;
+  plan(input: RunSpec): Promise<Plan>;
   redact(text: string): string;
   readonly signal: AbortSignal;
   /**
@@ -130,9 +131,7 @@ export async function act(
     await runs.steer(cluster, runId, control, { by: owner, owner, token, ...input });
     return { kind: 'done' };
   };
-  // `isApproved` means that an operator approved the cluster's wave, which also approves a change of its
-  // feature level.
-  const inputOf = (name: string, isApproved: boolean): TrainRunSpec => {
+  const inputOf = (name: string, isApproved: boolean): RunSpec => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);
     return buildRunSpec(spec, cluster, isApproved);

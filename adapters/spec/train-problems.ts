@@ -1,10 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type ClusterSpec, ReleaseTrainSpec } from '../../core/index.js';
 import { opennessAt } from '../../core/schedule/openings.js';
-import { type FleetProblem, fleetProblems, isSelected } from '../../core/train/fleet.js';
+import { fleetProblems, isSelected } from '../../core/train/fleet.js';
 import type { TrainDocuments } from '../../core/train/state.js';
 import { shortList } from '../../core/train/text.js';
 import { packTrain } from '../temporal/train-payload.js';
+import type { Mistake, RunDocument } from '../../core/kinds/document.js';
+import { type DocumentedKind, runDocuments } from '../../core/kinds/documents.js';
+import { listed } from '../../core/format.js';
+import {
+  defaultKind,
+  explicitKinds,
+  kindOfTrain,
+  kindsIn,
+  runSettingsOf,
+} from '../../core/train/operation.js';
 
 /** The input for a release train. Use {@link checkTrain} to build it from configuration files. */
 export interface TrainSpecs {
@@ -18,42 +28,39 @@ export interface TrainSpecs {
  * Finds problems in the documents that would prevent a release train from finishing: a mismatch between the
  * train and its clusters, maintenance windows that never overlap, or a state that is too large for Temporal.
  */
-export function trainProblems({ train, clusters }: TrainSpecs): FleetProblem[] {
+export function trainProblems({ train, clusters }: TrainSpecs): Mistake[] {
   const problems = [...operationProblems({ train, clusters }), ...fleetProblems(train, clusters)];
   if (problems.length > 0) return problems;
   const documents = packTrain(train, clusters);
   return [...windowProblems(documents), ...sizeProblems(documents)];
 }
 
-function* operationProblems({ train, clusters }: TrainSpecs): Iterable<FleetProblem> {
-  const { to, upgrade, maintenance } = train;
-  if ((to === '') === (maintenance === undefined))
+function* operationProblems({ train, clusters }: TrainSpecs): Iterable<Mistake> {
+  const kind = kindOfTrain(train);
+  const { key } = kind.train;
+  const keys = explicitKinds.map((other) => `"${other.train.key}"`);
+  if (kindsIn(train).length + Number(train.to !== '') !== 1)
     yield {
       path: ['to'],
-      message: 'a release train requires exactly one of "to" and "maintenance"',
-      remedy: 'Set spec.to to upgrade the clusters, or spec.maintenance to restart them or run a task.',
+      message: `a release train requires exactly one of ${listed(['"to"', ...keys])}`,
+      remedy: `Set spec.to only for a rolling upgrade. Otherwise, put all settings under ${keys.join(' or ')}.`,
     };
-  else if (maintenance && !isDeepStrictEqual(upgrade, ReleaseTrainSpec.shape.upgrade.parse({})))
+  else if (
+    kind !== defaultKind &&
+    !isDeepStrictEqual(train.upgrade, ReleaseTrainSpec.shape.upgrade.parse({}))
+  )
     yield {
       path: ['upgrade'],
-      message: '"upgrade" does not apply to a release train that has "maintenance"',
-      remedy: 'Move these settings to spec.maintenance.',
+      message: `"upgrade" does not apply to a release train that has "${key}"`,
+      remedy: `Move these settings to spec.${key}.`,
     };
-  const task = maintenance?.task;
-  if (task === undefined) return;
-  const names = clusters
-    .filter((c) => isSelected(train, c) && !Object.hasOwn(c.tasks ?? {}, task))
-    .map((c) => c.name);
-  if (names.length > 0)
-    yield {
-      path: ['maintenance', 'task'],
-      message: `task "${task}" is not defined for ${shortList(names)}`,
-      remedy:
-        'Define the task under spec.tasks in each Cluster document, or exclude clusters with spec.only.',
-    };
+  const document: Pick<RunDocument<unknown>, 'schema' | 'train'> = runDocuments[kind.name as DocumentedKind];
+  const selected = clusters.filter((c) => isSelected(train, c));
+  for (const mistake of document.train?.check?.(runSettingsOf(train), selected) ?? [])
+    yield { ...mistake, path: [key, ...mistake.path] };
 }
 
-function windowProblems({ spec, fleet }: TrainDocuments): FleetProblem[] {
+function windowProblems({ spec, fleet }: TrainDocuments): Mistake[] {
   // The search covers the next year, which includes both daylight saving time changes.
   const neverOpens = fleet.calendars.map(({ windows }) => {
     const openness = opennessAt([{ windows: spec.windows }, { windows }], Date.now());
@@ -80,7 +87,7 @@ const maxStateBytes = 1.5 * 1024 ** 2;
 /** The space reserved for the progress of each cluster. */
 const progressBytes = 600;
 
-function sizeProblems(documents: TrainDocuments): FleetProblem[] {
+function sizeProblems(documents: TrainDocuments): Mistake[] {
   const count = documents.fleet.clusters.length;
   const bytes = Buffer.byteLength(JSON.stringify(documents)) + count * progressBytes;
   if (bytes <= maxStateBytes) return [];

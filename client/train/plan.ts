@@ -5,11 +5,12 @@ import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/for
 import { zoneOf } from '../../core/train/decide/draft.js';
 import { needsSignedStart, unsignedStartRefusal } from '../../core/train/signed-start.js';
 import type { TrainCluster } from '../../core/train/state.js';
-import { approvalTerms, buildRunSpec, type TrainRunSpec } from '../../core/train/upgrade.js';
+import { approvalTerms, buildRunSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../adapters/temporal/errors.js';
 import type { TrainSpecs } from '../../adapters/spec/train-problems.js';
 import { validateAndPack } from './start.js';
-import { runSettingsOf, trainTarget } from '../../core/train/operation.js';
+import { kindOfTrain, operationOf, runSettingsOf } from '../../core/train/operation.js';
+import type { RunSpec } from '../../core/run/documents.js';
 
 /** The summary of the plan for one cluster. */
 interface Verdict {
@@ -91,7 +92,7 @@ export interface TrainPlan {
 
 interface Planner {
   isBusy(cluster: string): Promise<boolean>;
-  plan(run: TrainRunSpec): Promise<Plan>;
+  plan(run: RunSpec): Promise<Plan>;
 }
 
 /** Concurrency is limited because each plan connects to every node and host of its cluster. */
@@ -100,15 +101,15 @@ const maxConcurrentPlans = 8;
 export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Date.now): Promise<TrainPlan> {
   const documents = validateAndPack(specs);
   const { spec, fleet } = documents;
+  const { key } = kindOfTrain(spec).train;
+  const { target, summary } = operationOf(spec);
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, spec.waves.find((w) => w.name === c.wave)]));
   const queue = specs.clusters.filter((c) => waveOf.has(c.name));
   const verdicts = new Map<string, Verdict>();
   const planQueued = async (): Promise<void> => {
     for (let cluster = queue.shift(); cluster; cluster = queue.shift()) {
-      // Plan the run that the train would start. Approving a wave also approves any change of the
-      // cluster-wide feature level, so that step then needs no separate approval.
       const run = buildRunSpec(spec, cluster, waveOf.get(cluster.name)?.approval === true);
-      verdicts.set(cluster.name, await planCluster(planner, run));
+      verdicts.set(cluster.name, await planCluster(planner, run, key));
     }
   };
   // Only errors that affect all clusters are thrown. Empty the queue so that the other loops stop too.
@@ -137,8 +138,8 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
     kind: isRefused ? 'refused' : clusters.every((c) => c.verdict === 'done') ? 'done' : 'possible',
     train: spec.name,
     system: fleet.system,
-    to: trainTarget(spec),
-    maintenance: spec.maintenance && { task: spec.maintenance.task, ifPending: spec.maintenance.ifPending },
+    to: target,
+    ...(summary && { [key]: summary }),
     timezone: zoneOf(documents),
     deadline: spec.deadline,
     waves: spec.waves.map(({ name, atOnce, apart, approval, soak }) => ({
@@ -162,11 +163,10 @@ const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], appr
 const unsignedStart: Verdict = { ...busy, verdict: 'refused', refusals: [unsignedStartRefusal] };
 
 /** Rewrites a remedy for a train, which acknowledges risks in its document instead of with `--accept`. */
-function trainRemedy(remedy: string, run: TrainRunSpec): string {
+function trainRemedy(remedy: string, key: string): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+(?:\/[^\s`]+)?)/g)].at(-1)?.[1] as
     RiskName | undefined;
-  const setting = (name: string): string =>
-    `\`${'maintenance' in run ? 'maintenance' : 'upgrade'}: { accept: [${name}] }\` in the ReleaseTrain spec`;
+  const setting = (name: string): string => `\`${key}: { accept: [${name}] }\` in the ReleaseTrain spec`;
   // `orAccept('', name)` yields the standard sentence that the planner appends to a remedy. Replace that
   // sentence first, and then any other mention of the flag.
   const adapted =
@@ -187,7 +187,7 @@ function trainRemedy(remedy: string, run: TrainRunSpec): string {
  * Plans one cluster. An error that is specific to the cluster becomes a `refused` verdict, so that the other
  * clusters are still planned.
  */
-async function planCluster(planner: Planner, run: TrainRunSpec): Promise<Verdict> {
+async function planCluster(planner: Planner, run: RunSpec, key: string): Promise<Verdict> {
   const { cluster } = run;
   // A worker rejects a cluster whose policy differs from its inventory, so the given policy is reliable.
   if (needsSignedStart(cluster)) return unsignedStart;
@@ -201,7 +201,7 @@ async function planCluster(planner: Planner, run: TrainRunSpec): Promise<Verdict
       refusals: refusals.map(({ code, message, remedy }) => ({
         code,
         message,
-        remedy: trainRemedy(remedy, run),
+        remedy: trainRemedy(remedy, key),
       })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };

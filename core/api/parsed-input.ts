@@ -18,6 +18,7 @@ import {
 import type { Operation } from './launch.js';
 import type { RunKind } from '../kinds/kind.js';
 import { allKinds, mapKinds } from '../kinds/registry.js';
+import { explicitKinds } from '../train/operation.js';
 
 /*
  * Recognizes the input that rollgate's client sends, in which documents are already parsed and have their defaults.
@@ -56,7 +57,7 @@ const inputs = {
       ...sharedFields,
       name: text,
       to: text,
-      maintenance: optional(object(runShape)),
+      ...all(optional(object(runShape)), ...explicitKinds.map(({ train }) => train.key)),
       waves: list(
         object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }),
         1,

@@ -50,7 +50,15 @@ export interface RunDocument<D> {
   checkAgainst?(document: D, cluster: ClusterSpec): Iterable<Mistake>;
   /** The message continues a sentence that starts with the document's kind and name. */
   whyNotStage?(document: D, isLast: boolean): Pick<Mistake, 'message' | 'remedy'> | undefined;
+  readonly train?: {
+    /** The kind's key in the ReleaseTrain spec, with the schema of the settings that all runs share. */
+    readonly fields: Readonly<Record<string, ZodType>>;
+    /** The paths are relative to the settings. */
+    check?(settings: D, clusters: readonly ClusterSpec[]): Iterable<Mistake>;
+  };
 }
+
+export const setByTrain = { name: true, cluster: true, windows: true, freezes: true } as const;
 
 /** Describes the workflow input of a kind of run that has no document in users' files. */
 export interface RunRequest<R extends { readonly cluster: string }> {

@@ -6,6 +6,7 @@ import type { Fields } from '../api/shapes.js';
 import type { PreflightChecks } from '../run/changes.js';
 import type { SafetyDeclaration } from '../safety/rules.js';
 import type { DataProgress } from '../run/progress.js';
+import type { TrainOperation } from '../train/wording.js';
 
 /** Describes one kind of run. The kind's procedure is in `workflows/`. */
 export interface RunKind<S extends RunState = RunState> {
@@ -86,6 +87,8 @@ export interface RunKind<S extends RunState = RunState> {
   withMeasuredProgress?(state: S, progress: readonly DataProgress[]): S;
   /** Describes this kind as a pipeline stage. If omitted, the kind cannot be a stage. */
   readonly stage?: StageDescriptor<S>;
+  /** If omitted, a release train cannot start this kind. Its document needs a `train` member too. */
+  readonly train?: TrainDescriptor;
 }
 
 interface RunMetadata {
@@ -128,6 +131,17 @@ interface StageDescriptor<S extends RunState> {
    * impossible.
    */
   undo?(state: S): string | undefined;
+}
+
+/** The methods receive the settings under `key`, in which `to` defaults to that of the train. */
+interface TrainDescriptor {
+  /** The key of the ReleaseTrain spec that holds the settings of all runs. */
+  readonly key: string;
+  describe(settings: object): TrainOperation;
+  /** Returns the fields that the train sets in each run's document, depending on the approval of its wave. */
+  document?(settings: object, isApproved: boolean): object;
+  /** Returns the settings other than `accept` whose change invalidates a wave approval. */
+  approved?(settings: object): unknown;
 }
 
 export const commonColumns: PlanLayout['columns'] = [

@@ -1,5 +1,4 @@
 import type { ControlInput } from '../run/control.js';
-import type { TrainRunSpec } from '../train/upgrade.js';
 import type { ClusterSpec } from '../spec.js';
 import type { MetricVerdict } from '../train/decide/halt.js';
 import type { RunQuery } from '../train/decide/update-progress.js';
@@ -13,6 +12,7 @@ import type {
   TrainDecision,
   TrainMessage,
 } from '../train/state.js';
+import type { RunSpec } from '../run/documents.js';
 
 /**
  * Accesses the runs of a train in Temporal. They are not child workflows, because they must outlive the
@@ -26,7 +26,7 @@ export interface TrainRuns {
    * @param notAfter The deadline of the request in Unix milliseconds, which prevents a late start by a
    * suspended worker.
    */
-  start(input: TrainRunSpec, mark: RunMark, notAfter: number): Promise<string | undefined>;
+  start(input: RunSpec, mark: RunMark, notAfter: number): Promise<string | undefined>;
   /**
    * Sends a control request to exactly this run, never to a later one. A finished or finishing run is
    * ignored. Throws if delivery is not confirmed.

@@ -4,16 +4,10 @@ import { resolveConcurrency } from './concurrency.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
 import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from './state.js';
 import { shortList } from './text.js';
-import { runSettingsOf, wordsOf } from './operation.js';
+import { runSettingsOf, kindOfTrain } from './operation.js';
+import type { Mistake } from '../kinds/document.js';
 
-/** A mismatch between a train and its clusters. `path` locates the key within the train's `spec`. */
-export interface FleetProblem {
-  readonly path: readonly (string | number)[];
-  readonly message: string;
-  readonly remedy: string;
-}
-
-type AddProblem = (path: FleetProblem['path'], message: string, remedy: string) => void;
+type AddProblem = (path: Mistake['path'], message: string, remedy: string) => void;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -60,10 +54,10 @@ function describeLabels(clusters: readonly ClusterSpec[], requested: readonly st
  * Unmatched clusters and selectors are errors, because a mistyped label could otherwise put production
  * clusters into the wrong wave.
  */
-export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[]): FleetProblem[] {
+export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[]): Mistake[] {
   const { chosen } = assignWaves(spec, documents);
   const { only } = spec;
-  const problems: FleetProblem[] = [];
+  const problems: Mistake[] = [];
   const add: AddProblem = (path, message, remedy) => void problems.push({ path, message, remedy });
   if (documents.length === 0)
     add(
@@ -101,7 +95,7 @@ export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly Cluste
     add(
       ['halt', 'writeGap'],
       'halt.writeGap requires the write probe, which is disabled',
-      `Set ${wordsOf(spec).noun}.probe.enabled to true, or remove halt.writeGap.`,
+      `Set ${kindOfTrain(spec).train.key}.probe.enabled to true, or remove halt.writeGap.`,
     );
   return problems;
 }

@@ -1,32 +1,35 @@
-import { describeMaintenance } from '../kinds/maintenance/kind.js';
-import type { ReleaseTrainSpec } from './spec.js';
+import { allKinds, runKinds } from '../kinds/registry.js';
+import type { RunSettings } from '../spec.js';
+import type { RunKind } from '../kinds/kind.js';
 
-/* Describes what a release train does to each cluster: an upgrade (`to`) or a restart or task (`maintenance`). */
+/** A train's spec or plan. */
+type Source = Readonly<Record<'to', string>>;
 
-interface Operation {
-  readonly to: string;
-  readonly maintenance?: { readonly task?: string; readonly ifPending: boolean };
+type TrainKind = RunKind & Required<Pick<RunKind, 'train'>>;
+
+export const trainKinds = allKinds.filter((kind): kind is TrainKind => kind.train !== undefined);
+
+/** The train's own `to` selects this kind, because its settings have defaults and are always present. */
+export const defaultKind: TrainKind = runKinds.RollingUpgrade;
+
+export const explicitKinds = trainKinds.filter(({ name }) => name !== defaultKind.name);
+
+export const kindsIn = (spec: object) => explicitKinds.filter(({ train }) => Reflect.get(spec, train.key));
+
+export const kindOfTrain = (spec: object) => kindsIn(spec)[0] ?? defaultKind;
+
+export const runSettingsOf = (spec: Source) =>
+  ({ ...(spec.to && { to: spec.to }), ...Reflect.get(spec, kindOfTrain(spec).train.key) }) as RunSettings;
+
+export const operationOf = (spec: Source) => kindOfTrain(spec).train.describe(runSettingsOf(spec));
+
+export const trainTarget = (spec: Source): string => operationOf(spec).target;
+
+export const wordsOf = (spec: Source) => operationOf(spec).words;
+
+export const describeGoal = (spec: Source, clusters: string): string => operationOf(spec).goal(clusters);
+
+export function describeVersions(spec: Source, from: string): string {
+  const { version } = operationOf(spec);
+  return version === undefined ? 'unchanged' : `${from} → ${version}`;
 }
-
-/** Returns the target version, or the name of the maintenance. Runs and approvals store this value. */
-export const trainTarget = ({ to, maintenance }: Operation): string =>
-  maintenance ? `${describeMaintenance(maintenance)}${maintenance.ifPending ? ' if pending' : ''}` : to;
-
-export const runSettingsOf = ({ maintenance, upgrade }: ReleaseTrainSpec) => maintenance ?? upgrade;
-
-/** Returns the words for the operation in messages. `noun` is also the key of its settings. */
-export const wordsOf = ({ to, maintenance }: Operation) =>
-  maintenance
-    ? { noun: 'maintenance', doing: 'maintaining', done: 'maintained', reached: 'maintained' }
-    : { noun: 'upgrade', doing: 'upgrading', done: 'upgraded', reached: `on ${to}` };
-
-/** Returns a phrase such as `upgrade 3 clusters to 17.10` or `run task patch on 3 clusters`. */
-export function describeGoal({ to, maintenance }: Operation, clusters: string): string {
-  if (!maintenance) return `upgrade ${clusters} to ${to}`;
-  const { task, ifPending } = maintenance;
-  return `${task === undefined ? 'restart' : `run task ${task} on`} ${clusters}${ifPending ? ' where a restart is pending' : ''}`;
-}
-
-/** Returns the table cell for a cluster that runs the versions in `from`. */
-export const describeVersions = ({ to, maintenance }: Operation, from: string): string =>
-  maintenance ? 'unchanged' : `${from} → ${to}`;

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { MetricQuery, NotifyTarget, PrometheusUrl } from '../hooks/spec.js';
 import { calendarFields, Duration, Labels, Name, VersionText, WallDate } from '../spec.js';
-import { MaintenanceSpec } from '../kinds/maintenance/spec.js';
-import { RollingUpgradeSpec } from '../kinds/rolling-upgrade/spec.js';
+import { runDocuments } from '../kinds/documents.js';
+import { merge, type Merged } from '../kinds/kind.js';
 import { maxConcurrentRuns, parseConcurrency } from './concurrency.js';
 
 const Percentage = z.string().regex(/^([1-9]\d?|100)%$/, 'an integer, or a whole percentage from 1% to 100%');
@@ -54,18 +54,9 @@ export type MetricCheck = z.infer<typeof MetricCheck>;
 
 export type { NotifyTarget };
 
-/** The settings that all runs share. The omitted keys are set by the train or are specific to one cluster. */
-const RunSettings = RollingUpgradeSpec.omit({
-  name: true,
-  cluster: true,
-  to: true,
-  windows: true,
-  freezes: true,
-  strategy: true,
-  replacements: true,
-  learnerLag: true,
-  install: true,
-});
+const kindFields = Object.values(runDocuments).flatMap((kind) =>
+  'train' in kind ? [kind.train.fields] : [],
+);
 
 /**
  * The Zod schema for a release train. The input is one object with `name` and the keys from the `spec`
@@ -73,15 +64,10 @@ const RunSettings = RollingUpgradeSpec.omit({
  */
 export const ReleaseTrainSpec = z.strictObject({
   name: Name,
-  // The released type is `string`, so a maintenance train has an empty version.
+  // The released type is `string`, so a train of another kind has an empty version.
   to: VersionText.default('').describe(
-    'The target version for all clusters, such as "17.10". Required unless `maintenance` is set.',
+    'The target version of a rolling upgrade, such as "17.10". Required unless another key, such as `maintenance`, selects the operation.',
   ),
-  maintenance: MaintenanceSpec.omit({ name: true, cluster: true, nodes: true, windows: true, freezes: true })
-    .optional()
-    .describe(
-      'Maintenance settings that apply to every cluster. If set, the release train restarts the nodes or runs a task instead of upgrading.',
-    ),
   only: z
     .strictObject({
       system: z
@@ -139,9 +125,7 @@ export const ReleaseTrainSpec = z.strictObject({
     .describe(
       'What happens to runs in progress when the release train halts. `pause` pauses them before their next step. `finish` lets them complete, unless a write was lost. Default: pause.',
     ),
-  upgrade: RunSettings.prefault({}).describe(
-    'RollingUpgrade settings that apply to every cluster in the release train.',
-  ),
+  ...(merge(kindFields) as Merged<(typeof kindFields)[number]>),
   notify: z
     .array(NotifyTarget)
     .max(10)

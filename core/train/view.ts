@@ -11,7 +11,7 @@ import type {
 } from './state.js';
 import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionReason } from './state.js';
 import { clipText, clusterStatusLabels, shortList } from './text.js';
-import { describeGoal, describeVersions, trainTarget, wordsOf } from './operation.js';
+import { describeGoal, describeVersions, operationOf, wordsOf } from './operation.js';
 
 export interface ShownCluster extends Omit<ClusterProgress, 'status'> {
   readonly name: string;
@@ -139,11 +139,12 @@ export function viewOfApproval(
   train: Train,
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
 ): ViewBlock[] {
-  const { name, maintenance, waves } = train.spec;
+  const { name, waves } = train.spec;
+  const { target, version } = operationOf(train.spec);
   const settings = waves
     .filter((w) => w.name === wave)
     .map((w) => describeWaveSettings({ ...w, approval: false }));
-  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...(maintenance ? [trainTarget(train.spec)] : []), ...settings].join(', ')}`;
+  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...(target === version ? [] : [target]), ...settings].join(', ')}`;
   const rows = clusters.map((cluster) => {
     const { from = '?', risks = ['none'] } = storedProgress(train, cluster).terms ?? {};
     return { cells: [cluster, describeVersions(train.spec, from), risks.join(', ')], tone: 'plain' as const };
@@ -340,7 +341,7 @@ function probeLines(train: Train): ViewLine[] {
   const writes = sumProbeResults(train);
   if (!writes) return [];
   const { runs, acknowledged, lost, gapMs, gapOf } = writes;
-  const text = `Probe writes during ${counted(runs, train.spec.maintenance ? 'run' : 'upgrade')}: ${acknowledged} acknowledged, ${lost} lost; longest write gap ${gapMs} ms (${gapOf})`;
+  const text = `Probe writes during ${counted(runs, operationOf(train.spec).version ? 'upgrade' : 'run')}: ${acknowledged} acknowledged, ${lost} lost; longest write gap ${gapMs} ms (${gapOf})`;
   return [line(text, lost > 0 ? 'bad' : 'plain')];
 }
 

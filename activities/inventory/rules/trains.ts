@@ -7,9 +7,8 @@ import { asJson, hasEntry } from '../definitions.js';
 import type { ReadInventory } from '../directory.js';
 import { unexpectedInput, unknownEntry } from '../rejections.js';
 import { entry, listOf, type Rule, type Scope } from './rule.js';
-import { wordsOf } from '../../../core/train/operation.js';
+import { kindOfTrain } from '../../../core/train/operation.js';
 import { documentRule } from './documents.js';
-import { kindOfSpec } from '../../../core/kinds/registry.js';
 
 /*
  * A release train runs for weeks and pins nothing. Each definition is compared with the current inventory when the
@@ -19,7 +18,8 @@ import { kindOfSpec } from '../../../core/kinds/registry.js';
 async function admitRun(spec: TrainDocuments['spec'], cluster: unknown, scope: Scope): Promise<void> {
   await scope.admitCluster(cluster, 'pack', 'plan');
   const run = buildRunSpec(spec, cluster as ClusterSpec, false);
-  await documentRule(kindOfSpec(run))(asJson(documentOf(run)), `spec.${wordsOf(spec).noun}`, scope);
+  const kind = kindOfTrain(spec);
+  await documentRule(kind)(asJson(documentOf(run)), `spec.${kind.train.key}`, scope);
 }
 
 export async function admitTrain({ spec, packs }: TrainDocuments, scope: Scope): Promise<void> {

@@ -4,7 +4,7 @@ import { describeWaveSettings } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
 import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
-import { describeGoal, describeVersions } from '../../../core/train/operation.js';
+import { describeGoal, describeVersions, operationOf } from '../../../core/train/operation.js';
 
 const headlines = { possible: 'Ready to start', done: 'Nothing to do', refused: 'Refused' } as const;
 
@@ -28,7 +28,8 @@ export function viewOfTrainPlan(
   { verbose = false }: { readonly verbose?: boolean } = {},
 ): ViewBlock[] {
   const limit = verbose ? Infinity : defaultLimit;
-  const { clusters, timezone, to } = plan;
+  const { clusters, timezone } = plan;
+  const { version } = operationOf(plan);
   const formatMinute = (iso: string): string =>
     formatLocalTime(Math.floor(Date.parse(iso) / 60_000) * 60_000, timezone);
   const formatStart = ({ verdict }: PlannedCluster, iso: string | undefined): string =>
@@ -84,7 +85,7 @@ export function viewOfTrainPlan(
         const { label, tone } = verdicts[c.verdict];
         const codes = [...new Set(c.refusals.map((r) => r.code))].join(', ');
         const versions =
-          c.verdict === 'done' && !plan.maintenance ? to : describeVersions(plan, c.from.join(', ') || '?');
+          c.verdict === 'done' && version ? version : describeVersions(plan, c.from.join(', ') || '?');
         const verdict = `${label}${codes === '' ? '' : `: ${codes}`}${c.isLate ? '; expected to miss the deadline' : ''}`;
         return {
           cells: [c.name, c.wave, versions, formatStart(c, c.earliest), formatStart(c, c.likely), verdict],

@@ -60,6 +60,23 @@ export const maintenance = {
     aim: (to) => to,
     undo: () => 'a rollback cancels this stage',
   },
+  train: {
+    key: 'maintenance',
+    describe: ({ task, ifPending }: MaintenanceSpec) => ({
+      target: `${describeMaintenance({ task })}${ifPending ? ' if pending' : ''}`,
+      summary: { task, ifPending },
+      nodeMs: task === undefined ? 60_000 : 300_000,
+      words: {
+        noun: 'maintenance',
+        doing: 'maintaining',
+        done: 'maintained',
+        reached: 'maintained',
+        already: 'has no pending restart',
+      },
+      goal: (clusters) =>
+        `${task === undefined ? 'restart' : `run task ${task} on`} ${clusters}${ifPending ? ' where a restart is pending' : ''}`,
+    }),
+  },
   afterEnd: () => ({
     remedy:
       'To undo a setting, restore its previous value and run "rollgate restart FILE --if-pending". A task cannot be undone.',

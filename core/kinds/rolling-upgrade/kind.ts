@@ -5,6 +5,8 @@ import { commonColumns, type RunKind } from '../kind.js';
 import { describeUpgradeRollback } from './undo.js';
 import { sharedSteps } from '../../safety/kinds.js';
 import { latestTarget } from '../../plan/latest-release.js';
+import { upgradeTo } from '../../train/wording.js';
+import type { RollingUpgradeSpec } from './spec.js';
 
 const goalOf = ({ to, downgrade }: UpgradeRunState['spec']['upgrade']): string =>
   `${downgrade ? 'downgrade' : 'upgrade'} to ${to}`;
@@ -55,5 +57,17 @@ export const rollingUpgrade = {
     installs: ({ upgrade }) => upgrade.to,
     to: ({ upgrade }) => upgrade.to,
     aim: (to) => to,
+  },
+  train: {
+    key: 'upgrade',
+    describe: ({ to }: RollingUpgradeSpec) => upgradeTo(to),
+    document: (settings: RollingUpgradeSpec, isApproved) => ({
+      strategy: 'in-place',
+      install: 'by-rollgate',
+      replacements: {},
+      learnerLag: 0,
+      ...(isApproved && { switch: { ...settings.switch, approval: false } }),
+    }),
+    approved: ({ downgrade }: RollingUpgradeSpec) => downgrade,
   },
 } as const satisfies RunKind<UpgradeRunState>;

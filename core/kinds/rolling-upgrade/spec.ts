@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { Duration, Name, NodeName, VersionText } from '../../spec-values.js';
 import { learnerLag, runFields } from '../../spec.js';
-import { unknownNodes, type RunDocument, type Mistake, type NodeReference } from '../document.js';
+import { setByTrain, unknownNodes, type RunDocument, type Mistake, type NodeReference } from '../document.js';
 
 /**
  * The Zod schema for a rolling upgrade. The input is one object with `name` and the keys from the `spec`
@@ -71,6 +71,11 @@ export const RollingUpgradeSpec = z.strictObject({
  */
 export type RollingUpgradeSpec = z.infer<typeof RollingUpgradeSpec>;
 
+const TrainSettings = RollingUpgradeSpec.omit(setByTrain)
+  .omit({ to: true, strategy: true, replacements: true, learnerLag: true, install: true })
+  .prefault({})
+  .describe('RollingUpgrade settings that apply to every cluster in the release train.');
+
 export const upgradeDocument = {
   schema: RollingUpgradeSpec,
   description: 'Upgrades a cluster to another version, one node at a time.',
@@ -87,6 +92,7 @@ export const upgradeDocument = {
           message: `uses strategy ${strategy}, but pipelines support only in-place upgrades`,
           remedy: 'Run the upgrade outside the pipeline, or use "strategy: in-place".',
         },
+  train: { fields: { upgrade: TrainSettings } },
 } as const satisfies RunDocument<RollingUpgradeSpec>;
 
 /** A new member starts from an empty directory, which the user's own installation tools cannot arrange. */

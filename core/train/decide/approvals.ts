@@ -5,7 +5,7 @@ import { shortList } from '../text.js';
 import { addAction, type Draft, logEvent, planInputDigester, progressOf, updateCluster } from './draft.js';
 import { hasUnrelatedRun } from './index-clusters.js';
 import { queueNotification } from './messages.js';
-import { describeGoal, trainTarget, wordsOf } from '../operation.js';
+import { describeGoal, operationOf, trainTarget, wordsOf } from '../operation.js';
 
 /*
  * All clusters in a wave are planned first and then approved together. An approval covers the hash of each
@@ -85,7 +85,9 @@ function requestApproval(draft: Draft, { name: wave }: WaveSpec, clusters: reado
   const previous = train.progress.approval;
   progress.approval = { wave, hash, clusters, since: previous?.hash === hash ? previous.since : draft.at };
   const risks = [...new Set(plans.flatMap((p) => p.risks ?? []))];
-  const from = train.spec.maintenance ? '' : ` from ${shortList([...new Set(plans.map((p) => p.from))])}`;
+  const from = operationOf(train.spec).version
+    ? ` from ${shortList([...new Set(plans.map((p) => p.from))])}`
+    : '';
   const text = `wave ${wave} requires approval to ${describeGoal(train.spec, shortList(clusters) + from)}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
   const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
   progress.waits.push({ kind: 'approval', text, commands });

@@ -10,7 +10,7 @@ import type {
 } from '../state.js';
 import { getOwn, statusOf, storedProgress } from '../state.js';
 import { clipText } from '../text.js';
-import { runSettingsOf } from '../operation.js';
+import { kindOfTrain, runSettingsOf } from '../operation.js';
 
 /**
  * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
@@ -109,12 +109,12 @@ export const calendarsDigest = (draft: Draft, cluster: TrainCluster): string =>
 
 /**
  * Returns a function that identifies the inputs of a cluster's plan: its document, the acknowledged risks and
- * the downgrade setting. Other settings do not invalidate an approval.
+ * the settings that the kind names. Other settings do not invalidate an approval.
  */
 export function planInputDigester(draft: Draft): (cluster: TrainCluster) => string {
-  const { accept } = runSettingsOf(draft.train.spec);
-  const { downgrade = false } = draft.train.spec.upgrade;
-  const accepted = draft.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
+  const settings = runSettingsOf(draft.train.spec);
+  const approved = kindOfTrain(draft.train.spec).train.approved?.(settings) ?? false;
+  const accepted = draft.digest(JSON.stringify([settings.accept.toSorted(), approved])).slice(0, 6);
   return ({ digest }) => digest + accepted;
 }
 

@@ -6,16 +6,16 @@ import { shortList } from '../text.js';
 import { currentStatus, type Draft, formatTrainTime, iso, zoneOf } from './draft.js';
 import { queueNotification } from './messages.js';
 import { createSlotFinder, medianRunMs } from './start-slots.js';
-import { runSettingsOf } from '../operation.js';
+import { operationOf, runSettingsOf } from '../operation.js';
 
 /*
  * The forecast simulates the run of each cluster, wave by wave, with the concurrency limits, anti-affinity
  * labels and maintenance windows.
  */
 
-/** Estimates the duration of a run before any has been measured: per node, the soak period and one minute, or five with a task. */
+/** Estimates the duration of a run before any has been measured. */
 export const estimateRunMs = (spec: ReleaseTrainSpec, { nodes }: TrainCluster): number =>
-  nodes * ((spec.maintenance?.task === undefined ? 60_000 : 300_000) + runSettingsOf(spec).soak);
+  nodes * (operationOf(spec).nodeMs + runSettingsOf(spec).soak);
 
 /**
  * Returns the start and end of each run in Unix milliseconds, assuming no failures and immediate approvals. A

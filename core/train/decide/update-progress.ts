@@ -227,7 +227,7 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
   const elapsed = duration(Math.round(tookMs / 1000) * 1000);
   const texts = {
     done: `was ${wordsOf(draft.train.spec).done} in ${elapsed}`,
-    already: draft.train.spec.maintenance ? 'has no pending restart' : 'already runs the target version',
+    already: wordsOf(draft.train.spec).already,
     refused: `failed its plan checks: ${reason}`,
     failed: `failed: ${reason}`,
   };
