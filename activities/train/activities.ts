@@ -14,6 +14,7 @@ import { deliveryOutcome } from '../../core/hooks/delivery.js';
 import { trainTarget } from '../../core/train/operation.js';
 import { activitiesOf } from '../kinds/registry.js';
 import type { RunSpec } from '../../core/run/documents.js';
+import { finalizationOwner } from '../../core/train/finalization.js';
 
 /** The watch returns after a day without a decision, so that the workflow can continue as new. */
 const maxWatchMs = 86_400_000;
@@ -166,6 +167,12 @@ export async function act(
       return sendControl(action, 'pause', { reason: action.reason });
     case 'release':
       return sendControl(action, 'resume', { reason: 'the release train resumed' });
+    case 'finalize': {
+      // After an outage of the workers, the wave's checks must pass again.
+      if (ports.now() >= Date.parse(action.notAfter)) return { kind: 'late' };
+      const wave = finalizationOwner(spec.name);
+      return sendControl(action, 'resume', { by: wave, owner: wave, reason: "the wave's checks passed" });
+    }
     case 'reschedule': {
       const calendars = { run: calendarOf(spec), cluster: action.own };
       return sendControl(action, 'reschedule', { reason: "the release train's schedule changed", calendars });

@@ -20,6 +20,8 @@ import {
 } from '../../adapters/temporal/executions.js';
 import { attributeOf, runStartOf, type StartContext, startRun } from '../../adapters/temporal/runs.js';
 import { poll } from '../../adapters/util/poll.js';
+import { writeTotals } from '../../core/run/ledger.js';
+import { isPausedBy } from '../../core/run/pauses.js';
 
 /*
  * All runs of a cluster share one workflow ID. If the response to a start request is lost, the train knows
@@ -135,8 +137,7 @@ async function observeRun(
     // Check the search attribute first, because a query makes a worker load the run's history.
     const phase = attributeOf(run, 'phase');
     const mayWait = phase === undefined || waitingPhases.some((waiting) => waiting === phase);
-    const waits = mayWait ? await readWait(client, cache, run) : undefined;
-    return { kind: 'open', runId, startedAt, ...(waits && { waits }) };
+    return { kind: 'open', runId, startedAt, ...(mayWait && (await readWait(client, cache, run))) };
   }
   cache.delete(run.workflowId);
   const state = await readState<RunState>(client, run);
@@ -154,30 +155,39 @@ async function observeRun(
     outcome: status.outcome,
     plan: plan?.kind,
     why: (status.failure ?? state.cause)?.message,
-    ...(writes && {
-      acknowledged: writes.acknowledged,
-      lost: writes.lost,
-      gapMs: writes.writeGaps[0]?.ms ?? 0,
-    }),
+    ...(writes && writeTotals(writes)),
   };
 }
 
+type Wait = Pick<Extract<RunObservation, { kind: 'open' }>, 'waits' | 'held'>;
+
 /** The last wait of each open run by workflow ID, and the position in its history at which it was read. */
-type WaitCache = Map<string, { readonly position: string; readonly wait: RunWait | undefined }>;
+type WaitCache = Map<string, { readonly position: string; readonly wait: Wait | undefined }>;
 
 /** Queries a run only if its history has grown, because Temporal Cloud bills each query. */
 async function readWait(
   client: Client,
   cache: WaitCache,
   run: WorkflowExecutionDescription,
-): Promise<RunWait | undefined> {
+): Promise<Wait | undefined> {
   const position = `${run.runId}/${run.historyLength}`;
   const cached = cache.get(run.workflowId);
   if (cached?.position === position) return cached.wait;
   const state = await readState<RunState>(client, run);
-  const wait = state && describeWait(state);
+  const wait = state && waitOf(state);
   cache.set(run.workflowId, { position, wait });
   return wait;
+}
+
+function waitOf(state: RunState): Wait | undefined {
+  const { finalizationHold: hold, status } = state;
+  if (hold && status.kind === 'paused' && isPausedBy(state, hold.owner))
+    return {
+      waits: { phase: 'paused', why: 'cut over; the old data is kept until finalization' },
+      held: hold.writes ?? {},
+    };
+  const waits = describeWait(state);
+  return waits && { waits };
 }
 
 function describeWait(state: RunState): RunWait | undefined {

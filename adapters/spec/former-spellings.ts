@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import { isRecord } from '../../core/api/shapes.js';
+import { trainKinds } from '../../core/train/operation.js';
 
 /*
  * Every name that changed between releases is declared here, and both spellings remain valid. Input is converted to the
@@ -64,7 +65,7 @@ interface RenamedKey {
 }
 
 /** The maps that contain run settings: in the document of a run, and in a release train. */
-const runSettings = [['spec'], ['spec', 'upgrade']];
+const runSettings = [['spec'], ...trainKinds.map(({ train }) => ['spec', train.key])];
 
 const approveFinalize = { current: 'approveFinalize', former: 'acceptance', stored: 'former' } as const;
 

@@ -11,6 +11,7 @@ import type { TrainSpecs } from '../../adapters/spec/train-problems.js';
 import { validateAndPack } from './start.js';
 import { kindOfTrain, operationOf, runSettingsOf } from '../../core/train/operation.js';
 import type { RunSpec } from '../../core/run/documents.js';
+import { isApprovedByTrain } from '../../core/train/finalization.js';
 
 /** The summary of the plan for one cluster. */
 interface Verdict {
@@ -42,7 +43,7 @@ export interface PlannedCluster extends Verdict {
   /** The earliest start time, assuming that preceding upgrades take no time apart from their soak periods. */
   readonly earliest?: string;
   /**
-   * The estimated start time, assuming that preceding upgrades take one minute per node plus their soak
+   * The estimated start time, assuming that preceding upgrades take one to five minutes per node plus their soak
    * periods.
    */
   readonly likely?: string;
@@ -61,10 +62,12 @@ export interface TrainPlan {
   readonly train: string;
   /** The database or service, such as `postgres`. */
   readonly system: string;
-  /** The target version, or a short description of the maintenance. */
+  /** The target version, or a short description of another operation. */
   readonly to: string;
   /** The restart or task, if the train maintains its clusters instead of upgrading them. */
   readonly maintenance?: { readonly task?: string; readonly ifPending: boolean };
+  /** The method and major version, if the train performs major upgrades. */
+  readonly majorUpgrade?: { readonly method: string; readonly to: string };
   /** The time zone used to display the schedule. */
   readonly timezone: string;
   /** The deadline from the ReleaseTrain document, if any. */
@@ -203,7 +206,9 @@ async function planCluster(planner: Planner, run: RunSpec, key: string): Promise
         message,
         remedy: trainRemedy(remedy, key),
       })),
-      approvals: steps.filter((step) => step.approval).map((step) => step.id),
+      approvals: steps
+        .filter((step) => step.approval && !isApprovedByTrain(run, step.id))
+        .map((step) => step.id),
     };
   } catch (error) {
     if (!(error instanceof RollgateError) || hasCode(error, 'NO_WORKER', 'TEMPORAL_UNREACHABLE', 'USAGE'))

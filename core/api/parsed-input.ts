@@ -44,6 +44,17 @@ const run = ({ document, shape, otherInput }: RunKind): Shape =>
     ...otherInput,
   });
 
+const trainFields = {
+  ...sharedFields,
+  name: text,
+  to: text,
+  ...all(optional(object(runShape)), ...explicitKinds.map(({ train }) => train.key)),
+  waves: list(object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }), 1),
+  halt: object({ failed: either(number, text), metrics: list(isRecord) }),
+  notify: list(isRecord),
+  lookEvery: number,
+};
+
 const inputs = {
   ...mapKinds(run),
   Pipeline: object({
@@ -53,20 +64,10 @@ const inputs = {
     ...runOptions,
   }),
   ReleaseTrain: object({
-    spec: object({
-      ...sharedFields,
-      name: text,
-      to: text,
-      ...all(optional(object(runShape)), ...explicitKinds.map(({ train }) => train.key)),
-      waves: list(
-        object({ name: text, apart: list(text), approval: flag, ...all(number, 'atOnce', 'soak') }),
-        1,
-      ),
-      halt: object({ failed: either(number, text), metrics: list(isRecord) }),
-      upgrade: object({ ...runShape, switch: object(switchShape) }),
-      notify: list(isRecord),
-      lookEvery: number,
-    }),
+    spec: either(
+      object({ ...trainFields, upgrade: object({ ...runShape, switch: object(switchShape) }) }),
+      ...explicitKinds.map(({ train }) => object({ ...trainFields, [train.key]: object(runShape) })),
+    ),
     fleet: object({
       system: text,
       clusters: list(object(all(text, 'name', 'wave'))),

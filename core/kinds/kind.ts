@@ -142,6 +142,8 @@ interface TrainDescriptor {
   document?(settings: object, isApproved: boolean): object;
   /** Returns the settings other than `accept` whose change invalidates a wave approval. */
   approved?(settings: object): unknown;
+  /** The step that waits for the wave's checks. The kind's loop must call `holdFinalization` before it. */
+  readonly finalStep?: string;
 }
 
 export const commonColumns: PlanLayout['columns'] = [

@@ -131,3 +131,15 @@ export interface WriteLedger {
 
 export const lostByGroup = (groups: readonly Pick<GroupLedger, 'id' | 'lost'>[] = []): string =>
   groups.flatMap(({ id, lost }) => (lost > 0 ? [`${lost} in shard ${id}`] : [])).join(', ');
+
+export interface WriteTotals {
+  readonly acknowledged: number;
+  readonly lost: number;
+  readonly gapMs: number;
+}
+
+export const writeTotals = ({ acknowledged, lost, writeGaps }: WriteLedger): WriteTotals => ({
+  acknowledged,
+  lost,
+  gapMs: writeGaps[0]?.ms ?? 0,
+});

@@ -8,7 +8,7 @@ import type { ProbeLocation } from '../ports/probe.js';
 import type { RunCalendars } from '../schedule/calendar.js';
 import type { GroupId, NodeId, Obstacle, Position, WaitingWriter } from '../view.js';
 import type { Compensation } from './compensation.js';
-import type { TemporaryChange, WriteLedger } from './ledger.js';
+import type { TemporaryChange, WriteLedger, WriteTotals } from './ledger.js';
 import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 import type { HookState } from '../hooks/state.js';
@@ -314,6 +314,8 @@ export interface RunRecord extends HookState, PolicyState, SafetyState {
   status: RunStatus;
   /** The active pauses. Use `pausesOf`, which also handles state from earlier releases. */
   pauses?: readonly Pause[];
+  /** Set once the run of a release train has paused before its finalization, with the probe's results until then. */
+  finalizationHold?: { readonly owner: string; readonly writes?: WriteTotals };
   /** The highest fencing token from each application that controls the run. Older requests have no effect. */
   tokens?: readonly { readonly owner: string; readonly token: number }[];
   /**

@@ -155,6 +155,15 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
   }
 }
 
+/**
+ * Workers of earlier releases know only these two keys, and would treat any other train as a rolling upgrade.
+ * Without `upgrade`, they reject the workflow's input and cannot make a decision.
+ */
+const unusableByOlderWorkers = (spec: ReleaseTrainSpec): ReleaseTrainSpec =>
+  ['upgrade', 'maintenance'].includes(kindOfTrain(spec).train.key)
+    ? spec
+    : ({ ...spec, upgrade: undefined } as unknown as ReleaseTrainSpec);
+
 /** The documents must have no {@link fleetProblems}. */
 export function trainDocuments(
   spec: ReleaseTrainSpec,
@@ -187,7 +196,10 @@ export function trainDocuments(
     };
   });
   return {
-    spec: { ...spec, waves: taken.map((entry) => resolveConcurrency(entry.wave, entry.clusters.length)) },
+    spec: {
+      ...unusableByOlderWorkers(spec),
+      waves: taken.map((entry) => resolveConcurrency(entry.wave, entry.clusters.length)),
+    },
     fleet: {
       system: all[0]?.cluster.system ?? '',
       clusters,

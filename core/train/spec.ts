@@ -29,13 +29,13 @@ const Wave = z.strictObject({
       'Label names for anti-affinity. Clusters that have the same value for any of these labels are never upgraded concurrently. Default: none.',
     ),
   soak: Duration.default(0).describe(
-    'How long to wait after the last upgrade in this wave before starting the next wave or completing the train. Default: 0s.',
+    'How long to wait after the last upgrade in this wave before finalizing major upgrades, and then starting the next wave or completing the train. Default: 0s.',
   ),
   approval: z
     .boolean()
     .default(false)
     .describe(
-      'Whether to plan all clusters in the wave and then wait for approval. Approving the wave also approves any feature level changes in those plans. Default: false.',
+      'Whether to plan all clusters in the wave and then wait for approval. Approving the wave also approves any cutovers and feature level changes in those plans. Default: false.',
     ),
 });
 

@@ -2,6 +2,7 @@ import type { Ending, Phase } from '../run/status.js';
 import type { Calendar } from '../schedule/calendar.js';
 import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
 import { clipText } from './text.js';
+import type { WriteTotals } from '../run/ledger.js';
 
 /*
  * A train runs for weeks, possibly on workers of different releases, so field names cannot change and code
@@ -143,6 +144,11 @@ export interface ClusterProgress {
   /** The phase and reason, if the run is currently unable to continue. */
   readonly waits?: RunWait;
   /**
+   * For a major upgrade that has cut over, `awaited` means that the run keeps the old data until the wave's checks
+   * pass, and `started` that the run has continued.
+   */
+  readonly finalization?: 'awaited' | 'started';
+  /**
    * Identifies the train halt or pause that caused the run to pause. `?` means that the outcome of the last
    * pause or resume request is unknown.
    */
@@ -161,7 +167,7 @@ interface WaveProgress {
   readonly begunAt?: string;
   /** The time at which every cluster in the wave was on the target version or skipped. */
   readonly doneAt?: string;
-  /** The time at which the train moved on, after the wave's soak period. */
+  /** The time at which the train moved on, after the wave's soak period and any finalization. */
   readonly soakedAt?: string;
 }
 
@@ -337,12 +343,13 @@ export type ClusterAction = { readonly title: string; readonly cluster: string }
       readonly notAfter: string;
       readonly calendars: string;
       /**
-       * Whether an operator approved the wave, so that the run needs no approval to change the feature level.
+       * Whether an operator approved the wave, which also approves a cutover or feature level change.
        */
       readonly isApproved: boolean;
     }
   | { readonly kind: 'hold'; readonly runId: string; readonly reason: string }
   | { readonly kind: 'release'; readonly runId: string }
+  | { readonly kind: 'finalize'; readonly runId: string; readonly notAfter: string }
   | {
       readonly kind: 'reschedule';
       readonly runId: string;
@@ -358,7 +365,14 @@ export type RunObservation =
   /** The requested run does not exist, and an unrelated run is in progress. */
   | { readonly kind: 'busy' }
   /** A run of this train, or of a previous train with the same name and target, is in progress. */
-  | { readonly kind: 'open'; readonly runId: string; readonly startedAt: string; readonly waits?: RunWait }
+  | {
+      readonly kind: 'open';
+      readonly runId: string;
+      readonly startedAt: string;
+      readonly waits?: RunWait;
+      /** The probe's results, while the run waits for the wave's checks before its finalization. */
+      readonly held?: Partial<WriteTotals>;
+    }
   | {
       readonly kind: 'ended';
       readonly runId: string;
@@ -472,6 +486,9 @@ export const attentionReason = (
 export type ClusterStatus = ClusterProgress['status'] | 'skipped';
 
 export const isInProgress = (status: ClusterStatus): boolean => status === 'starting' || status === 'running';
+
+export const awaitsFinalization = ({ finalization }: Pick<ClusterProgress, 'finalization'>): boolean =>
+  finalization === 'awaited';
 
 /** Returns whether a cluster with this status no longer blocks its wave. */
 export const isFinished = (status: ClusterStatus): boolean =>

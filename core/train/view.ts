@@ -9,7 +9,15 @@ import type {
   TrainStatus,
   TrainWait,
 } from './state.js';
-import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionReason } from './state.js';
+import {
+  awaitsFinalization,
+  isFinished,
+  isInProgress,
+  getOwn,
+  storedProgress,
+  statusOf,
+  attentionReason,
+} from './state.js';
 import { clipText, clusterStatusLabels, shortList } from './text.js';
 import { describeGoal, describeVersions, operationOf, wordsOf } from './operation.js';
 
@@ -50,7 +58,7 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
       'title',
     ),
     line(
-      `${headline(train)} · ${clusters.filter(isOnTarget).length} of ${counted(clusters.length, 'cluster')} ${wordsOf(spec).reached}`,
+      `${headline(train)} · ${clusters.filter(servesTarget).length} of ${counted(clusters.length, 'cluster')} ${wordsOf(spec).reached}`,
       tones[progress.status],
     ),
   ];
@@ -106,14 +114,46 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
         : [],
     },
     { kind: 'lines', lines: [...probeLines(train), ...forecastLines(train)] },
+    { kind: 'lines', lines: followUpLines(train, clusters) },
   ];
   return blocks.filter((block) => (block.kind === 'table' ? block.rows : block.lines).length > 0);
 }
 
 export const isOnTarget = ({ status }: ShownCluster): boolean => status === 'done' || status === 'already';
 
+export const servesTarget = (cluster: ShownCluster): boolean =>
+  isOnTarget(cluster) || cluster.finalization !== undefined;
+
+/** Describes the work that the train leaves to an operator. */
+export function followUpLines({ spec, progress }: Train, clusters: readonly ShownCluster[]): ViewLine[] {
+  const { reportAdvice } = operationOf(spec);
+  const held = progress.endedAt === undefined ? [] : clusters.filter(awaitsFinalization).map((c) => c.name);
+  const done = clusters.filter((c) => c.status === 'done');
+  const lines: ViewLine[] = [];
+  if (held.length > 0)
+    lines.push(
+      line(
+        `The train did not finalize ${shortList(held)}. Start the train again, or delete the old data of each cluster with:`,
+        'attention',
+      ),
+      line('  rollgate resume CLUSTER'),
+      line('  rollgate approve CLUSTER'),
+    );
+  if (reportAdvice === undefined || done.length === 0) return lines;
+  const targets =
+    done.length > maxListedClusters
+      ? ['CLUSTER']
+      : done.map(({ name, runId = '' }) => `${name} --run-id ${runId}`);
+  return [
+    ...lines,
+    line(reportAdvice, 'attention'),
+    ...targets.map((target) => line(`  rollgate report ${target}`)),
+  ];
+}
+
 /** Ranks clusters so that those that need an operator remain visible when the list is truncated. */
-function urgencyOf({ status, waits }: ShownCluster): number {
+function urgencyOf({ status, waits, finalization }: ShownCluster): number {
+  if (finalization === 'awaited') return 1;
   if (status === 'failed' || status === 'refused' || waits?.phase === 'blocked') return 4;
   return isInProgress(status) ? (waits ? 3 : 2) : Number(status === 'skipped');
 }
@@ -248,9 +288,10 @@ const doneCount = (members: readonly ShownCluster[]): string =>
 /** Counts the clusters that are neither done nor pending, for example `['2 in progress', '1 failed']`. */
 export function otherCounts(members: readonly ShownCluster[]): string[] {
   const count = (...statuses: ClusterStatus[]): number =>
-    members.filter((c) => statuses.includes(c.status)).length;
+    members.filter((c) => statuses.includes(c.status) && !awaitsFinalization(c)).length;
   return Object.entries({
     'in progress': count('starting', 'running'),
+    'awaiting finalization': members.filter(awaitsFinalization).length,
     failed: count('failed'),
     refused: count('refused'),
     skipped: count('skipped'),
@@ -277,6 +318,9 @@ export function waveState(
 ): ViewLine & { readonly isUpcoming?: true } {
   const { begunAt, doneAt, soakedAt } = getOwn(progress.waves, wave.name) ?? {};
   if (soakedAt !== undefined) return line('finished', 'good');
+  const isSoaking = progress.waits.some(({ kind }) => kind === 'soak');
+  if (doneAt !== undefined && !isSoaking && members.some((c) => c.finalization))
+    return progress.status === 'running' ? line('finalizing', 'busy') : line('not finalized', 'attention');
   if (doneAt !== undefined)
     return line(
       wave.soak > 0 && progress.endedAt === undefined ? `in soak period (${duration(wave.soak)})` : 'done',
@@ -306,9 +350,10 @@ export function clusterStatusLine({ spec, wanted }: Train, cluster: ShownCluster
     case 'starting':
       return line(why === '' ? 'starting' : `starting: ${why}`, 'busy');
     case 'running':
+      if (waits && awaitsFinalization(cluster)) return line(waits.why, 'busy');
       return waits
         ? line(waits.why, waits.phase === 'blocked' ? 'bad' : 'attention')
-        : line(wordsOf(spec).doing, 'busy');
+        : line(cluster.finalization ? 'finalizing' : wordsOf(spec).doing, 'busy');
     case 'done':
       return line(
         `${wordsOf(spec).done}${lost === undefined ? '' : `, ${counted(lost, 'write')} lost`}${gapMs === undefined ? '' : `, longest write gap ${gapMs} ms`}`,
@@ -326,7 +371,7 @@ export function clusterStatusLine({ spec, wanted }: Train, cluster: ShownCluster
   }
 }
 
-/** Sums the write probe results of finished runs. Returns `undefined` if there are none. */
+/** Sums the write probe results that runs have reported. Returns `undefined` if there are none. */
 export function sumProbeResults(train: Train) {
   const measured = clustersOf(train).filter((c) => c.acknowledged !== undefined);
   const [worst] = measured.toSorted((a, b) => (b.gapMs ?? 0) - (a.gapMs ?? 0));

@@ -9,6 +9,8 @@ export interface TrainOperation {
   /** The estimated duration for each node, without its soak period. */
   readonly nodeMs: number;
   readonly words: Readonly<Record<'noun' | 'doing' | 'done' | 'reached' | 'already', string>>;
+  /** Introduces the command that writes the report of a finished run, if the operator needs that report. */
+  readonly reportAdvice?: string;
   goal(clusters: string): string;
 }
 

@@ -128,7 +128,7 @@ function applyWritePauseLimit(run: Run, { maxWritePauseMs }: ControlInput): stri
   return `immediately, and allows write pauses of ${duration(maxWritePauseMs)}`;
 }
 
-function setPauses(state: RunState, pauses: readonly Pause[]): void {
+export function setPauses(state: RunState, pauses: readonly Pause[]): void {
   const { status } = state;
   const pauseRequested = pauses.length > 0;
   state.pauses = pauses;

@@ -1,3 +1,6 @@
+import { patched, workflowInfo } from '@temporalio/workflow';
+import { kindOf } from '../../core/kinds/registry.js';
+import type { RunMark } from '../../core/train/state.js';
 import { outOfService } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { isRollingBack, isPausedBy } from '../../core/run/pauses.js';
 import type { NodeProgress } from '../../core/run/state.js';
@@ -37,5 +40,17 @@ export function mustPauseForOwner(run: Run): boolean {
     isPauseRequested(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
   // A `failed` switchover has an unknown outcome, which the run must resolve first.
   const isHalfDone = state.nodes.some(isOutOfService) || state.switchovers.at(-1)?.result === 'failed';
-  return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined);
+  return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined) && !isApproachingHold(run);
 }
+
+/** Returns the name of the release train for which the run has yet to pause before its finalization. */
+export const trainToAwait = ({ state }: Run): string | undefined =>
+  kindOf(state).train?.finalStep === undefined || state.finalizationHold
+    ? undefined
+    : (workflowInfo().memo?.['train'] as RunMark | undefined)?.train;
+
+/** A halt must not leave a new version without statistics or a backup. The run still stops before it deletes data. */
+const isApproachingHold = (run: Run): boolean =>
+  trainToAwait(run) !== undefined &&
+  kindOf(run.state).isIrreversible?.(run.state) === true &&
+  patched('trains-hold-finalization');

@@ -165,10 +165,14 @@ export async function requireProof(run: Run): Promise<void> {
   checkInterrupt(run);
 }
 
-async function verifyWrites(run: Run, before: string, data: string, action?: string): Promise<void> {
-  let ledger: WriteLedger;
+/** Fails the step if the probe's writes cannot be checked. Returns `undefined` if an operator has skipped the check. */
+export async function requireWriteLedger(
+  run: Run,
+  before: string,
+  action?: string,
+): Promise<WriteLedger | undefined> {
   try {
-    ledger = await readWriteLedger(run);
+    return await readWriteLedger(run);
   } catch (error) {
     const { message, remedy } = toRunFailure(error);
     failUnlessSkipped(
@@ -178,8 +182,13 @@ async function verifyWrites(run: Run, before: string, data: string, action?: str
       remedy,
       action,
     );
-    return;
+    return undefined;
   }
+}
+
+async function verifyWrites(run: Run, before: string, data: string, action?: string): Promise<void> {
+  const ledger = await requireWriteLedger(run, before, action);
+  if (!ledger) return;
   const { acknowledged, lost, lostKeys } = ledger;
   const search =
     run.procedure.whyRejected?.(run, 'abort') === undefined

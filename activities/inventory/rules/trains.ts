@@ -44,6 +44,7 @@ export const trainAction: Rule = (input, path, scope) => {
     // These actions only send a request to a run, which any client in the namespace can do.
     case 'hold':
     case 'release':
+    case 'finalize':
     case 'reschedule':
       return undefined;
     default:

@@ -4,7 +4,7 @@ import { describeWaveSettings } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
 import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
-import { describeGoal, describeVersions, operationOf } from '../../../core/train/operation.js';
+import { describeGoal, describeVersions, kindOfTrain, operationOf } from '../../../core/train/operation.js';
 
 const headlines = { possible: 'Ready to start', done: 'Nothing to do', refused: 'Refused' } as const;
 
@@ -15,6 +15,11 @@ const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: str
     busy: { label: 'busy', tone: 'attention' },
     refused: { label: 'refused', tone: 'bad' },
   };
+
+const finalizationNote = line(
+  "Each cutover interrupts clients. The train deletes a wave's old data after its soak period and metric checks",
+  'attention',
+);
 
 /** The number of clusters listed without `--verbose`. */
 const defaultLimit = 10;
@@ -62,6 +67,7 @@ export function viewOfTrainPlan(
         ),
         line(`${headlines[plan.kind]}: ${tally.join(', ')}`, plan.kind === 'refused' ? 'bad' : 'good'),
         ...(plan.kind === 'done' ? [] : [completion]),
+        ...(plan.kind !== 'done' && kindOfTrain(plan).train.finalStep ? [finalizationNote] : []),
         ...noteLines(plan, limit),
       ],
     },

@@ -8,6 +8,8 @@ import { commonColumns, type RunKind } from '../kind.js';
 import { clusterChanges } from './cluster-changes.js';
 import { inPlaceChanges } from './activities.js';
 import { noSwitchover } from '../../safety/kinds.js';
+import { upgradeTo } from '../../train/wording.js';
+import type { InPlaceUpgradeSpec } from './spec.js';
 
 export function whyIrreversible({ inPlace, spec, plan, steps }: InPlaceRunState): string | undefined {
   if (inPlace.stage !== 'opened') return undefined;
@@ -117,5 +119,24 @@ export const inPlaceUpgrade = {
     const { startedAt, endedAt } = steps.findLast(({ id }) => id === 'cutover') ?? {};
     if (endedAt === undefined || pausedMs === undefined) return { at: startedAt };
     return { at: new Date(Date.parse(endedAt) - pausedMs).toISOString() };
+  },
+  train: {
+    key: 'majorUpgrade',
+    describe: ({ method, to }: InPlaceUpgradeSpec) => ({
+      ...upgradeTo(to),
+      target: `${to} (${method})`,
+      summary: { method, to },
+      nodeMs: 300_000,
+      goal: (clusters) => `upgrade ${clusters} to ${to} with pg_upgrade`,
+      reportAdvice:
+        "Each upgraded cluster's report lists the remaining tasks. If it includes cluster.yaml, replace the cluster file and its copies in the workers' inventories:",
+    }),
+    document: ({ cutover }: InPlaceUpgradeSpec, isApproved) => ({
+      cutover: { ...cutover, approval: cutover.approval && !isApproved },
+      // Without the train's release, even an older worker keeps the old data.
+      approveFinalize: true,
+    }),
+    approved: ({ cutover, transferMode }: InPlaceUpgradeSpec) => [cutover.maxWritePause, transferMode],
+    finalStep: 'accept',
   },
 } as const satisfies RunKind<InPlaceRunState>;

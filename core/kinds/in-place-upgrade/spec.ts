@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { Duration, Name } from '../../spec-values.js';
 import { parallelism, runFields } from '../../spec.js';
-import type { RunDocument } from '../document.js';
+import { type RunDocument, setByTrain } from '../document.js';
 
 /**
  * The Zod schema for a MajorUpgrade with `method: pg-upgrade`. The input is one object with `name` and the keys from
@@ -59,6 +59,12 @@ export const InPlaceUpgradeSpec = z.strictObject({
 /** A parsed MajorUpgrade document with `method: pg-upgrade`. Defaults are applied, and durations are in milliseconds. */
 export type InPlaceUpgradeSpec = z.infer<typeof InPlaceUpgradeSpec>;
 
+const TrainSettings = InPlaceUpgradeSpec.omit({ ...setByTrain, approveFinalize: true })
+  .optional()
+  .describe(
+    "In-place MajorUpgrade settings that apply to every cluster. The release train finalizes each upgrade after its wave's soak period and metric checks.",
+  );
+
 export const inPlaceDocument = {
   schema: InPlaceUpgradeSpec,
   description:
@@ -73,4 +79,5 @@ export const inPlaceDocument = {
             'must be the last stage, because method pg-upgrade changes the cluster file that later stages would need',
           remedy: 'Move the later stages before it, or run them afterward with the updated cluster file.',
         },
+  train: { fields: { majorUpgrade: TrainSettings } },
 } as const satisfies RunDocument<InPlaceUpgradeSpec>;

@@ -30,4 +30,9 @@ export const markReported = ({ known = [] }: ClusterProgress) => ({ known: [...k
 export const markUnreported = ({ known }: ClusterProgress) => ({
   known: known?.filter((k) => k !== notified),
 });
+/** The probe's results do not change with the phase of a run. */
+export const onlyProbeAlerts = ({ known = [] }: ClusterProgress) => {
+  const kept = known.filter((k) => k === 'lost' || k === 'gap');
+  return { known: kept.length > 0 ? kept : undefined };
+};
 export const clearedAlerts = { known: undefined };

@@ -3,7 +3,7 @@ import { parseLocalTime } from '../../schedule/openings.js';
 import type { ReleaseTrainSpec } from '../spec.js';
 import { getOwn, isFinished, type Train, type TrainCluster } from '../state.js';
 import { shortList } from '../text.js';
-import { currentStatus, type Draft, formatTrainTime, iso, zoneOf } from './draft.js';
+import { currentStatus, type Draft, formatTrainTime, iso, progressOf, zoneOf } from './draft.js';
 import { queueNotification } from './messages.js';
 import { createSlotFinder, medianRunMs } from './start-slots.js';
 import { operationOf, runSettingsOf } from '../operation.js';
@@ -117,7 +117,9 @@ export function updateForecast(draft: Draft): void {
     train,
     now,
     (c) =>
-      isFinished(currentStatus(draft, c.name)) ? undefined : (medianMs ?? estimateRunMs(train.spec, c)),
+      isFinished(currentStatus(draft, c.name)) || progressOf(draft, c.name).finalization
+        ? undefined
+        : (medianMs ?? estimateRunMs(train.spec, c)),
     (wave) => {
       const { doneAt, soakedAt } = getOwn(progress.waves, wave) ?? {};
       if (soakedAt !== undefined) return 'soaked';

@@ -10,7 +10,9 @@ interface WaveIndex {
   readonly members: TrainCluster[];
   /** The clusters that have neither started nor been skipped. */
   readonly pending: TrainCluster[];
-  /** The number of clusters that must still finish or be skipped. */
+  /** The clusters for which only the finalization remains. */
+  readonly cutOver: TrainCluster[];
+  /** The number of other clusters that must still finish or be skipped. */
   unfinished: number;
 }
 
@@ -26,7 +28,7 @@ export interface IndexedDraft extends Draft {
 
 export const hasUnrelatedRun = ({ busySince }: ClusterProgress): boolean => busySince !== undefined;
 
-export const emptyWave = (): WaveIndex => ({ members: [], pending: [], unfinished: 0 });
+export const emptyWave = (): WaveIndex => ({ members: [], pending: [], cutOver: [], unfinished: 0 });
 
 export function indexClusters(draft: Draft): IndexedDraft {
   const { train } = draft;
@@ -43,7 +45,8 @@ export function indexClusters(draft: Draft): IndexedDraft {
     const wave = waves.get(cluster.wave) ?? emptyWave();
     wave.members.push(cluster);
     if (status === 'pending') wave.pending.push(cluster);
-    if (!isFinished(status)) wave.unfinished += 1;
+    if (progress.finalization) wave.cutOver.push(cluster);
+    else if (!isFinished(status)) wave.unfinished += 1;
   }
   return { ...draft, activeOrTroubled, waves };
 }

@@ -1,5 +1,5 @@
 import { plural } from '../../format.js';
-import { attentionReason, type ClusterProgress, isHalted } from '../state.js';
+import { attentionReason, awaitsFinalization, type ClusterProgress, isHalted } from '../state.js';
 import { shortList } from '../text.js';
 import { markReported, wasReported } from './alerts.js';
 import { currentStatus, type Draft, formatTrainTime, progressOf, updateCluster } from './draft.js';
@@ -44,7 +44,8 @@ function whyStuck(draft: Draft, name: string): string | undefined {
   const cluster = progressOf(draft, name);
   const { busySince: unrelatedRunSince = draft.at, waits } = cluster;
   if (draft.now - Date.parse(unrelatedRunSince) >= stuckAfterMs) return stuckReason;
-  const isPausedByOperator = waits?.phase === 'paused' && !isPausedByTrain(cluster);
+  const isPausedByOperator =
+    waits?.phase === 'paused' && !isPausedByTrain(cluster) && !awaitsFinalization(cluster);
   const isStuck = isPausedByOperator || waits?.phase === 'waiting-for-approval' || isFailedOrBlocked(cluster);
   return isStuck ? attentionReason(name, cluster) : undefined;
 }

@@ -1,6 +1,6 @@
 import { counted, plural } from '../../format.js';
 import type { RunObservation, Train, TrainCluster, TrainDecision, TrainEnding, TrainWait } from '../state.js';
-import { getOwn, isHalted, isInProgress } from '../state.js';
+import { awaitsFinalization, getOwn, isHalted, isInProgress } from '../state.js';
 import { shortList } from '../text.js';
 import type { Draft } from './draft.js';
 import { createDraft, currentStatus, formatTrainTime, iso, logEvent, progressOf } from './draft.js';
@@ -13,8 +13,9 @@ import { recordSpans } from './spans.js';
 import { syncRuns } from './sync-runs.js';
 import { trimFailures } from './trim-failures.js';
 import { updateProgress } from './update-progress.js';
-import { advanceWave } from './wave.js';
-import { wordsOf } from '../operation.js';
+import { advanceWave, finalizeWave } from './wave.js';
+import { kindOfTrain, wordsOf } from '../operation.js';
+import type { WaveSpec } from '../spec.js';
 
 /** One observation of the runs listed by `runQueries` and of every metric. */
 export interface TrainObservation {
@@ -106,10 +107,11 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
   else updateForecast(draft);
 }
 
-function startBlockers({ progress }: Draft, runs: TrainObservation['runs']): TrainWait[] {
+function startBlockers({ train, progress }: Draft, runs: TrainObservation['runs']): TrainWait[] {
   const waits: TrainWait[] = [];
+  const blocked = kindOfTrain(train.spec).train.finalStep ? 'runs or finalizations' : 'runs';
   const block = (kind: TrainWait['kind'], cause: string) =>
-    waits.push({ kind, isStandstill: true, text: `no new runs can start because ${cause}` });
+    waits.push({ kind, isStandstill: true, text: `no new ${blocked} can start because ${cause}` });
   const unreadable = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
   const error = Object.values(runs).find((run) => run.kind === 'unknown')?.why;
   if (error !== undefined)
@@ -120,13 +122,13 @@ function startBlockers({ progress }: Draft, runs: TrainObservation['runs']): Tra
 }
 
 /**
- * Advances the first wave that has not finished its runs and soak period. Returns true if the train can
+ * Advances the first wave that has not finished its runs, soak period and finalization. Returns true if the train can
  * complete.
  */
 function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   const { train, progress, now, at } = draft;
   for (const wave of train.spec.waves) {
-    const { members, pending, unfinished } = draft.waves.get(wave.name) ?? emptyWave();
+    const { members, pending, cutOver, unfinished } = draft.waves.get(wave.name) ?? emptyWave();
     let record = getOwn(progress.waves, wave.name);
     progress.wave = wave.name;
     if (unfinished > 0) {
@@ -137,14 +139,10 @@ function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
       return false;
     }
     const isSoakOver = record?.soakedAt !== undefined;
-    if (isSoakOver) continue;
+    if (isSoakOver && cutOver.length === 0) continue;
     const doneAt = record?.doneAt ?? at;
     const soakEnds = Date.parse(doneAt) + (members.length === 0 ? 0 : wave.soak);
-    if (record?.doneAt === undefined && members.length > 0) {
-      const text = `wave ${wave.name} (${summarizeStatuses(draft, members)})${wave.soak > 0 ? `; the soak period ends ${formatTrainTime(draft, soakEnds)}` : ''}`;
-      logEvent(draft, `Finished ${text}`);
-      queueNotification(draft, 'wave-done', `${wave.name}/${doneAt}`, `finished ${text}`);
-    }
+    if (record?.doneAt === undefined && members.length > 0) announceWave(draft, wave, soakEnds);
     record = progress.waves[wave.name] = { ...record, doneAt };
     if (now < soakEnds)
       progress.waits.push({
@@ -153,10 +151,19 @@ function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
         until: iso(soakEnds),
       });
     if (now < soakEnds || !mayContinue) return false;
+    finalizeWave(draft, wave, cutOver);
+    if (cutOver.length > 0) return false;
     progress.waves[wave.name] = { ...record, soakedAt: at };
   }
   progress.wave = undefined;
   return mayContinue;
+}
+
+function announceWave(draft: IndexedDraft, { name, soak }: WaveSpec, soakEnds: number): void {
+  const { members, cutOver } = draft.waves.get(name) ?? emptyWave();
+  const text = `${cutOver.length > 0 ? 'the cutovers of ' : ''}wave ${name} (${summarizeStatuses(draft, members)})${soak > 0 ? `; the soak period ends ${formatTrainTime(draft, soakEnds)}` : ''}`;
+  logEvent(draft, `Finished ${text}`);
+  queueNotification(draft, 'wave-done', `${name}/${draft.at}`, `finished ${text}`);
 }
 
 function summarizeStatuses(draft: Draft, clusters: readonly TrainCluster[]): string {
@@ -166,10 +173,13 @@ function summarizeStatuses(draft: Draft, clusters: readonly TrainCluster[]): str
     skipped: 'skipped',
     failed: 'failed',
     refused: 'refused',
+    awaited: 'awaiting finalization',
     running: 'in progress',
     pending: 'not started',
   };
-  const statuses = clusters.map(({ name }) => currentStatus(draft, name));
+  const statuses = clusters.map(({ name }) =>
+    awaitsFinalization(progressOf(draft, name)) ? 'awaited' : currentStatus(draft, name),
+  );
   return Object.entries(labels)
     .map(([status, label]) => ({ label, count: statuses.filter((s) => s === status).length }))
     .flatMap(({ label, count }) => (count > 0 ? [`${count} ${label}`] : []))

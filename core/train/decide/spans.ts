@@ -35,7 +35,8 @@ export function recordSpans(draft: IndexedDraft): void {
     .map((kind) => ({ kind, from: at }));
   const failed: TrainSpan[] = [];
   for (const { name: cluster } of draft.activeOrTroubled) {
-    const { status, waits, startedAt: from, tookMs = 0 } = progressOf(draft, cluster);
+    const { status, waits, startedAt: from, tookMs = 0, finalization } = progressOf(draft, cluster);
+    if (finalization === 'awaited') continue;
     const kind = waits && progress.endedAt === undefined ? kindByPhase[waits.phase] : undefined;
     if (kind) current.push({ kind, cluster, from: at });
     if (status === 'failed' && from !== undefined && storedProgress(train, cluster).status !== 'failed')

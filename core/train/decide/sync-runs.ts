@@ -32,15 +32,23 @@ export function syncRuns(draft: IndexedDraft): void {
   const pauseCause = currentPauseCause(draft);
   for (const member of draft.activeOrTroubled) {
     const { name: cluster } = member;
-    const { status, runId = '', heldFor: sentCauseId, calendars: sentCalendars } = progressOf(draft, cluster);
+    const {
+      status,
+      runId = '',
+      heldFor: sentCauseId,
+      calendars: sentCalendars,
+      finalization,
+    } = progressOf(draft, cluster);
     if (status !== 'running' || draft.clustersWithAction.has(cluster)) continue;
+    // Hundreds of runs can await finalization. They are already paused, and no remaining step needs a window.
+    if (finalization === 'awaited' && pauseCause) continue;
     const calendars = calendarsDigest(draft, member);
     const request = (verb: string) => ({ title: `${verb} the run on ${cluster}`, cluster, runId });
     // Pause a run only once per cause, so that an operator can resume it individually.
     if (pauseCause && sentCauseId !== pauseCause.id) {
       recordPauseCause(draft, cluster, pauseCause.id);
       addAction(draft, { kind: 'hold', ...request('Pause'), reason: clipText(pauseCause.reason, 160) });
-    } else if (sentCalendars !== calendars) {
+    } else if (sentCalendars !== calendars && !finalization) {
       // Reschedule before resuming, so that the run cannot continue into a new change freeze.
       const [, clusterCalendar] = calendarsOf(draft.train, member);
       addAction(draft, { kind: 'reschedule', ...request('Reschedule'), calendars, own: clusterCalendar });
@@ -52,16 +60,20 @@ export function syncRuns(draft: IndexedDraft): void {
 /** Records the outcome of a request from {@link syncRuns}. A failed request may still have reached the run. */
 export function applySyncOutcome(draft: Draft, action: ClusterAction, outcome: ActionOutcome): void {
   const { cluster } = action;
-  const { status, waits } = progressOf(draft, cluster);
+  const { status, waits, finalization } = progressOf(draft, cluster);
   if (status !== 'running') return;
   const hasFailed = outcome.kind === 'unknown';
   if (hasFailed) logEvent(draft, `${action.title}: ${outcome.why}`);
-  if (action.kind === 'reschedule')
+  if (action.kind === 'finalize') {
+    // The request is repeated for as long as the run is observed to wait for it.
+    if (outcome.kind === 'done') logEvent(draft, `Released ${cluster} for finalization`);
+  } else if (action.kind === 'reschedule')
     updateCluster(draft, cluster, { calendars: hasFailed ? undefined : action.calendars });
   else if (hasFailed) recordPauseCause(draft, cluster, unconfirmedPause);
   else if (action.kind === 'release') {
     recordPauseCause(draft, cluster, undefined);
     // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
-    if (waits?.phase === 'paused') updateCluster(draft, cluster, { waits: undefined });
+    if (waits?.phase === 'paused' && finalization !== 'awaited')
+      updateCluster(draft, cluster, { waits: undefined });
   }
 }

@@ -1,13 +1,14 @@
 import { duration } from '../../format.js';
 import type { ActionOutcome, ClusterAction, RunObservation, Train } from '../state.js';
-import { isInProgress, storedProgress } from '../state.js';
+import { awaitsFinalization, isInProgress, storedProgress } from '../state.js';
 import { clipText } from '../text.js';
-import { clearedAlerts, markUnreported } from './alerts.js';
+import { clearedAlerts, markUnreported, onlyProbeAlerts } from './alerts.js';
 import { noPlan, recordPlan } from './approvals.js';
 import { type Draft, logEvent, markRefused, planInputDigester, progressOf, updateCluster } from './draft.js';
 import { hasUnrelatedRun } from './index-clusters.js';
 import { applySyncOutcome } from './sync-runs.js';
 import { wordsOf } from '../operation.js';
+import type { WriteTotals } from '../../run/ledger.js';
 
 /*
  * A cluster moves from `pending` through `starting` and `running` to a result. An expired start request or an
@@ -150,7 +151,31 @@ function applyOpenRun(draft: Draft, cluster: string, run: Extract<RunObservation
   const running = { status: 'running', runId, startedAt, waits } as const;
   updateCluster(draft, cluster, { ...running, busySince: undefined, why: undefined });
   // Any problem after a phase change is new, so it can halt the train or notify operators again.
-  if (hasPhaseChanged) updateCluster(draft, cluster, clearedAlerts);
+  if (hasPhaseChanged) updateCluster(draft, cluster, onlyProbeAlerts(previous));
+  if (run.held) {
+    // The wait for finalization needs neither a maintenance window nor a concurrency slot.
+    if (previous.status === 'running' && !previous.finalization)
+      recordDuration(draft, draft.now - Date.parse(startedAt));
+    recordWrites(draft, cluster, run.held);
+    updateCluster(draft, cluster, { finalization: 'awaited', ...noPlan });
+  } else if (awaitsFinalization(previous)) updateCluster(draft, cluster, { finalization: 'started' });
+}
+
+function recordDuration({ progress }: Draft, ms: number): void {
+  progress.took = [...progress.took, ms].slice(-maxDurations);
+}
+
+/** A run can report its results twice. Only a worse result counts again and causes another halt. */
+function recordWrites(draft: Draft, cluster: string, writes: Partial<WriteTotals>): void {
+  const previous = progressOf(draft, cluster);
+  const { acknowledged = previous.acknowledged, lost = previous.lost, gapMs = previous.gapMs } = writes;
+  const newlyLost = (lost ?? 0) - (previous.lost ?? 0);
+  const hasLongerGap = (gapMs ?? 0) > (previous.gapMs ?? 0);
+  if (newlyLost > 0) draft.progress.lost = (draft.progress.lost ?? 0) + newlyLost;
+  const known = previous.known?.filter(
+    (k) => !(k === 'lost' && newlyLost > 0) && !(k === 'gap' && hasLongerGap),
+  );
+  updateCluster(draft, cluster, { acknowledged, lost, gapMs, known });
 }
 
 function failVanishedRun(draft: Draft, cluster: string): void {
@@ -196,8 +221,10 @@ const endings = {
 } as const;
 
 function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'ended' }>): void {
-  const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
+  const { runId, startedAt, outcome, plan } = run;
+  recordWrites(draft, cluster, run);
   const previous = progressOf(draft, cluster);
+  const { acknowledged, lost, gapMs, finalization } = previous;
   const succeeded = outcome === 'completed' && (lost ?? 0) === 0;
   const successStatus = plan === 'done' ? 'already' : 'done';
   const failureStatus = plan === 'refused' ? 'refused' : 'failed';
@@ -219,14 +246,13 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
     lost,
     gapMs,
     // Report the failure, but do not halt again if the run already halted the train while it was blocked.
-    ...(!succeeded && { why: clipText(reason), ...markUnreported(previous) }),
+    ...(succeeded ? onlyProbeAlerts(previous) : { why: clipText(reason), ...markUnreported(previous) }),
   };
-  if (lost) draft.progress.lost = (draft.progress.lost ?? 0) + lost;
   // Only a complete upgrade predicts the duration of the next one.
-  if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);
+  if (status === 'done' && !finalization) recordDuration(draft, tookMs);
   const elapsed = duration(Math.round(tookMs / 1000) * 1000);
   const texts = {
-    done: `was ${wordsOf(draft.train.spec).done} in ${elapsed}`,
+    done: finalization ? 'was finalized' : `was ${wordsOf(draft.train.spec).done} in ${elapsed}`,
     already: wordsOf(draft.train.spec).already,
     refused: `failed its plan checks: ${reason}`,
     failed: `failed: ${reason}`,

@@ -1,5 +1,11 @@
 import type { WaveSpec } from '../spec.js';
-import { getOwn, isInProgress, type TrainCluster } from '../state.js';
+import {
+  awaitsFinalization,
+  type ClusterProgress,
+  getOwn,
+  isInProgress,
+  type TrainCluster,
+} from '../state.js';
 import { shortList } from '../text.js';
 import { collectApproved, hasFreshPlan, requestPlan } from './approvals.js';
 import type { Draft } from './draft.js';
@@ -35,11 +41,31 @@ export function advanceWave(
   startEligible(draft, wave, idle, mayStart);
 }
 
+const occupiesSlot = (progress: ClusterProgress): boolean =>
+  isInProgress(progress.status) && !awaitsFinalization(progress);
+
+/** The wave's concurrency limits apply, because a finalization can rebuild a replica. */
+export function finalizeWave(draft: IndexedDraft, wave: WaveSpec, cutOver: readonly TrainCluster[]): void {
+  const isIdle = ({ name }: TrainCluster): boolean =>
+    awaitsFinalization(progressOf(draft, name)) && !draft.clustersWithAction.has(name);
+  const active = cutOver.filter((cluster) => !isIdle(cluster));
+  for (const member of cutOver.filter(isIdle)) {
+    if (active.length >= wave.atOnce) return;
+    const labels = antiAffinityKeys(member, wave.apart);
+    if (active.some(({ apart }) => apart?.some((key) => labels.includes(key)))) continue;
+    active.push(member);
+    const { name: cluster } = member;
+    const { runId = '' } = progressOf(draft, cluster);
+    const title = `Finalize the ${wordsOf(draft.train.spec).noun} of ${cluster}`;
+    addAction(draft, { kind: 'finalize', title, cluster, runId, notAfter: iso(draft.now + startWithinMs) });
+  }
+}
+
 /** Returns the anti-affinity `label=value` pairs of all clusters that have a run, including an unrelated one. */
 function labelsInUse(draft: IndexedDraft, antiAffinityLabels: readonly string[]): Set<string> {
   const pairs = draft.activeOrTroubled.flatMap((cluster) => {
     const progress = progressOf(draft, cluster.name);
-    if (!isInProgress(progress.status) && !hasUnrelatedRun(progress)) return [];
+    if (!occupiesSlot(progress) && !hasUnrelatedRun(progress)) return [];
     // A cluster that is retried in an earlier wave must also respect the labels of the running cluster's wave.
     const ownWaveLabels = draft.train.spec.waves.find((w) => w.name === cluster.wave)?.apart ?? [];
     return antiAffinityKeys(cluster, [...antiAffinityLabels, ...ownWaveLabels]);
@@ -57,9 +83,7 @@ function startEligible(
   const { atOnce: maxConcurrent, apart: antiAffinityLabels } = wave;
   const activeLabels = labelsInUse(draft, antiAffinityLabels);
   // Count the runs of every wave, because a previous train may have left some in later waves.
-  const inProgress = draft.activeOrTroubled.filter(({ name }) =>
-    isInProgress(progressOf(draft, name).status),
-  );
+  const inProgress = draft.activeOrTroubled.filter(({ name }) => occupiesSlot(progressOf(draft, name)));
   let capacity = maxConcurrent - inProgress.length;
   const findSlot = createSlotFinder(train);
   const durationMs = medianRunMs(progress.took) ?? 0;

@@ -33,6 +33,7 @@ import { addUnverified } from '../../engine/follow-ups.js';
 import { hasBackupTool, verifyOldBackups } from '../../engine/backups.js';
 import { requestPlan } from '../../engine/kind.js';
 import { runWorkflow, planWorkflow } from '../../launch/entry.js';
+import { holdFinalization } from '../../engine/finalization-hold.js';
 
 /*
  * `state.inPlace.stage` determines the next step, and what happens if that step fails:
@@ -124,6 +125,8 @@ function attemptOnlineStep(run: InPlaceRun): Promise<StepResult | 'complete'> {
     );
   if (next) {
     const [id, title, body] = next;
+    const hold = id === 'accept' ? holdFinalization(run, id) : undefined;
+    if (hold) return hold;
     const deletion = { data: 'the data of the previous version', verify: () => verifyBeforeFinalizing(run) };
     return attempt(run, { id, type: inPlaceStepTypes[id], title, ...deletion }, () => body(run));
   }

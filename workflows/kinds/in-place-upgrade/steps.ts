@@ -19,6 +19,7 @@ import {
   upgradeChangeId,
 } from './in-place-run.js';
 import { handOverBackups } from '../../engine/backups.js';
+import { tryReactivate } from '../../engine/suspend.js';
 
 /* The steps of an in-place major upgrade during which the cluster accepts writes. */
 
@@ -75,6 +76,8 @@ export async function backUp(run: InPlaceRun): Promise<void> {
 }
 
 export async function verifyBeforeFinalizing(run: InPlaceRun): Promise<void> {
+  // A wave's soak period is usually long enough to suspend the run.
+  if (run.state.finalizationHold) await tryReactivate(run);
   await verify(run);
   addTasks(run, await requireBackup(run, inputOf(run), 'finalize'));
   if (patched('archiving-is-verified-before-deletion'))

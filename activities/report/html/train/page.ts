@@ -7,6 +7,8 @@ import {
   headline,
   isOnTarget,
   otherCounts,
+  followUpLines,
+  servesTarget,
   forecastLines,
   type ShownCluster,
   clusterStatusLine,
@@ -84,7 +86,11 @@ const paragraph = ({ text }: ViewLine): Markup =>
   text.startsWith(' ') ? html`<p><code>${text.trim()}</code></p>` : html`<p>${text}</p>`;
 
 function waitsBox(train: Train): Markup | false {
-  const lines = [...waitsOf(train).flatMap(waitLines), ...forecastLines(train)];
+  const lines = [
+    ...waitsOf(train).flatMap(waitLines),
+    ...forecastLines(train),
+    ...followUpLines(train, clustersOf(train)),
+  ];
   const boxClass =
     train.progress.status === 'halted'
       ? 'failure-box'
@@ -101,7 +107,7 @@ function waitsBox(train: Train): Markup | false {
 function figures(train: Train, clusters: readonly ShownCluster[], asOf: string): Markup {
   const { spec, progress, startedAt } = train;
   const writes = sumProbeResults(train);
-  const upgradedCount = clusters.filter(isOnTarget).length;
+  const upgradedCount = clusters.filter(servesTarget).length;
   const behind = otherCounts(clusters).join(', ');
   const measured = writes
     ? [
@@ -155,7 +161,7 @@ const toneColors: Readonly<Record<Tone, string>> = {
 function statusDetail(train: Train, cluster: ShownCluster): string {
   const { name, status, why, waits, busySince } = cluster;
   if (status === 'failed' || status === 'refused') return attentionReason(name, cluster);
-  if (status === 'skipped' || (status === 'pending' && busySince !== undefined))
+  if (status === 'skipped' || cluster.finalization || (status === 'pending' && busySince !== undefined))
     return clusterStatusLine(train, cluster).text;
   return waits?.why ?? why ?? '';
 }
