@@ -69,7 +69,7 @@ export interface TrainFixture {
   readonly runs: TrainRuns;
   /** The environment from which the worker resolves secrets. */
   readonly env: Record<string, string>;
-  cluster(version?: string): FleetCluster;
+  cluster(version?: string, model?: Model): FleetCluster;
   start(
     clusters: readonly FleetCluster[],
     fields?: Record<string, unknown>,
@@ -149,8 +149,8 @@ export async function createTrainFixture({
     env,
     runs: ports.runs,
     receiver: hooks.receiver,
-    cluster(version) {
-      const [name, model] = [`c-${shortId()}`, smallModel(version)];
+    cluster(version, model = smallModel(version)) {
+      const name = `c-${shortId()}`;
       const modelDeps = modelDependencies(model);
       let observeBarrier: Barrier | undefined;
       models.set(name, {

@@ -75,6 +75,7 @@ export function createTrain(spec: object, given: Clusters) {
   const iso = (): string => new Date(train.now).toISOString();
   const defaultOutcome = (action: TrainAction): ActionOutcome => {
     if (action.kind === 'notify') train.told.push(action.message);
+    if (action.kind === 'finalize') train.waits(action.cluster);
     if (action.kind !== 'plan' && action.kind !== 'start') return { kind: 'done' };
     if (train.runs.get(action.cluster)?.kind === 'busy') return { kind: 'busy' };
     if (action.kind === 'plan')
@@ -155,8 +156,17 @@ export function createTrain(spec: object, given: Clusters) {
       train.end(name, how);
       return train.settle();
     },
+    /** Pauses a run before its finalization, and returns the actions that follow. */
+    cutOver(name: string, held: Pick<Ended, 'lost' | 'gapMs'> = {}): string[] {
+      train.runs.set(name, { ...openRun(name), held, waits: { phase: 'paused', why: 'cut over' } });
+      return train.settle();
+    },
     waits(name: string, phase?: 'blocked' | 'paused' | 'waiting-for-window'): void {
-      train.runs.set(name, { ...openRun(name), waits: phase && { phase, why: `the run is ${phase}` } });
+      train.runs.set(name, {
+        ...openRun(name),
+        held: undefined,
+        waits: phase && { phase, why: `the run is ${phase}` },
+      });
     },
     /** Sends an operator request. Returns the reason for rejection, or `undefined` if it is accepted. */
     ask(action: TrainControl, input: TrainControlInput = {}): string | undefined {
