@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, dirname } from 'node:path';
 import { createLogUpdate } from 'log-update';
 import { capitalized } from '../../core/format.js';
-import type { RollgateError } from '../../core/index.js';
-import { isOver, type RunState } from '../../core/index.js';
+import { type RollgateError, isOver, type RunState } from '../../core/index.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { stageText, describePipelineRollback } from '../../core/pipeline/next-stage.js';
 import {
@@ -31,6 +30,7 @@ import {
   timelineOf,
 } from './run-lines.js';
 import { asStale, progressText } from '../../core/run/progress.js';
+import { waitUntil } from '../../adapters/util/poll.js';
 
 /** Receives the updates of a watched run. `end` receives undefined if watching failed or was interrupted. */
 interface RunDisplay {
@@ -77,7 +77,7 @@ export async function watchRun(
     } finally {
       display.end(last && withPaths(last));
     }
-    if (isOver(last)) printLocalReport(invocation, last);
+    if (isOver(last)) await printLocalReport(invocation, last);
     if (!needsPrompt(last)) return exitCodeOf(last);
     const isAnswered = await promptForApproval(invocation, handle, last, (isEnd, signal) =>
       follow({
@@ -93,13 +93,16 @@ export async function watchRun(
 }
 
 /** The state of a run does not contain the worker's directories, but those of embedded workers are known. */
-function printLocalReport({ context, log }: Invocation, { pipeline, run }: RunState): void {
+async function printLocalReport({ context, log }: Invocation, { pipeline, run }: RunState): Promise<void> {
   const path = join(
     artifactsDirectory(stateDirectory(context.env)),
     pipeline?.runId ?? run.id,
     'report.html',
   );
-  if (existsSync(path)) log(`Report on this host: ${path}`);
+  // A run writes its report after its state shows the outcome.
+  const timeoutMs = existsSync(dirname(path)) ? 10_000 : 0;
+  if (await waitUntil(() => existsSync(path), { pollMs: 100, timeoutMs }))
+    log(`Report on this host: ${path}`);
 }
 
 const retryingText = (error: RollgateError): string =>
