@@ -1,6 +1,12 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import type { EffectContext } from '../../../../core/index.js';
-import { commentPrefix, renamed, restoreAllTablesSql, substitutes } from '../server/substitutes.js';
+import {
+  commentPrefix,
+  renamed,
+  restoreAllTablesSql,
+  substitutes,
+  triggerFunction,
+} from '../server/substitutes.js';
 import { exclusiveTransaction, isUserSchema } from '../major/bookkeeping.js';
 import { bypassDdlGuard } from '../server/objects.js';
 import type { Server } from '../server/primary.js';
@@ -15,7 +21,6 @@ import { publicationOptions } from './publications.js';
  */
 
 const alterQuietly = `${bypassDdlGuard}; SET LOCAL session_replication_role = replica`;
-const triggerFunction = (scratch: string): string => `${scratch}.publish_new_tables()`;
 
 /** PL/pgSQL that adds the missing tables to each substitute. */
 const addTables = (scratch: string): string => `DECLARE p record; BEGIN

@@ -10,7 +10,7 @@ import {
   RollgateError,
   type ScratchFacet,
 } from '../../../../core/index.js';
-import { restoreAllTablesSql } from './substitutes.js';
+import { restoreAllTablesSql, triggerFunction } from './substitutes.js';
 import { waitUntil } from '../../../util/poll.js';
 import { bypassDdlGuard, probeRole } from './objects.js';
 import { filterNodes, onPrimary, primaryOrError, locatePrimary, type Server, serverOf } from './primary.js';
@@ -67,12 +67,19 @@ export function createScratch(sessions: Sessions): ScratchFacet {
     async drop(cluster) {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await locatePrimary(sessions, cluster);
-      await primary.withClient(async (client) => {
-        if (await schemaExists(client, schema))
-          await client.query(`DROP SCHEMA ${schema} CASCADE; ${restoreAllTablesSql}`);
+      const isKept = await primary.withClient(async (client) => {
+        const existed = await schemaExists(client, schema);
+        if (existed) await client.query(`${dropSchemaSql(schema)}; ${restoreAllTablesSql}`);
         await dropProbeRole(client);
+        return existed && yieldsRows(client, 'SELECT FROM pg_namespace WHERE nspname = $1', [schema]);
       });
       await dropScratchDatabase(primary);
+      if (isKept)
+        throw new RollgateError(
+          'SYSTEM_REFUSED',
+          `schema ${schema} was kept, because it contains objects that rollgate did not create; move them to another schema first`,
+          `Use ALTER ... SET SCHEMA for each object, then run DROP SCHEMA ${schema}.`,
+        );
     },
 
     async prove(cluster, { token, from, on: nodes, timeoutMs, pollMs }, ctx) {
@@ -103,6 +110,13 @@ const createSchemaSql = (schema: string): string => `
   CREATE TABLE ${schema}.ledger (run_id text, writer int, seq bigint, PRIMARY KEY (run_id, writer, seq));
   GRANT USAGE ON SCHEMA ${schema} TO PUBLIC;
   GRANT SELECT ON ${schema}.canary, ${schema}.ledger TO PUBLIC`;
+
+/** With the default `search_path`, a role that has the name of the schema creates its own objects there. */
+const dropSchemaSql = (schema: string): string => `
+  DROP TABLE IF EXISTS ${schema}.canary, ${schema}.ledger CASCADE;
+  DROP FUNCTION IF EXISTS ${triggerFunction(schema)} CASCADE;
+  DO $$ BEGIN DROP SCHEMA ${schema};
+  EXCEPTION WHEN dependent_objects_still_exist THEN COMMENT ON SCHEMA ${schema} IS NULL; END $$`;
 
 /**
  * A preflight check that creates the schema and rolls back, because an event trigger or a full disk could

@@ -16,3 +16,5 @@ export const restoreAllTablesSql = `DO $$ DECLARE p record; BEGIN
   FOR p IN ${substitutes} AND to_regnamespace('${bookkeeping}') IS NULL LOOP
     EXECUTE format('DROP PUBLICATION %1$I; ALTER PUBLICATION %2$I RENAME TO %1$I', p.pubname, p.original);
   END LOOP; END $$`;
+
+export const triggerFunction = (scratch: string): string => `${scratch}.publish_new_tables()`;

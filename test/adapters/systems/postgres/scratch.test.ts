@@ -11,6 +11,15 @@ beforeAll(async () => {
 });
 afterAll(() => real.dispose());
 
+it("the cleanup keeps an operator's table in the scratch schema, and says so", async () => {
+  const { cluster, ctx, system } = real;
+  await system.scratch.create(cluster, ctx);
+  await real.sql('pg-1', 'CREATE TABLE rollgate.invoices AS SELECT 1 AS id');
+  await expect(system.scratch.drop(cluster, ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  expect(await real.sql('pg-1', 'TABLE rollgate.invoices')).toEqual([{ id: 1 }]);
+  await real.sql('pg-1', 'DROP TABLE rollgate.invoices; DROP SCHEMA rollgate');
+});
+
 it('the scratch tables work outside a FOR ALL TABLES publication, and their database is dropped', async () => {
   const { cluster, ctx, system } = real;
   const databases = () => real.sql('pg-1', 'SELECT datname FROM pg_database ORDER BY 1');

@@ -75,9 +75,9 @@ it('only the notice of a canceled synchronous wait makes a test write uncertain'
   await real.sql(
     'pg-1',
     `ALTER ROLE ALL SET client_min_messages = error;
-     CREATE FUNCTION rollgate.warn() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE WARNING 'audited'; RETURN NULL; END$$;
-     CREATE TRIGGER warn AFTER INSERT ON rollgate.ledger EXECUTE FUNCTION rollgate.warn();
-     CREATE TRIGGER warn AFTER INSERT ON rollgate.canary EXECUTE FUNCTION rollgate.warn()`,
+     CREATE FUNCTION public.warn() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE WARNING 'audited'; RETURN NULL; END$$;
+     CREATE TRIGGER warn AFTER INSERT ON rollgate.ledger EXECUTE FUNCTION public.warn();
+     CREATE TRIGGER warn AFTER INSERT ON rollgate.canary EXECUTE FUNCTION public.warn()`,
   );
   const probe = createProbe(sessions).connect(real.cluster, { name: 'probe' });
   onTestFinished(() => probe.close());
