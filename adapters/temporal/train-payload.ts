@@ -12,10 +12,7 @@ import { describeGoal, trainTarget } from '../../core/train/operation.js';
 /** Brotli qualities 10 and 11 take seconds for a thousand documents. */
 const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
 
-/**
- * Builds the input that starts or updates a release train. The Cluster documents are compressed, because
- * about 300 of them would otherwise reach Temporal's payload limit.
- */
+/** The Cluster documents are compressed, because about 300 would reach Temporal's payload limit. */
 export const packTrain = (spec: ReleaseTrainSpec, clusters: readonly ClusterSpec[]): TrainDocuments =>
   trainDocuments(spec, clusters, {
     digest: (text) => createHash('sha256').update(text).digest('hex'),

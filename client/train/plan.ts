@@ -187,8 +187,7 @@ function trainRemedy(remedy: string, key: string): string {
 }
 
 /**
- * Plans one cluster. An error that is specific to the cluster becomes a `refused` verdict, so that the other
- * clusters are still planned.
+ * An error that is specific to the cluster becomes a `refused` verdict, so that the others are still planned.
  */
 async function planCluster(planner: Planner, run: RunSpec, key: string): Promise<Verdict> {
   const { cluster } = run;

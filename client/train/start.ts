@@ -7,10 +7,7 @@ import type { Session } from '../session.js';
 import { formatPath } from '../../adapters/spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../../adapters/spec/train-problems.js';
 
-/**
- * Specs that were built in code have not passed the checks of `loadSpecs`.
- * @throws `SPEC_INVALID` if the train is not valid for the clusters.
- */
+/** Specs that were built in code have not passed the checks of `loadSpecs`. */
 export function validateAndPack(specs: TrainSpecs): TrainDocuments {
   const { train, clusters } = specs;
   const names = new Set<string>();
@@ -32,11 +29,7 @@ export function validateAndPack(specs: TrainSpecs): TrainDocuments {
   );
 }
 
-/**
- * Starts a release train and returns the ID of its first workflow execution.
- * @throws `POLICY_VIOLATED` if a cluster requires a signed start.
- * @throws `RUN_ALREADY_RUNNING` if a train with the same name is in progress.
- */
+/** Returns the ID of the train's first workflow execution. */
 export async function startTrain(session: Session, documents: TrainDocuments): Promise<string> {
   const { name } = documents.spec;
   const workflowId = trainIdOf(name);

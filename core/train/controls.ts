@@ -201,7 +201,6 @@ const requestOrigin = ({ by, reason }: TrainControlInput, at: string): RequestOr
 
 const maxRequests = 100;
 
-/** `result` describes the effect of the request or the reason for its rejection. */
 export function recordRequest(
   train: Train,
   action: TrainControl,

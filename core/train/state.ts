@@ -48,7 +48,6 @@ export interface TrainDocuments {
 /** Similar documents compress well together, but each action carries a whole pack. */
 export const clustersPerPack = 64;
 
-/** Returns the pack that contains the action's cluster, or `undefined` for a notification. */
 export const packFor = ({ fleet, packs }: TrainDocuments, action: TrainAction): string | undefined =>
   'cluster' in action
     ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / clustersPerPack)]
@@ -473,10 +472,7 @@ const notStarted: ClusterProgress = { status: 'pending' };
 export const storedProgress = ({ progress }: Pick<Train, 'progress'>, cluster: string): ClusterProgress =>
   getOwn(progress.clusters, cluster) ?? notStarted;
 
-/**
- * Returns the reason that a cluster needs an operator, or a command that shows it if the reason was trimmed
- * from the state.
- */
+/** The reason may have been trimmed from the state. */
 export const attentionReason = (
   cluster: string,
   { status, why, waits }: Pick<ClusterProgress, 'why' | 'waits'> & { readonly status: ClusterStatus },

@@ -17,7 +17,6 @@ export function buildRunSpec(spec: ReleaseTrainSpec, cluster: ClusterSpec, isWav
 const irreversibleRisk = 'a point of no return';
 const primaryRestartRisk = 'an in-place restart of the primary';
 
-/** Returns the parts of a plan that an approval covers. */
 export const approvalTerms = ({
   nodes,
   steps,

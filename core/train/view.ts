@@ -158,10 +158,7 @@ function urgencyOf({ status, waits, finalization }: ShownCluster): number {
   return isInProgress(status) ? (waits ? 3 : 2) : Number(status === 'skipped');
 }
 
-/**
- * Returns the train's waits, plus one for runs that are waiting for a maintenance window. Without it, the
- * train could show as waiting with no reason.
- */
+/** Adds a wait for runs that need a maintenance window, so that a waiting train always shows a reason. */
 export function waitsOf(train: Train): TrainWait[] {
   const { waits, endedAt } = train.progress;
   const closed = clustersOf(train).filter(
@@ -201,7 +198,6 @@ export interface TrainEvent {
   readonly text: string;
 }
 
-/** Returns the train's events and operator requests, oldest first. */
 export function eventsOf({ progress, requests }: Train): TrainEvent[] {
   const requestEvents = requests.map(({ at, action, by, reason, accepted, what: result }): TrainEvent => ({
     at,
@@ -238,10 +234,7 @@ const waitSubjects: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
   busy: 'another run',
 };
 
-/**
- * Returns a one-line summary for the Temporal UI. It contains no user-supplied text, because Temporal rejects
- * summaries over 400 bytes.
- */
+/** The summary contains no user-supplied text, because Temporal rejects summaries over 400 bytes. */
 export function summarizeTrain(train: Train): string {
   const { status, wave, waits } = train.progress;
   const { clusters } = train.fleet;

@@ -36,20 +36,15 @@ import { setCurrentState } from '../engine/current-state.js';
  * activity, which sets `progress.revision` to match.
  */
 
-/** How long the reply to a request waits for the resulting decision. */
 const replyTimeoutMs = 5000;
 
-/** Returns the state without the bulky compressed Cluster documents. */
 export function withoutPacks(state: TrainState): Train {
   const train: Train & { packs?: unknown } = { ...state };
   delete train.packs;
   return train;
 }
 
-/**
- * Displays the train in the Temporal UI, below an optional warning. Only the current details are used,
- * because the SDK cannot carry static details across continue-as-new.
- */
+/** Only the current details are used, because the SDK cannot carry static details across continue-as-new. */
 export function publishTrain(state: TrainState, warning?: string): void {
   const header = warning === undefined ? [] : [`**${warning}**`];
   const footer = `To find this train's runs, filter workflows by the search attribute ${trainAttribute}. To see the status in a terminal, run \`rollgate train status ${state.spec.name}\`.`;
@@ -139,10 +134,7 @@ export function installTrainControls(state: TrainState, loop: LoopState): void {
   }
 }
 
-/**
- * Extracts the known string fields. A payload can be arbitrary JSON, and an exception in a handler would
- * block the workflow indefinitely.
- */
+/** A payload can be arbitrary JSON, and an exception in a handler would block the workflow indefinitely. */
 function stringFields(payload: unknown): TrainControlInput {
   const entries = typeof payload === 'object' && payload !== null ? Object.entries(payload) : [];
   return Object.fromEntries(

@@ -47,7 +47,6 @@ const softLimit = { iterations: 40, ms: 86_400_000 };
 const hardLimit = { iterations: 80, bytes: 8 * 2 ** 20, events: 8192 };
 /** Actions that finish within this time are processed by a single decision. */
 const batchMs = 1000;
-/** How long continue-as-new waits for actions in flight. */
 const drainMs = 5000;
 /** The delay after a non-retryable failure of `watchTrain`. */
 const retryMs = 60_000;
@@ -144,9 +143,7 @@ async function nextDecision(state: TrainState, loop: LoopState): Promise<TrainDe
   }
 }
 
-/**
- * Continues as new. Actions that are still in flight are repeated, which is safe because they are idempotent.
- */
+/** Actions that are still in flight are repeated, which is safe because they are idempotent. */
 async function continueTrainAsNew(state: TrainState, loop: LoopState): Promise<never> {
   // Do not wait for plans, which are read-only and can take minutes.
   await condition(() => state.underway.every(({ kind }) => kind === 'plan'), drainMs);

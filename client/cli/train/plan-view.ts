@@ -21,7 +21,6 @@ const finalizationNote = line(
   'attention',
 );
 
-/** The number of clusters listed without `--verbose`. */
 const defaultLimit = 10;
 
 /**

@@ -1,17 +1,11 @@
 import type { ClusterProgress } from '../state.js';
 import { type Draft, progressOf, updateCluster } from './draft.js';
 
-/*
- * Remembers which problems of a cluster have already halted its release train or been reported to operators,
- * so that each problem raises one alert. The marks are stored in the cluster's `known` list.
- */
+/* Each problem of a cluster raises one alert. The marks are stored in the cluster's `known` list. */
 
 const notified = 'told' as const;
 
-/**
- * Records that a failure, lost writes or a write gap halted the train, which also notifies operators. Returns
- * false if that cause was already recorded.
- */
+/** A halt also notifies operators. Returns false if that cause was already recorded. */
 export function recordHaltCauseOnce(
   draft: Draft,
   cluster: string,

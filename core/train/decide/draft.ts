@@ -32,10 +32,7 @@ export interface Draft {
   readonly clustersWithAction: Set<string>;
 }
 
-/**
- * Starts a decision that covers all requests so far (`revision`). The reasons for waiting are recomputed each
- * time.
- */
+/** The decision covers all requests so far (`revision`). */
 export function createDraft(train: Train, now: number, digest: Draft['digest']): Draft {
   const { progress, underway, wanted } = train;
   return {
@@ -60,11 +57,9 @@ export function createDraft(train: Train, now: number, digest: Draft['digest']):
 export const progressOf = ({ progress, train }: Draft, cluster: string): ClusterProgress =>
   getOwn(progress.clusters, cluster) ?? storedProgress(train, cluster);
 
-/** Returns the cluster's status in the draft, taking an operator's skip request into account. */
 export const currentStatus = (draft: Draft, cluster: string): ClusterStatus =>
   statusOf(draft.train, cluster, progressOf(draft, cluster));
 
-/** An update that changes nothing is not recorded. */
 export function updateCluster(draft: Draft, cluster: string, update: Partial<ClusterProgress>): void {
   const previous = progressOf(draft, cluster);
   const differs = (key: keyof ClusterProgress): boolean =>
@@ -87,7 +82,6 @@ export function addAction(draft: Draft, action: TrainAction): void {
 
 const limits = { events: 100, characters: 10_000 };
 
-/** Appends an event, and drops the oldest events that exceed the size limits. */
 export function logEvent({ progress, at }: Draft, text: string): void {
   const events = [...progress.events, { at, text: clipText(text) }].slice(-limits.events);
   let characters = 0;
@@ -121,7 +115,6 @@ export function planInputDigester(draft: Draft): (cluster: TrainCluster) => stri
 export const zoneOf = ({ spec, fleet }: Pick<Train, 'spec' | 'fleet'>): string =>
   timeZoneOf([spec, ...fleet.calendars]);
 
-/** Formats a time in the train's time zone, rounded up to a second. */
 export const formatTrainTime = ({ train }: Draft, time: number): string =>
   formatLocalTime(Math.ceil(time / 1000) * 1000, zoneOf(train));
 

@@ -7,11 +7,6 @@ import type { IndexedDraft } from './index-clusters.js';
 import { queueNotification } from './messages.js';
 import { failedOrBlockedClusters, recoveryCommands } from './needs-operator.js';
 
-/*
- * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A
- * halted train starts no runs until an operator resumes it.
- */
-
 export interface MetricVerdict {
   readonly verdict: 'fine' | 'bad' | 'unknown';
   /** The value and threshold, such as `3.1, above 2`, or the reason that the metric is unavailable. */
@@ -24,10 +19,7 @@ const maxCauses = 5;
 
 const verdictLabels = { fine: 'back in range', bad: 'out of range', unknown: 'unavailable' } as const;
 
-/**
- * Halts the train if there is a new cause. Each cause halts it only once, so that an operator can resume past
- * it.
- */
+/** Each cause halts the train only once, so that an operator can resume past it. */
 export function haltIfNeeded(draft: IndexedDraft, metrics: Readonly<Record<string, MetricVerdict>>): void {
   const { train, progress, at } = draft;
   const { lost, others } = collectClusterCauses(draft);

@@ -3,11 +3,7 @@ import type { TrainMessage, Undelivered } from '../state.js';
 import { clipText } from '../text.js';
 import { addAction, type Draft, iso, logEvent } from './draft.js';
 
-/*
- * The notification outbox of a release train. Each receiver gets its messages in order, and failed deliveries
- * are retried with exponential backoff. This module only adds `notify` actions to a decision. The workflow
- * executes them and passes their outcomes to a later decision.
- */
+/* Each receiver gets its messages in order, and failed deliveries are retried with exponential backoff. */
 
 /**
  * The queue limit per receiver. Failing receivers share one limit, so that a long outage cannot fill the

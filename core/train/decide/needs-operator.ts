@@ -72,7 +72,6 @@ export function reportStuckClusters(draft: IndexedDraft): void {
   queueNotification(draft, 'needs-person', at, message, commands);
 }
 
-/** Notifies operators once when an open-ended wait has lasted for an hour. */
 export function reportStandstill(draft: Draft): void {
   const { progress, now, at } = draft;
   const wait = progress.waits.find((w) => w.isStandstill);

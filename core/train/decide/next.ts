@@ -28,7 +28,6 @@ export interface TrainObservation {
   readonly began?: number;
 }
 
-/** How long a finished train keeps trying to deliver its remaining notifications. */
 const finalDeliveryMs = 900_000;
 
 /**
@@ -121,10 +120,7 @@ function startBlockers({ train, progress }: Draft, runs: TrainObservation['runs'
   return waits;
 }
 
-/**
- * Advances the first wave that has not finished its runs, soak period and finalization. Returns true if the train can
- * complete.
- */
+/** Returns true if the train can complete. */
 function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   const { train, progress, now, at } = draft;
   for (const wave of train.spec.waves) {

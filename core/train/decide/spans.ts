@@ -24,10 +24,7 @@ const isOpen = ({ to }: TrainSpan): boolean => to === undefined;
 
 const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): string => `${kind} ${cluster}`;
 
-/**
- * Closes finished waits and opens new ones. Failed runs are recorded too, because a retry erases the
- * cluster's progress.
- */
+/** Failed runs are recorded too, because a retry erases the cluster's progress. */
 export function recordSpans(draft: IndexedDraft): void {
   const { train, progress, at } = draft;
   const current: TrainSpan[] = trainWaitKinds

@@ -27,9 +27,7 @@ export interface RunQuery {
   readonly since?: string;
 }
 
-/** A start request expires after this time. */
 export const startWithinMs = 60_000;
-/** The allowance for clock skew between workers. */
 const skewMs = 30_000;
 /**
  * After this many failed starts, the cluster is marked as refused instead of being retried silently forever.

@@ -61,7 +61,6 @@ export function finalizeWave(draft: IndexedDraft, wave: WaveSpec, cutOver: reado
   }
 }
 
-/** Returns the anti-affinity `label=value` pairs of all clusters that have a run, including an unrelated one. */
 function labelsInUse(draft: IndexedDraft, antiAffinityLabels: readonly string[]): Set<string> {
   const pairs = draft.activeOrTroubled.flatMap((cluster) => {
     const progress = progressOf(draft, cluster.name);

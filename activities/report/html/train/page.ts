@@ -81,7 +81,6 @@ function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCl
   return lost > 0 && callout('alarm', `${counted(lost, 'acknowledged write')} lost`, text);
 }
 
-/** Renders a line of the terminal view. Indented lines are commands. */
 const paragraph = ({ text }: ViewLine): Markup =>
   text.startsWith(' ') ? html`<p><code>${text.trim()}</code></p>` : html`<p>${text}</p>`;
 

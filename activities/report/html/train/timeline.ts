@@ -125,7 +125,6 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
 
 const addMs = (iso: string, ms: number): string => new Date(Date.parse(iso) + ms).toISOString();
 
-/** Returns the bar of a cluster's latest run, if any. */
 function runBars(cluster: ShownCluster): Bar[] {
   const { status, startedAt: from, tookMs = 0 } = cluster;
   if (from === undefined) return [];
