@@ -132,7 +132,7 @@ function initialPipelineState({ pipeline: spec, stages }: PipelineInput): Pipeli
     stages: stages.map((stage, i) => ({
       name: documentOf(stage).name,
       kind: kindOfSpec(stage).name,
-      to: kindOfSpec(stage).stage?.to(stage) ?? '',
+      to: kindOfSpec(stage).stage?.to?.(stage) ?? kindOfSpec(stage).target(stage),
       runId: `${runId}.${i + 1}`,
     })),
   };

@@ -123,9 +123,9 @@ interface StageDescriptor<S extends RunState> {
   blocksRollback?(state: S): boolean;
   /** Returns the version that the stage installs, whose artifacts the other stages then also check. */
   installs?(spec: S['spec']): string;
-  /** Returns the target for the table of stages. */
-  to(spec: S['spec']): string;
-  aim(to: string): string;
+  /** Returns the target for the table of stages, if it differs from `target`. */
+  to?(spec: S['spec']): string;
+  aim?(to: string): string;
   /**
    * Describes a rollback of this stage. Returns `undefined` for the default text, or `none` if it is
    * impossible.
@@ -159,3 +159,9 @@ export type Merged<Union> = (Union extends unknown ? (member: Union) => void : n
   : never;
 
 export const merge = (parts: readonly (object | undefined)[]): unknown => Object.assign({}, ...parts);
+
+export const roleAndVersionColumns: PlanLayout['columns'] = [
+  ...commonColumns,
+  ['role', (n) => n.role],
+  ['version', (n) => n.from],
+];

@@ -35,7 +35,7 @@ export function pipelineHeading({ run, asOf, direction, stages }: PipelineSummar
     run,
     asOf,
     kind: 'pipeline',
-    goal: stages.map(({ kind, to }) => kindNamed(kind)?.stage?.aim(to) ?? to).join(', then '),
+    goal: stages.map(({ kind, to }) => kindNamed(kind)?.stage?.aim?.(to) ?? to).join(', then '),
     progress: `${completed} of ${counted(stages.length, 'stage')} completed${rollback}`,
     reference: ['pipeline ', bold(run.name)],
   };

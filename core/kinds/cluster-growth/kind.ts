@@ -96,8 +96,6 @@ export const clusterGrowth = {
       });
       return kept.length > 0 ? `does not undo ${kept.join(' or ')}` : undefined;
     },
-    to: ({ growth }) => describeGrowth(growth),
-    aim: (to) => to,
   },
   afterEnd: () => ({
     remedy: "To remove nodes that were added, use the database's own administration tools.",

@@ -4,7 +4,7 @@ import { describeBackup } from '../../run/wording.js';
 import type { InPlaceRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { clusterChanges } from './cluster-changes.js';
 import { inPlaceChanges } from './activities.js';
 import { noSwitchover } from '../../safety/kinds.js';
@@ -69,12 +69,7 @@ export const inPlaceUpgrade = {
   plan: {
     heading: ['In-place major upgrade of', ' to'],
     done: 'all nodes already run this major version',
-    columns: [
-      ...commonColumns,
-      ['role', (n) => n.role],
-      ['version', (n) => n.from],
-      ['upgrade', (n) => n.conversion ?? ''],
-    ],
+    columns: [...roleAndVersionColumns, ['upgrade', (n) => n.conversion ?? '']],
     matches: (nodes) => nodes.some((n) => n.conversion !== undefined),
   },
   aim: ({ direction, spec }) =>
@@ -105,8 +100,6 @@ export const inPlaceUpgrade = {
   },
   stage: {
     isUndoable: () => false,
-    to: ({ inPlace }) => inPlace.to,
-    aim: (to) => to,
     undo: ({ inPlace }) => (inPlace.stage === 'opened' ? 'none' : undefined),
   },
   afterEnd: (state) => ({

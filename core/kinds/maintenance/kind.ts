@@ -1,7 +1,7 @@
 import { all, flag, list, optional, text } from '../../api/shapes.js';
 import type { MaintenanceRunState } from './types.js';
 import type { MaintenanceSpec } from './spec.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import { line } from '../../run/view-block.js';
 import { taskChanges } from './activities.js';
@@ -33,12 +33,7 @@ export const maintenance = {
     heading: ['Maintenance of', ':'],
     done: 'no selected node has a pending restart',
     rollback: 'the run can be canceled at any step, but applied settings and tasks are not undone',
-    columns: [
-      ...commonColumns,
-      ['role', (n) => n.role],
-      ['version', (n) => n.from],
-      ['pending settings', (n) => n.pendingSettings ?? ''],
-    ],
+    columns: [...roleAndVersionColumns, ['pending settings', (n) => n.pendingSettings ?? '']],
     matches: (nodes) => nodes.some((n) => n.pendingSettings !== undefined),
   },
   aim: ({ direction, spec }) =>
@@ -56,8 +51,6 @@ export const maintenance = {
   stage: {
     isUndoable: () => false,
     keeps: () => 'does not undo applied settings and tasks',
-    to: (spec) => describeMaintenance(spec.maintenance),
-    aim: (to) => to,
     undo: () => 'a rollback cancels this stage',
   },
   train: {

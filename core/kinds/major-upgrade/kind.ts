@@ -71,8 +71,6 @@ export const storageMigration = {
   stage: {
     // A completed major upgrade has been finalized, which is irreversible.
     isUndoable: () => false,
-    to: ({ destination }) => destination.name,
-    aim: (to) => to,
     undo({ migration }) {
       if (isRetiring(migration)) return 'none';
       // After the cutover, undoing the upgrade takes two rollback requests.

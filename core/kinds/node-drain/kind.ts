@@ -1,6 +1,6 @@
 import { text } from '../../api/shapes.js';
 import type { DrainRunState } from './types.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { sharedSteps, reversible } from '../../safety/kinds.js';
 
 export const nodeDrain = {
@@ -28,7 +28,7 @@ export const nodeDrain = {
   plan: {
     heading: ['Node drain in', ':'],
     done: 'no node needs to be drained',
-    columns: [...commonColumns, ['role', (n) => n.role], ['version', (n) => n.from]],
+    columns: roleAndVersionColumns,
   },
   aim: ({ spec }) => `drain of ${spec.drain.node}`,
   undo: () => undefined,

@@ -55,8 +55,6 @@ export const rollingUpgrade = {
   stage: {
     isUndoable: () => true,
     installs: ({ upgrade }) => upgrade.to,
-    to: ({ upgrade }) => upgrade.to,
-    aim: (to) => to,
   },
   train: {
     key: 'upgrade',

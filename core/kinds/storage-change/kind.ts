@@ -3,7 +3,7 @@ import type { StorageRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
 import type { WantedStorage } from './spec.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import type { OtherStorage } from './run.js';
 import { storageChanges } from './activities.js';
@@ -44,12 +44,7 @@ export const storageChange = {
   plan: {
     heading: ['Storage change of', ' to'],
     done: 'all nodes already use the requested storage',
-    columns: [
-      ...commonColumns,
-      ['role', (n) => n.role],
-      ['version', (n) => n.from],
-      ['current storage', (n) => n.storage ?? ''],
-    ],
+    columns: [...roleAndVersionColumns, ['current storage', (n) => n.storage ?? '']],
     matches: (nodes) => nodes.some((n) => n.storage !== undefined),
   },
   aim: ({ direction, spec }) =>
@@ -80,8 +75,6 @@ export const storageChange = {
       : undefined,
   stage: {
     isUndoable: () => false,
-    to: ({ storageChange: { to } }) => describeStorage(to),
-    aim: (to) => to,
     undo: ({ acceptedAt }) => (acceptedAt === undefined ? undefined : 'none'),
   },
   afterEnd: () => ({

@@ -2,7 +2,7 @@ import { all, optional, text } from '../../api/shapes.js';
 import type { SwitchoverRunSpec, SwitchoverRunState } from './types.js';
 import { describeSelection } from './selection.js';
 import { sharedSteps, reversible } from '../../safety/kinds.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { choosesPrimary } from '../../plan/capabilities.js';
 
 const target = (spec: SwitchoverRunSpec): string => describeSelection(spec.switchover);
@@ -29,7 +29,7 @@ export const switchover = {
     heading: ['Switchover of', ' to'],
     done: 'the primary does not need to change',
     rollback: 'none; a rollback switches back, unless the system elects its own leader',
-    columns: [...commonColumns, ['role', (n) => n.role], ['version', (n) => n.from]],
+    columns: roleAndVersionColumns,
   },
   aim: ({ direction, spec }) => `${direction === 'forward' ? '' : 'rollback of the '}${goal(target(spec))}`,
   undo: ({ plan, switchovers }) =>
@@ -41,7 +41,6 @@ export const switchover = {
   stage: {
     isUndoable: () => false,
     keeps: () => 'does not switch back after the stage has completed',
-    to: target,
     aim: goal,
   },
 } as const satisfies RunKind<SwitchoverRunState>;

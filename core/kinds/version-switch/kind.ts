@@ -1,6 +1,6 @@
 import { text, switchShape } from '../../api/shapes.js';
 import type { SwitchRunState } from './types.js';
-import { commonColumns, type RunKind } from '../kind.js';
+import { type RunKind, roleAndVersionColumns } from '../kind.js';
 import { describeSwitchRollback } from './undo.js';
 import { switchChanges } from './activities.js';
 import { sharedSteps, noSwitchover } from '../../safety/kinds.js';
@@ -33,12 +33,7 @@ export const versionSwitch = {
   plan: {
     heading: ['Version switch of', ' to'],
     done: 'all nodes are already at this feature level',
-    columns: [
-      ...commonColumns,
-      ['role', (n) => n.role],
-      ['version', (n) => n.from],
-      ['feature level', (n) => n.level ?? 'unknown'],
-    ],
+    columns: [...roleAndVersionColumns, ['feature level', (n) => n.level ?? 'unknown']],
     matches: (nodes) => nodes.some((n) => n.level !== undefined),
   },
   aim: ({ direction, spec, plan }) =>
