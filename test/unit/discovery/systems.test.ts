@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { assert, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, assert, expect, onTestFinished, test, vi } from 'vitest';
 import { createApi } from '../../../adapters/hosts/kubernetes/api.js';
 import { discoverCluster } from '../../../adapters/discovery/index.js';
 import { readSet, type StatefulSet } from '../../../adapters/hosts/kubernetes/objects.js';
@@ -12,6 +12,9 @@ import { etcdDiscovery } from '../../../adapters/systems/etcd/discover.js';
 import type { AddressDiscovery } from '../../../adapters/systems/discovery.js';
 import { DatabaseLogin } from '../../../adapters/discovery/setup/database-login.js';
 
+// Test files share a process, so neither earlier nor later files may share these modules.
+vi.hoisted(() => vi.resetModules());
+afterAll(() => vi.resetModules());
 vi.mock('../../../adapters/hosts/kubernetes/api.js');
 vi.mock('../../../adapters/hosts/kubernetes/objects.js');
 vi.mock('../../../adapters/hosts/kubernetes/set-checks.js', () => ({ setObstacles: () => [] }));
