@@ -190,6 +190,7 @@ export interface ActivityDependencies {
   readonly secrets: SecretResolver;
   /** The ID of the Temporal namespace that schedules the activities. */
   readonly temporal: string;
+  readonly lacksInventory?: boolean;
   /** Absent where no Temporal server runs the activities. */
   readonly workflows?: {
     ownId(): string;

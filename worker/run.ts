@@ -182,7 +182,7 @@ export async function runWorkerProcess(options: WorkerOptions, embedding?: Embed
       taskQueue,
       workflowBundle: bundle,
       activities: guarded({
-        ...createActivities(deps),
+        ...createActivities({ ...deps, lacksInventory: !inventory }),
         ...createTrainActivities(deps, inventory ? withTrustedMetrics(train, inventory.read) : train),
         ...createLaunchActivities({ client, plugins, missing, readInventory }),
         ...createHookActivities(deps),

@@ -1,11 +1,11 @@
 import { workflowInfo } from '@temporalio/workflow';
 import type { Plan } from '../../core/plan/plan.js';
-import { refusedByPolicy } from '../../core/policy/refusal.js';
 import type { Policy } from '../../core/policy/spec.js';
 import type { Authorization, PlanTokens, StarterClaim } from '../../core/policy/state.js';
 import type { RunState } from '../../core/run/state.js';
 import { currentState } from './current-state.js';
 import { clustersOf } from '../../core/run/documents.js';
+import { withoutInventory } from '../../core/policy/refusal.js';
 
 /* Passes the tokens that a worker with an inventory adds to a plan on to the later activities of the run. */
 
@@ -41,10 +41,5 @@ export function storeAuthorization(
   state.authorization = authorization;
   if (authorization?.verifiedStarter !== undefined)
     state.starter = { by: authorization.verifiedStarter, verified: true };
-  if (authorization || declaredPolicies(state).length === 0) return plan;
-  return refusedByPolicy(
-    plan,
-    "the cluster has a policy that cannot be enforced, because it is not in the worker's inventory",
-    'Put the cluster file in a directory on each worker host, and start the workers with --clusters DIR.',
-  );
+  return authorization ? plan : withoutInventory(plan, clustersOf(state.spec));
 }
