@@ -28,7 +28,8 @@ export const switchover = {
   plan: {
     heading: ['Switchover of', ' to'],
     done: 'the primary does not need to change',
-    rollback: 'none; a rollback switches back, unless the system elects its own leader',
+    rollback:
+      'none; until the run ends, a rollback switches back if the system lets rollgate choose the primary',
     columns: roleAndVersionColumns,
   },
   aim: ({ direction, spec }) => `${direction === 'forward' ? '' : 'rollback of the '}${goal(target(spec))}`,
@@ -36,6 +37,14 @@ export const switchover = {
     choosesPrimary(plan?.means) && switchovers.some(({ result }) => result !== 'restored')
       ? 'switches back to the original primary'
       : 'ends the run, and leaves the primary role where it is',
+  nodes: ({ nodes }) => ({
+    kind: 'table',
+    head: ['node', 'group', 'role', 'version'],
+    rows: nodes.map((n) => ({
+      tone: n.status === 'failed' ? 'bad' : 'plain',
+      cells: [n.id, n.group, n.roleAfter ?? n.roleBefore, n.version ?? n.from],
+    })),
+  }),
   canSkip: ({ step }) => step?.startsWith('check/') === true,
   afterEnd: () => ({ remedy: 'To move the primary role again, run: rollgate switchover FILE --to NODE' }),
   stage: {

@@ -8,7 +8,7 @@ import { upToDateRefusals, membershipRefusals, stateRefusals } from '../../plan/
 import { decidePlan, interruptedGroups } from '../../plan/verdict.js';
 import { completePlan } from '../../plan/hash.js';
 import { drainCandidates } from '../node-drain/plan.js';
-import { type GroupView, type NodeId, valueOf } from '../../view.js';
+import { type GroupView, type NodeId, valueOf, type NodeView } from '../../view.js';
 import { reportedVersion } from '../../gates/checks.js';
 import {
   withApprovals,
@@ -24,7 +24,8 @@ import { choosesPrimary } from '../../plan/capabilities.js';
 import { series } from '../../plan/version-path.js';
 import { type ObservedStage, projectCluster } from '../../pipeline/projection.js';
 
-export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan {
+/** @param isStage Checks a switchover that is not needed now, because an earlier stage can move the primary role. */
+export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec, isStage = false): Plan {
   const [groupId] = selectedGroups(facts.cluster, request);
   const group = facts.view.groups.find(({ id }) => id === groupId);
   const primary = group && solePrimary(group);
@@ -42,11 +43,12 @@ export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan 
   const nodes = planNodes(input).map((n) => ({ ...n, to: n.from }));
   const changes = nodes.filter(({ id }) => id === primary);
   const isDone = primary !== undefined && !needsSwitchover(primary, request);
+  const needsChecks = isStage || !isDone;
   const steps = move ? buildSteps(input, move) : [];
   const refusals = [
     ...requestRefusals(facts.cluster, request),
-    ...(isDone ? upToDateRefusals(input) : clusterRefusals(input, changes, steps)),
-    ...(group && !isDone
+    ...(needsChecks ? clusterRefusals(input, changes, steps) : upToDateRefusals(input)),
+    ...(group && needsChecks
       ? [...candidateRefusals(input, group, request), ...mixedVersionRefusals(input, group)]
       : []),
   ];
@@ -59,7 +61,8 @@ export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan 
     isDone,
     cutOff: interruptedGroups(input, refusals),
   });
-  const notes = plan.kind === 'possible' ? (facts.notes ?? []) : [];
+  const notes =
+    plan.kind === 'possible' ? [...(facts.notes ?? []), ...(group?.nodes ?? []).flatMap(replicaNote)] : [];
   return completePlan(
     'Switchover',
     input,
@@ -67,6 +70,15 @@ export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec): Plan 
     { target: describeSelection(request), notes },
     { to: request.to },
   );
+}
+
+function replicaNote({ id, aside, role }: NodeView): string[] {
+  if (!aside || valueOf(role) === 'primary') return [];
+  const upstream = aside.follows === undefined ? '' : `; it keeps ${aside.follows} as its upstream server`;
+  const pause = aside.late
+    ? ', and after a restart of that server may not reconnect until its delay has passed'
+    : '';
+  return [`${id} ${aside.reason}, so it is never promoted${upstream && upstream + pause}`];
 }
 
 type Candidates = ReturnType<typeof drainCandidates>;
@@ -81,9 +93,12 @@ function buildSteps(
   { group, from, candidates }: Candidates & { group: GroupView; from: NodeId },
 ): PlanStep[] {
   const nodes = group.nodes.filter(({ id }) => candidates.includes(id));
+  const step = draftSwitchover(input, { ...group, nodes }, from);
   return withApprovals(input, [
     draftPrepare(input),
-    { ...draftSwitchover(input, { ...group, nodes }, from), reversibility: 'free' },
+    choosesPrimary(input.capabilities)
+      ? { ...step, title: `${step.title} to ${candidates.toSorted().join(' or ')}` }
+      : { ...step, reversibility: 'free' },
     { ...draftFinish(input), effects: ['verifies that the cluster is healthy', ...cleanupEffects(input)] },
   ]);
 }
@@ -135,7 +150,7 @@ function candidateRefusals(
     return [
       {
         code: 'SWITCHOVER_UNSUPPORTED',
-        message: `cannot promote ${node.id}, because ${view.system} elects its own leader`,
+        message: `cannot promote ${node.id}, because ${view.system} does not let rollgate choose the new leader`,
         remedy: 'Omit `--to` or spec.to.',
       },
     ];
@@ -170,7 +185,7 @@ export const switchoverStage = (request: SwitchoverSpec, seen: PlanFacts): Obser
   name: request.name,
   kind: 'Switchover',
   planAfter(before) {
-    const plan = planSwitchover(projectCluster(before, seen), request);
+    const plan = planSwitchover(projectCluster(before, seen), request, true);
     const note = 'this stage performs a switchover if an earlier stage moves the primary role';
     return { plan: plan.kind === 'done' ? { ...plan, notes: [...plan.notes, note] } : plan, after: before };
   },

@@ -113,6 +113,16 @@ describe.concurrent('a switchover', () => {
     expect((await run.result()).switchovers).toHaveLength(1);
   });
 
+  it('stops a pipeline before any change if the switch back would be refused', async () => {
+    const model = new Model();
+    model.obstacles = [
+      { code: 'PG_ASYNCHRONOUS', message: '', remedy: '', acceptAs: 'asynchronous-replication' },
+    ];
+    const upgrade = { accept: ['asynchronous-replication'] };
+    const state = await (await harness.pipe(model, ['1.1', 'promote a'], { upgrade })).result();
+    expect([currentFailure(state)?.code, model.effects]).toEqual(['PLAN_REFUSED', []]);
+  });
+
   it('returns the primary role after an upgrade in a pipeline', async () => {
     const model = new Model();
     const state = await (await harness.pipe(model, ['1.1', 'promote a'])).result();

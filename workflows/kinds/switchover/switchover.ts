@@ -21,7 +21,7 @@ import { switchOver } from '../../nodes/switchover.js';
 import { switchoverGates } from '../../../core/gates/step-gates.js';
 import { setNodeStatus, startRollback, progressOf } from '../../engine/record.js';
 import { verifyFinalState, finish } from '../../engine/finish.js';
-import { failStep } from '../../engine/failure.js';
+import { failStep, now } from '../../engine/failure.js';
 import { runWorkflow, planWorkflow } from '../../launch/entry.js';
 import { withWriteMonitor } from '../../engine/writers.js';
 import { loop } from '../../engine/loop.js';
@@ -78,14 +78,13 @@ function attemptSwitchover(run: SwitchoverRun, view: ClusterView): Promise<StepR
   // The run does not compete with an operator or cluster manager that moves the role again.
   if (!primary || hasSwitched(run)) return undefined;
   const { group, from } = primary;
-  return attempt(
-    run,
-    { id: `switchover/${group.id}`, type: 'switchover', title: `Switch over from ${from}`, node: from },
-    async () => {
-      await promote(run, view, primary, run.state.spec.switchover.to);
-      setNodeStatus(run, from, 'complete');
-    },
-  );
+  const { to } = run.state.spec.switchover;
+  const title = `Switch over from ${from}${to === undefined ? '' : ` to ${to}`}`;
+  return attempt(run, { id: `switchover/${group.id}`, type: 'switchover', title, node: from }, async () => {
+    progressOf(run, from).startedAt ??= now();
+    await promote(run, view, primary, to);
+    setNodeStatus(run, from, 'complete');
+  });
 }
 
 /** The shared `switchBack` does not apply, because it expects every node to run the same version. */
