@@ -187,7 +187,10 @@ export function viewOfApproval(
     return { cells: [cluster, describeVersions(train.spec, from), risks.join(', ')], tone: 'plain' as const };
   });
   return [
-    { kind: 'lines', lines: [line(title, 'title'), line(`Plan hash: ${hash}`, 'quiet')] },
+    {
+      kind: 'lines',
+      lines: [line(title, 'title'), line(`Plan hash: ${hash}`, 'quiet'), ...warningLines(train.spec)],
+    },
     { kind: 'table', head: ['Cluster', 'Versions', 'Risks'], rows },
   ];
 }
@@ -392,3 +395,6 @@ export function forecastLines({ progress: { forecast, outbox } }: Train): ViewLi
       : []),
   ];
 }
+
+export const warningLines = (source: Parameters<typeof operationOf>[0]): ViewLine[] =>
+  (operationOf(source).warnings?.() ?? []).map((text) => line(text, 'attention'));

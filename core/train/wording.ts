@@ -11,6 +11,8 @@ export interface TrainOperation {
   readonly words: Readonly<Record<'noun' | 'doing' | 'done' | 'reached' | 'already', string>>;
   /** Introduces the command that writes the report of a finished run, if the operator needs that report. */
   readonly reportAdvice?: string;
+  /** What an operator must know before starting the train or approving a wave. */
+  warnings?(): readonly string[];
   goal(clusters: string): string;
 }
 

@@ -1,10 +1,10 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../../../core/run/view-block.js';
 import { formatLocalTime } from '../../../core/schedule/openings.js';
-import { describeWaveSettings } from '../../../core/train/view.js';
+import { describeWaveSettings, warningLines } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
 import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
-import { describeGoal, describeVersions, kindOfTrain, operationOf } from '../../../core/train/operation.js';
+import { describeGoal, describeVersions, operationOf } from '../../../core/train/operation.js';
 
 const headlines = { possible: 'Ready to start', done: 'Nothing to do', refused: 'Refused' } as const;
 
@@ -15,11 +15,6 @@ const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: str
     busy: { label: 'busy', tone: 'attention' },
     refused: { label: 'refused', tone: 'bad' },
   };
-
-const finalizationNote = line(
-  "Each cutover interrupts clients. The train deletes a wave's old data after its soak period and metric checks",
-  'attention',
-);
 
 const defaultLimit = 10;
 
@@ -65,8 +60,7 @@ export function viewOfTrainPlan(
           'title',
         ),
         line(`${headlines[plan.kind]}: ${tally.join(', ')}`, plan.kind === 'refused' ? 'bad' : 'good'),
-        ...(plan.kind === 'done' ? [] : [completion]),
-        ...(plan.kind !== 'done' && kindOfTrain(plan).train.finalStep ? [finalizationNote] : []),
+        ...(plan.kind === 'done' ? [] : [completion, ...warningLines(plan)]),
         ...noteLines(plan, limit),
       ],
     },

@@ -115,10 +115,15 @@ export const inPlaceUpgrade = {
   },
   train: {
     key: 'majorUpgrade',
-    describe: ({ method, to }: InPlaceUpgradeSpec) => ({
+    describe: ({ method, to, cutover, transferMode }: InPlaceUpgradeSpec) => ({
       ...upgradeTo(to),
       target: `${to} (${method})`,
-      summary: { method, to },
+      summary: { method, to, cutover, transferMode },
+      warnings: () => [
+        `Each cutover interrupts clients (limit: ${duration(cutover.maxWritePause)}, transfer mode: ${transferMode ?? 'automatic'})`,
+        "The train deletes a wave's old data after its soak period and metric checks",
+        'Unless a cluster file names a backup tool, take a base backup after the cutover: the train does not wait for one',
+      ],
       nodeMs: 300_000,
       goal: (clusters) => `upgrade ${clusters} to ${to} with pg_upgrade`,
       reportAdvice:
