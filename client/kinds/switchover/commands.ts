@@ -5,7 +5,7 @@ import { addConfirmOptions } from '../../cli/options.js';
 function switchoverCommand(cli: Cli): Command {
   const command = new Command('switchover')
     .description(
-      'Move the primary role to another node.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. The exit code is 10 if the primary does not need to change.',
+      'Transfer the primary role to another node.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. The exit code is 10 if the primary does not need to change.',
     )
     .argument('<file>', 'Cluster file')
     .option('--to <node>', 'Node to promote (default: any replica that is in sync)')

@@ -46,7 +46,7 @@ export const switchover = {
     })),
   }),
   canSkip: ({ step }) => step?.startsWith('check/') === true,
-  afterEnd: () => ({ remedy: 'To move the primary role again, run: rollgate switchover FILE --to NODE' }),
+  afterEnd: () => ({ remedy: 'To transfer the primary role again, run: rollgate switchover FILE --to NODE' }),
   stage: {
     isUndoable: () => false,
     keeps: () => 'does not switch back after the stage has completed',

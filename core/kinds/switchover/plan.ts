@@ -24,7 +24,7 @@ import { choosesPrimary } from '../../plan/capabilities.js';
 import { series } from '../../plan/version-path.js';
 import { type ObservedStage, projectCluster } from '../../pipeline/projection.js';
 
-/** @param isStage Checks a switchover that is not needed now, because an earlier stage can move the primary role. */
+/** @param isStage Checks a switchover that is not needed now, because an earlier stage can transfer the primary role. */
 export function planSwitchover(facts: PlanFacts, request: SwitchoverSpec, isStage = false): Plan {
   const [groupId] = selectedGroups(facts.cluster, request);
   const group = facts.view.groups.find(({ id }) => id === groupId);
@@ -186,7 +186,7 @@ export const switchoverStage = (request: SwitchoverSpec, seen: PlanFacts): Obser
   kind: 'Switchover',
   planAfter(before) {
     const plan = planSwitchover(projectCluster(before, seen), request, true);
-    const note = 'this stage performs a switchover if an earlier stage moves the primary role';
+    const note = 'this stage performs a switchover if an earlier stage transfers the primary role';
     return { plan: plan.kind === 'done' ? { ...plan, notes: [...plan.notes, note] } : plan, after: before };
   },
 });

@@ -19,7 +19,7 @@ export type SwitchoverSpec = z.infer<typeof SwitchoverSpec>;
 
 export const switchoverDocument = {
   schema: SwitchoverSpec,
-  description: 'Moves the primary role to another node.',
+  description: 'Transfers the primary role to another node.',
   collection: 'switchovers',
   example: 'postgres/switchover.yaml',
   checkAgainst(document, cluster) {
