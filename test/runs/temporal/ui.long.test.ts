@@ -35,6 +35,8 @@ async function sendSignal(page: Page, name: string, data: object): Promise<void>
   await clickVisible(page, '[data-testid=signal-button]');
   await page.locator(`${dialog} [data-testid=signal-select-button]`).click();
   await page.locator(`${dialog} li ::-p-text(${name})`).click();
+  // The list covers the editor until it has closed.
+  await page.waitForSelector(`${dialog} li ::-p-text(${name})`, { hidden: true });
   await enterJson(page, dialog, JSON.stringify(data));
   await screenshot(page, `signal-${name}`);
   await page.locator(`${dialog} [data-testid=confirm-modal-button]`).click();
