@@ -70,7 +70,8 @@ export function preparePostgres(
 ): Promise<CachedArtifact> {
   const name = `postgresql-${version}${home === undefined ? '' : home.replaceAll('/', '-')}`;
   return cacheArtifact(name, async (to, cached) => {
-    if (!sampleVersions.some((known) => known === version)) return copyFromDebian(majorOfSample(version), to);
+    if (!sampleVersions.some((known) => known === version) && majorOfSample(version) in debianSuites)
+      return copyFromDebian(majorOfSample(version), to);
     const directory = join(dirname(to), 'package');
     await withCondaPackage(`postgresql=${version}`, { directory, home: home ?? cached }, onProgress, () =>
       copyTree(directory, to, isNeeded),
