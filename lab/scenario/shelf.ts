@@ -3,6 +3,7 @@ import { ClusterGrowthSpec } from '../../core/kinds/cluster-growth/spec.js';
 import { MaintenanceSpec } from '../../core/kinds/maintenance/spec.js';
 import { RollingUpgradeSpec } from '../../core/kinds/rolling-upgrade/spec.js';
 import { StorageChangeSpec } from '../../core/kinds/storage-change/spec.js';
+import { SwitchoverSpec } from '../../core/kinds/switchover/spec.js';
 import { VersionSwitchSpec } from '../../core/kinds/version-switch/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createShelfCluster, optionalFeatures, type ShelfCluster } from '../shelf/cluster.js';
@@ -22,6 +23,8 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
   readonly storageChange?: Record<string, unknown>;
   /** If set, the scenario runs a Maintenance with these fields. */
   readonly maintenance?: Record<string, unknown>;
+  /** If set, the scenario runs a Switchover with these fields. */
+  readonly switchover?: Record<string, unknown>;
   /** If set, the scenario drains this node. */
   readonly drain?: NodeId;
 }
@@ -70,6 +73,11 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
           return client.startMaintenance({
             cluster,
             maintenance: MaintenanceSpec.parse({ ...common, ...scenario.maintenance }),
+          });
+        if (scenario.switchover)
+          return client.startRun({
+            cluster,
+            switchover: SwitchoverSpec.parse({ ...common, ...scenario.switchover }),
           });
         if (node !== undefined) return client.drain({ cluster, node });
         if (growth && (starts++ === 0 || !(storageChange ?? upgrade)))
