@@ -1,13 +1,7 @@
 # Saves an operator's files, such as dumps and scripts, before a copy of a data directory is deleted or overwritten.
 # Every location of kept files is reachable as `$data_dir.rollgate-kept-*`, which kept-files.ts lists.
-
-# These patterns match the entries that PostgreSQL or rollgate creates, relative to the data directory.
-# https://www.postgresql.org/docs/18/storage-file-layout.html
-known_entries='(base/[0-9]+|global)/((t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_control(\.old)?|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?)'
-known_entries="$known_entries|base/pgsql_tmp/pgsql_tmp[^/]*|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|twophase|xact)"
-known_entries="$known_entries|pg_tblspc/[0-9]+|pg_wal/([0-9A-F]{8,24}(\.[0-9A-F]{8}\.backup|\.history|\.partial)?(\.tmp)?|archive_status|summaries|RECOVERY[A-Z]+|xlogtemp\.\w+)"
-known_entries="$known_entries|PG_VERSION|postmaster\.(pid|opts)|(backup_label|tablespace_map)(\.old)?|backup_manifest(\.tmp)?|(standby|recovery)\.signal"
-known_entries="$known_entries|current_logfiles|autoprewarm\.blocks|\.s\.PGSQL\.[0-9]+\.lock|pg_upgrade_output\.d|rollgate-(old|new)|rollgate\.resume"
+. ./data-files.sh
+known_entries="$top_entries|(base/[0-9]+|global)/($database_entries)|base/pgsql_tmp/pgsql_tmp[^/]*|pg_tblspc/[0-9]+|pg_wal/($wal_entries)"
 
 # `is_duplicate FILE ORIGINAL MARKER` succeeds if ORIGINAL starts with the content of FILE, or if FILE has not changed
 # since the modification time of MARKER, at which the two were equal.

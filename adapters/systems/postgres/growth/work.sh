@@ -9,7 +9,7 @@ backup_dir=$work_dir/copy backup_complete_file=$work_dir/whole saved_config_dir=
 staging_dirs_file=$work_dir/staged
 # Ignore the saved configuration if an operator has since restored the data directory manually.
 if [ -d "$saved_config_dir" ] && [ ! -e "$data_dir/PG_VERSION" ]; then config_dir=$saved_config_dir; else config_dir=$data_dir; fi
-. ../clone/config-files.sh
+. ../clone/data-files.sh
 # Remove the marker durably first (`flush` calls fsync), so that a partially deleted backup never counts as
 # complete. `touch` provides an empty list if no backup was started.
 discard_backup() {

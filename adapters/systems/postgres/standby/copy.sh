@@ -5,7 +5,7 @@
 data_dir=$1; shift
 . ./work.sh
 . ../clone/base-backup.sh
-. ../clone/config-files.sh
+. ../clone/data-files.sh
 if has_state "$backup_complete_file"; then exit 0; fi
 # Remove what an interrupted attempt left. claim.sh has verified that the tablespaces had no other data.
 rm -rf "$clone_dir" "$source_config_dir" && clear_tablespaces "$old_bin" && mkdir "$source_config_dir" || exit

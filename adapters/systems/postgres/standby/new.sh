@@ -15,8 +15,13 @@ run_initdb() {
 
 upgrade_clone() { run_pg_upgrade "$clone_dir" "$upgraded_dir" "$superuser" link -p 5432 -P 5433 "$@"; }
 
-# `comment_out PATTERN` disables the matching settings in all configuration files of the new cluster.
-comment_out() { find "$upgraded_dir" -maxdepth 3 -type f -name '*.conf' ! -name 'pg_hba.conf' ! -name 'pg_ident.conf' -exec sed -i -E "s/^[[:space:]]*($1)[[:space:]=]/# &/I" {} +; }
+# `comment_out PATTERN` disables the matching settings in all configuration files of the new cluster, and in no script.
+comment_out() {
+  included=$(find "$source_config_dir" -type f -exec sed -snE "s,^\s*include(_if_exists)?[[:space:]=]+'?([^'#]*/)?([^'#]*[^'#[:space:]]).*,\3,Ip" {} +) || exit
+  printf '*.conf\n%s\n' "$included" | while read -r pattern; do
+    find "$upgraded_dir" -maxdepth 3 -type f -name "$pattern" ! -name 'pg_hba.conf' ! -name 'pg_ident.conf' -exec sed -i -E "s/^[[:space:]]*($1)[[:space:]=]/# &/I" {} + || exit
+  done
+}
 
 # Installs the source's configuration in the new cluster. Disables and prints the settings that the new
 # version does not recognize.

@@ -8,6 +8,7 @@
 # psql script `$FENCE_SQL`, and the query `$LOGINS_SQL`, which lists the roles that the fence sets to NOLOGIN.
 data_dir=$1 superuser=$2; shift 2
 . ./new.sh
+. ../clone/data-files.sh
 has_state "$promoted_file" || fail 'the standby has not been promoted'
 if ! has_state "$upgraded_file"; then
   # An interrupted `pg_upgrade --link` may have renamed the old control file. Restoring it is safe, because
@@ -33,7 +34,7 @@ fi
 # Install the configuration, and rename the new cluster to the data directory.
 if [ -d "$upgraded_dir" ]; then
   unknown=$(install_source_config) && write_state "$unknown_settings_file" "$(printf '%s\n' "$(read_state "$unknown_settings_file")" "$unknown" | sort -u)" || exit
-  flush_listed find "$upgraded_dir" -maxdepth 3 -type f -name '*.conf' -print && mv -T "$upgraded_dir" "$data_dir" && flush "${data_dir%/*}/" || exit
+  (cd "$upgraded_dir" && flush_listed find_config_files ! -type l -print) && mv -T "$upgraded_dir" "$data_dir" && flush "${data_dir%/*}/" || exit
 fi
 
 # Remove the old version's files. The new cluster has its own hard links to the data.

@@ -19,6 +19,9 @@ import type { GrowthFacet, GrowthRequest } from '../../../../core/ports/growth.j
 import { invalidateSlot } from '../../../../lab/postgres/invalidate-slot.js';
 import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
 import { omitNodes } from '../../../../adapters/systems/postgres/clone/members.js';
+import { resolveOwner } from '../../../../adapters/hosts/local/run-as.js';
+import { writeOwned } from '../../../../lab/postgres/first-node.js';
+import { makeCertificates } from '../../../support/etcd/tls.js';
 import { codesOf, type RealCluster, realCluster, until } from './fixture.js';
 
 let real: RealCluster;
@@ -160,6 +163,34 @@ it('R-FORM-5: extends synchronous_standby_names, and rebuilds a replica in place
 
   await facet().retire(cluster, { node: 'pg-3', before: added.before }, leaving, ctx);
   expect(await rules('pg-1', 'pg-2')).toEqual([former, former]);
+});
+
+it('R-FORM-5: a rebuilt replica keeps its certificate and included files, whatever their names', async () => {
+  real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
+  const { cluster, ctx } = real;
+  await addNode(cluster, 'pg-2', (await inspect({ add: ['pg-2'] })).before);
+  const owner = await resolveOwner(layoutOf(nodeSpec(cluster, 'pg-1')));
+  for (const [i, { id }] of cluster.nodes.entries()) {
+    const { server } = await makeCertificates(join(real.sample.directory, `tls-${id}`));
+    const files = {
+      'server.cer': readFileSync(server.cert),
+      'server.key': readFileSync(server.key),
+      tuning: `work_mem = ${5 + i}MB\nssl = on\nssl_cert_file = 'server.cer'\n`,
+    };
+    for (const [name, content] of Object.entries(files))
+      await writeOwned(join(dataOf(id), name), content, owner);
+    ownedDirectory(join(dataOf(id), 'conf.d'));
+    appendFileSync(join(dataOf(id), 'postgresql.conf'), "include 'tuning'\ninclude_dir 'conf.d'\n");
+    await real.sql(id, 'SELECT pg_reload_conf()');
+  }
+  const { obstacles, before } = await inspect({ rebuild: ['pg-2'] });
+  expect(obstacles).toEqual([]);
+  await facet().retire(cluster, { node: 'pg-2', before }, { ...leaving, forGood: false }, ctx);
+  await addNode(cluster, 'pg-2', before);
+  expect(await column('pg-2', "SELECT current_setting('work_mem') a, current_setting('ssl') b")).toEqual([
+    '6MB',
+    'on',
+  ]);
 });
 
 it('R-FORM-5: adds and rebuilds a replica with configuration files that are not UTF-8', async () => {

@@ -102,6 +102,29 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
   expect(leftOver()).toEqual([]);
 });
 
+it("R-FORM-5: a rebuild restores the operator's files, but no stale data, log or promotion trigger", async () => {
+  const restored = ['postgresql.conf', 'server.cer', 'admins', 'scripts/archive.sh', 'conf.d/tuning.inc'];
+  const stale = [
+    'orioledb_data/5/16384',
+    'pg_tde/1664.key',
+    'log/postgresql-Mon.csv',
+    'server.log',
+    'patroni.dynamic.json',
+    'pg_hba.conf.backup',
+    'backup_label',
+    'recovery.signal',
+    'rollgate.resume',
+  ];
+  for (const file of [...restored, ...stale, 'PG_VERSION']) stub.write(`data/${file}`, 'old');
+  stub.write('data/promote.trigger', '');
+  await saveConfigFiles(machine);
+  await moveDirectoriesAside(() => machine.host, machine, 'was', launch);
+  await copy();
+  await installBaseBackup(machine, Buffer.from('follow'));
+  const all = [...restored, ...stale, 'promote.trigger'];
+  expect(all.filter((file) => existsSync(at(`data/${file}`)))).toEqual(restored);
+});
+
 it('R-FORM-5: a copy that fails verification is not installed and is removed from all disks', async () => {
   stub.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
   await expect(copy()).rejects.toThrow('checksum mismatch');

@@ -23,7 +23,7 @@ import { isSwitched } from './switch.js';
 
 const tryScript = loadScript(import.meta.url, './try-config.sh');
 const copyScript = loadScript(import.meta.url, './copy-config.sh');
-const listLargeFiles = `${loadScript(import.meta.url, './operator-files.sh')}\ncd "$1" && find_operator_files "$2" -type f ! -size -8192k -print`;
+const listLargeFiles = `${loadScript(import.meta.url, '../../clone/data-files.sh')}\ncd "$1" && find_operator_files "$2" -type f ! -size -8192k -print`;
 const rejectedCode = 44;
 
 async function readLines({ old, paths }: UpgradeNode): Promise<ConfigLine[]> {

@@ -2,7 +2,7 @@
 # script for all text files and link targets. Standard input has further edits, as `FILE:SED_COMMAND` lines. The
 # configuration directories are empty strings unless the node has Debian's layout.
 . ../../clone/state.sh
-. ./operator-files.sh
+. ../../clone/data-files.sh
 old_data=$2 staged_data=$3 old_config=$4 new_config=$5 log_directory=$6 path_edits=$7
 line_edits=$(cat)
 export LC_ALL=C

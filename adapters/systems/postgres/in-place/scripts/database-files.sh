@@ -1,10 +1,8 @@
 # Defines the functions that delete the files of a stopped cluster by the names that PostgreSQL gives them.
-# https://www.postgresql.org/docs/18/storage-file-layout.html
+. ../../clone/data-files.sh
 remove_matching() { [ ! -d "$1" ] || find "$1/" -mindepth 1 -maxdepth 1 -regextype posix-extended -regex ".*/($2)" -exec rm -rf {} + || exit; }
 
-remove_wal_files() {
-  remove_matching "$1" '[0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history|archive_status|summaries|RECOVERY(XLOG|HISTORY)|xlogtemp\.[0-9]+'
-}
+remove_wal_files() { remove_matching "$1" "$wal_entries"; }
 
 # `remove_tablespace_files DIRECTORY MAJOR`
 remove_tablespace_files() { remove_matching "$1" "PG_$2_[0-9]+"; }
@@ -17,14 +15,12 @@ remove_data_files() (
     # A name such as `5.bak` is not a database, and the target of a link may be shared.
     case $directory in base/*[!0-9]*) continue ;; esac
     if [ -L "$directory" ]; then continue; fi
-    remove_matching "$directory" '(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
+    remove_matching "$directory" "$database_entries"
   done
   for link in pg_wal pg_tblspc/* base/pgsql_tmp; do
     if [ -L "$link" ]; then rm "$link" && flush "$(dirname "$link")" || exit; fi
   done
   remove_matching base/pgsql_tmp 'pgsql_tmp[^/]*'
-  rm -rf pg_commit_ts pg_dynshmem pg_logical pg_multixact pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp \
-    pg_subtrans pg_twophase pg_upgrade_output.d pg_xact PG_VERSION postgresql.auto.conf postmaster.opts postmaster.pid standby.signal \
-    backup_label.old backup_manifest tablespace_map.old current_logfiles autoprewarm.blocks || exit
+  remove_matching . "$top_entries|postgresql\.auto\.conf"
   for directory in global base; do [ ! -d "$directory" ] || find "$directory" -type d -empty -delete || exit; done
 )

@@ -2,7 +2,7 @@
 #
 # Moves the files that are not PostgreSQL's out of an incomplete base backup, which Patroni deletes as a whole.
 . ./work.sh
-. ../host/operator-files.sh
+. ../../clone/data-files.sh
 saved_dir=$(readlink -m "$1").rollgate-partial
 (umask 077; mkdir -p "$saved_dir") && cd "$1" || exit
 find . -maxdepth 1 -name '*.log' -exec mv --backup=numbered -t "$saved_dir" {} + || exit

@@ -4,7 +4,7 @@
 # rebuild preserves. The script prints the location of the old data.
 # shellcheck disable=SC2154
 . ./work.sh
-. ../../clone/config-files.sh
+. ../../clone/data-files.sh
 lock_state
 ! has emptied || fail 'the rebuild has already started'
 if [ "$1" = old ]; then source=$fenced_dir target=$old_data major=$from; else source=$work_dir/config target=$new_data major=$to; fi
