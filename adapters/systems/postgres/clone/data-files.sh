@@ -1,5 +1,6 @@
 # Distinguishes the operator's files in a data directory from those of PostgreSQL and rollgate.
 # https://www.postgresql.org/docs/18/storage-file-layout.html
+# shellcheck disable=SC2034
 
 # These extended regular expressions match names in a database's directory, in `pg_wal` and at the top level.
 database_entries='(t[0-9]+_)?[0-9]+(_(fsm|vm|init))?(\.[0-9]{1,5})?|PG_VERSION|pg_control(\.old)?|pg_filenode\.map(\.tmp)?|pg_internal\.init(\.[0-9]+)?'
