@@ -1,0 +1,58 @@
+import type { ClientBase } from 'pg';
+import { queryRows, scalar } from '../server/query.js';
+import { tokenize } from './sql-text.js';
+import type { Workload } from './workload.js';
+
+/** Returns the schema of pg_stat_statements, if the extension is loaded and exists in the session's database. */
+export const statisticsSchema = (client: ClientBase): Promise<string | undefined> =>
+  scalar(
+    client,
+    `SELECT extnamespace::regnamespace::text FROM pg_extension
+     WHERE extname = 'pg_stat_statements' AND EXISTS (SELECT FROM pg_settings WHERE name = 'pg_stat_statements.max')`,
+  );
+
+interface Row {
+  readonly database: string;
+  readonly role: string;
+  /** The columns depend on the version of the extension. */
+  readonly entry: {
+    readonly query: string | null;
+    readonly queryid: unknown;
+    readonly calls: number;
+    readonly toplevel?: boolean;
+    readonly total_exec_time?: number;
+    readonly total_time?: number;
+  };
+}
+
+/** https://www.postgresql.org/docs/18/pgstatstatements.html */
+export async function readStatistics(
+  client: ClientBase,
+  schema: string,
+  workload: Workload,
+  scope: 'cluster' | 'database',
+): Promise<void> {
+  const rows = await queryRows<Row>(
+    client,
+    `SELECT datname AS database, rolname AS role, to_json(s) AS entry
+     FROM ${schema}.pg_stat_statements s JOIN pg_database d ON d.oid = dbid JOIN pg_roles r ON r.oid = userid
+     WHERE $1 OR datname = current_database()`,
+    [scope === 'cluster'],
+  );
+  for (const { entry, database, role } of rows) {
+    const sql = entry.queryid === null ? null : entry.query;
+    const statement =
+      sql === null
+        ? workload.unreadable('the text is hidden from roles without pg_read_all_stats')
+        : workload.add(
+            { role, ...(scope === 'cluster' && { database }) },
+            tokenize(sql),
+            { sql, settings: [] },
+            1,
+          );
+    // The time of a nested statement is included in that of its caller.
+    if (!statement || entry.toplevel === false) continue;
+    statement.ms += entry.total_exec_time ?? entry.total_time ?? 0;
+    statement.calls += entry.calls;
+  }
+}

@@ -1,0 +1,27 @@
+import type { Results } from '../../ports/findings.js';
+import type { RunRecord } from '../../run/state.js';
+import type { ClusterSpec } from '../../spec.js';
+import type { RehearsalSpec } from './spec.js';
+
+export interface RehearsalRunSpec {
+  readonly cluster: ClusterSpec;
+  readonly rehearsal: RehearsalSpec;
+}
+
+export interface RehearsalRunState extends RunRecord {
+  readonly kind: 'Rehearsal';
+  readonly spec: RehearsalRunSpec;
+  readonly rehearsal: {
+    /** The results so far, without query text or data. */
+    results: Results;
+    address?: string;
+    /** The location of the complete findings. It is set once the results are final. */
+    details?: { readonly host: string; readonly directory: string };
+  };
+}
+
+declare module '../states.js' {
+  interface RunStates {
+    Rehearsal: RehearsalRunState;
+  }
+}
