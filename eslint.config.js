@@ -21,8 +21,7 @@ const layers = {
     'adapters/registry/codec.ts',
     'adapters/systems/postgres/settings.ts',
     'adapters/systems/postgres/backup/settings.ts',
-    'adapters/systems/postgres/workload/compare-urls.ts',
-'adapters/systems/program/protocol.ts',
+    'adapters/systems/program/protocol.ts',
     'adapters/hosts/artifact-digest.ts',
     'adapters/hosts/installed/access.ts',
     'adapters/hosts/installed/major/commands.ts',
@@ -78,7 +77,7 @@ const adapterUsers = {
 /** The sibling directories that each part of `adapters/systems/postgres` may import, in addition to `settings.ts`. */
 const postgresLayers = {
   server: [],
-  upgrade: ['server'], workload: ['server'],
+  upgrade: ['server'],
   cdc: ['server', 'major', 'clone/members.ts'],
   major: ['server', 'cdc', 'clone', 'scratch/blue-green.ts'],
   clone: ['server', 'upgrade'],

@@ -10,7 +10,6 @@ import type { PlanActivities } from '../core/run/all-activities.js';
 import { makePipelinePlan } from './pipeline.js';
 import { withStagePlans } from '../core/pipeline/plan.js';
 import { withoutInventory } from '../core/policy/refusal.js';
-import { citeRehearsal } from './kinds/rehearsal/citation.js';
 
 export function createPlanActivities(deps: ActivityDependencies) {
   function complete(plan: Plan, spec: RunSpec): Plan {
@@ -25,8 +24,7 @@ export function createPlanActivities(deps: ActivityDependencies) {
   const planners = allKinds.map((kind) => ({
     [kind.planActivity]: async (input: object, ctx: EffectContext): Promise<Plan> => {
       const spec = specIn(kind, input);
-      const plan = await activitiesOf(spec).plan(deps, spec, ctx);
-      return complete(kind.isRehearsable ? await citeRehearsal(deps, spec.cluster, plan, ctx) : plan, spec);
+      return complete(await activitiesOf(spec).plan(deps, spec, ctx), spec);
     },
   }));
   return reading(deps, {

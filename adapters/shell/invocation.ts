@@ -35,8 +35,3 @@ export function buildInvocation(
     }
   }
 }
-
-export const shellVariables = (variables: Readonly<Record<string, string>>): string =>
-  Object.entries(variables)
-    .map(([name, value]) => `${name}=${quoted(value)}`)
-    .join('\n');

@@ -17,8 +17,6 @@ export interface CheckContext {
   readonly target: string;
   /** The node that was changed, or the new primary after a switchover. */
   readonly node?: string;
-  /** In a rehearsal, the `host:port` of the upgraded copy. */
-  readonly address?: string;
 }
 
 export interface CheckResult {

@@ -1,4 +1,3 @@
-import { rehearsal } from './rehearsal/kind.js';
 import type { RunState } from '../run/state.js';
 import { clusterFormation } from './cluster-formation/kind.js';
 import { clusterGrowth } from './cluster-growth/kind.js';
@@ -22,7 +21,6 @@ import type { InPlaceReadingActivities, InPlaceChangingActivities } from './in-p
 import type { MigrationReadingActivities, MigrationChangingActivities } from './major-upgrade/activities.js';
 import type { SwitchChangingActivities } from './version-switch/activities.js';
 import { switchover } from './switchover/kind.js';
-import type { RehearsalChangingActivities } from './rehearsal/activities.js';
 
 export const runKinds = {
   RollingUpgrade: rollingUpgrade,
@@ -35,7 +33,6 @@ export const runKinds = {
   InPlaceUpgrade: inPlaceUpgrade,
   NodeDrain: nodeDrain,
   Switchover: switchover,
-  Rehearsal: rehearsal,
 } as const satisfies { [K in KindName]: RunKind<RunStates[K]> };
 
 export type KindReadingActivities = FormationReadingActivities &
@@ -50,8 +47,7 @@ export type KindChangingActivities = SwitchChangingActivities &
   TaskChangingActivities &
   StorageChangingActivities &
   InPlaceChangingActivities &
-  MigrationChangingActivities &
-  RehearsalChangingActivities;
+  MigrationChangingActivities;
 
 export type RunKinds = typeof runKinds;
 /** The names of the kinds whose descriptor has this member. */

@@ -30,7 +30,6 @@ export type Work =
   | 'forming'
   | 'growing'
   | 'changing-storage'
-  | 'rehearsing'
   | 'migrating'
   | 'draining'
   | 'rejoining'

@@ -159,10 +159,10 @@ export async function retryUntilWorkerReady<T>(plan: () => Promise<T>): Promise<
   }
 }
 
-export async function followToEnd(
+async function followToEnd(
   handle: RunHandle,
   interrupt: AbortSignal,
-  { onApproval, onBlocked }: Partial<FollowOptions>,
+  { onApproval, onBlocked }: FollowOptions,
 ): Promise<RunState> {
   const newEvents = createEventTracker();
   let handledStep: string | undefined;

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { existsSync } from 'node:fs';
 import {
   ClusterSpec,
   type EffectContext,
@@ -97,8 +96,6 @@ export async function openSampleCluster(directory: string): Promise<SampleCluste
     },
     stop,
     async destroy() {
-      const removeCopy = join(directory, 'disk', `rollgate-rehearsal-${cluster.name}`, 'remove');
-      if (existsSync(removeCopy)) execFileSync('sh', [removeCopy]);
       for (const node of cluster.nodes) await Promise.all([forceStop(node), stopTemporaryStandby(node)]);
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },

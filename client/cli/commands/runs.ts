@@ -12,7 +12,6 @@ const phases = [
   'forming',
   'growing',
   'changing-storage',
-  'rehearsing',
   'migrating',
   'draining',
   'rejoining',

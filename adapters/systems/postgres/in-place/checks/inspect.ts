@@ -146,7 +146,7 @@ export async function inspectInPlace(
   }
 }
 
-export function versionObstacles(from: string, to: string): Obstacle[] {
+function versionObstacles(from: string, to: string): Obstacle[] {
   const [oldMajor, newMajor] = [parseInt(from, 10), Number(to)];
   if (oldMajor >= 13 && newMajor > oldMajor && newMajor <= newestMajor) return [];
   return [
