@@ -88,7 +88,7 @@ describe('R-SAGA-7: commits stall after a switchover without preflight checks', 
         expect(stall?.causes.map((c) => c.message).join()).toMatch(fault.cause);
         await handle.rollback({ by: 'the test', reason: 'writes first' });
         await until('writes pass', (s) => s.stall === undefined);
-        await sql(sample, 'pg-2', 'CREATE TABLE passes ()');
+        await sql(sample, 'pg-2', 'CREATE TABLE public.passes ()');
         await fault.repair?.(sample);
         const { status } = await handle.status();
         if (status.kind === 'blocked') await handle.retry({ by: 'the test' });
