@@ -154,9 +154,9 @@ async function changeNode(
       const fence =
         command.fence ??
         (await switchover.fence(cluster, old.node, { ...options, epoch: old.epoch, heir: node }, ctx));
-      const { at, epoch } = await switchover.promote(cluster, node, fence, options, ctx);
+      const { at, epoch, method } = await switchover.promote(cluster, node, fence, options, ctx);
       journal.promotedAt = at;
-      record(`Promoted ${node} to primary (epoch ${epoch})`);
+      record(`Promoted ${node} to primary (epoch ${epoch})${method === undefined ? '' : ` ${method}`}`);
       break;
     }
     case 'abandon':

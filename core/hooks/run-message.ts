@@ -1,5 +1,6 @@
 import { type RunSummary, summarizeRun } from '../api/summary.js';
 import { counted } from '../format.js';
+import { kindOf } from '../kinds/registry.js';
 import { chaptersOf, isOver } from '../pipeline/chapter.js';
 import { documentOf } from '../run/documents.js';
 import type { RunState } from '../run/state.js';
@@ -13,7 +14,7 @@ import type { Message } from './state.js';
 
 /** The JSON body that a webhook receives. */
 export interface RunMessage extends Message {
-  readonly kind: 'approval-wanted' | 'blocked' | 'ended';
+  readonly kind: 'approval-wanted' | 'blocked' | 'warning' | 'ended';
   readonly cluster: string;
   readonly at: string;
   readonly run: RunSummary;
@@ -36,6 +37,8 @@ export const receiversOf = (state: RunState): Receiver[] =>
     )
     .filter(({ to }, i, all) => all.findIndex((other) => receiverKey(other.to) === receiverKey(to)) === i);
 
+const warningOf = (state: RunState) => kindOf(state).warning?.(state);
+
 type Occasion = Pick<RunMessage, 'id' | 'kind' | 'at'>;
 
 /** Identifies the reason to notify, if there is one. The ID stays the same for as long as the reason lasts. */
@@ -46,21 +49,25 @@ export function occasionOf(state: RunState): Occasion | undefined {
     kind,
     at,
   });
+  const warning = warningOf(state);
   if (status.kind === 'waiting-for-approval') {
     const { since, step } = status.approval;
-    return occasion('approval-wanted', since, step, since);
+    if (!warning || warning.at <= since) return occasion('approval-wanted', since, step, since);
   }
   if (status.kind === 'blocked') {
     const { at, code, step } = status.failure;
     // A failure without a step is retried automatically and can recur quickly, so only its hour identifies it.
     return occasion('blocked', at, code, step === undefined ? at.slice(0, 13) : at);
   }
+  if (warning) return occasion('warning', warning.at, warning.at);
   return status.kind === 'ended' && isOver(state) ? occasion('ended', status.at) : undefined;
 }
 
 export function buildMessage(state: RunState, occasion: Occasion): RunMessage {
   const run = summarizeRun(state);
-  const text = clipText(`The run on ${run.cluster} (target: ${run.target}) ${describeStatus(run)}`, 2000);
+  const warning = occasion.kind === 'warning' ? warningOf(state) : undefined;
+  const news = warning ? `needs attention. ${warning.text}.` : describeStatus(run);
+  const text = clipText(`The run on ${run.cluster} (target: ${run.target}) ${news}`, 2000);
   return { ...occasion, cluster: run.cluster, text, commands: commandsFor(state, run), run };
 }
 

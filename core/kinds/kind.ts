@@ -77,6 +77,8 @@ export interface RunKind<S extends RunState = RunState> {
   brief?(state: S): { readonly text: string; readonly data: Readonly<Record<string, unknown>> };
   /** Returns the failure to report if an acknowledged risk explains the lost writes. */
   acceptedLoss?(state: S): Pick<RunFailure, 'code' | 'message' | 'remedy'> | undefined;
+  /** Describes a condition that needs attention but does not block the run. `at` is its start. */
+  warning?(state: S): { readonly text: string; readonly at: string } | undefined;
   /** Returns `undefined` unless a cutover has moved writes to the new version. `at` precedes the first write there. */
   cutover?(state: S): { readonly at: string | undefined } | undefined;
   /** Answers a rollback request after the run has ended. */

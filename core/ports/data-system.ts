@@ -288,6 +288,8 @@ export interface Promotion {
   readonly node: NodeId;
   readonly epoch: number;
   readonly at: string;
+  /** How the node was promoted, such as `by Patroni`, if the system has several methods. */
+  readonly method?: string | undefined;
   /** An error that was reported although the primary has moved. The transfer may have skipped its last steps. */
   readonly warning?: string;
 }

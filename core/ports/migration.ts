@@ -253,6 +253,12 @@ export interface MigrationFacet {
    */
   auditFence?(pair: Pair, side: Side, ctx: EffectContext): Promise<FenceAudit | undefined>;
   /**
+   * Adapts asynchronous reverse replication to the target's current primary and replicas. Idempotent, and called
+   * repeatedly after a cutover.
+   * @returns A clause that tells whether reverse replication would survive a failover of the target.
+   */
+  maintainReverse?(pair: Pair, ctx: EffectContext): Promise<string>;
+  /**
    * Returns tasks for the protections that the source had and the finalized target still lacks. Read-only.
    */
   followUps?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;

@@ -17,6 +17,9 @@ import { benchPatroni, switchOverUnderPatroni } from './patroni/bench.js';
 import { benchRepeatedUpgrades } from './patroni/repeated.js';
 import { benchPlan } from './plan.js';
 import { benchPrewarm } from './recovery/prewarm.js';
+import { benchReads } from './recovery/reads.js';
+import { benchReverse } from './migration/reverse.js';
+import { benchPause } from './trace/pause.js';
 import { benchStatistics } from './recovery/statistics.js';
 import { benchCompare } from './rehearsal/compare.js';
 import { benchRehearsal } from './rehearsal/rehearsal.js';
@@ -40,16 +43,20 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   compare: benchCompare,
   statistics: benchStatistics,
   prewarm: benchPrewarm,
+  reads: benchReads,
+  reverse: benchReverse,
   writes: benchWrites,
   actions: benchActions,
   plan: benchPlan,
   nodes: benchNodes,
+  pause: benchPause,
   etcd: benchEtcd,
   kubernetes: benchKubernetes,
   startup: benchStartup,
   machines: benchMachines,
   patroni: benchPatroni,
-  'repeat patroni': benchRepeatedUpgrades,
+  'repeat patroni': benchRepeatedUpgrades(false),
+  'repeat through patroni': benchRepeatedUpgrades(true),
   trace: benchTrace('A switchover on one machine', localRoll),
   'trace machines': benchTrace('A switchover over ssh and systemd', upgradeOnMachines),
   'trace patroni': benchTrace('A switchover under Patroni', switchOverUnderPatroni),

@@ -3,9 +3,11 @@ import {
   messageOf,
   type MigrationFacet,
   type Pair,
-  type Side,
+  unknown,
 } from '../../../core/index.js';
-import { auditKey, type FenceAudit } from '../../../core/kinds/major-upgrade/fence-audit.js';
+import type { AuditInput } from '../../../core/kinds/major-upgrade/activities.js';
+import { judgeReverse, type ReverseStatus } from '../../../core/kinds/major-upgrade/reverse.js';
+import { auditKey, type FenceAudit, isKeyOfLag } from '../../../core/kinds/major-upgrade/fence-audit.js';
 import { type ActivityDependencies, sleep } from '../../effect.js';
 
 /*
@@ -14,6 +16,7 @@ import { type ActivityDependencies, sleep } from '../../effect.js';
  */
 
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
+type Input = AuditInput & { readonly pair: Pair; readonly known?: string };
 
 /**
  * Returns `null` if there is nothing to audit. A failed audit of the target throws, because the next step may
@@ -26,17 +29,36 @@ export const auditFence: typeof tryAudit = async (deps, facet, input, ctx) =>
     : ((await facet.auditFence?.(input.pair, input.side, ctx)) ?? null);
 
 async function tryAudit(
-  { secrets }: Dependencies,
+  deps: Dependencies,
   facet: MigrationFacet,
-  { pair, side }: { pair: Pair; side: Side },
+  input: Input,
   ctx: EffectContext,
 ): Promise<FenceAudit | null> {
+  const { pair, side } = input;
+  const reverse = await checkReverse(deps, facet, input, ctx);
+  const audit = await facet.auditFence?.(pair, side, ctx).catch((error: unknown): FenceAudit => {
+    ctx.signal.throwIfAborted();
+    const message = `could not check fenced cluster ${pair[side].name} for unexpected writes: ${deps.secrets.redact(messageOf(error))}`;
+    return { side, kind: 'unverified', message };
+  });
+  return audit ? { ...audit, ...(reverse && { reverse }) } : null;
+}
+
+async function checkReverse(
+  { secrets }: Dependencies,
+  facet: MigrationFacet,
+  { pair, side, maxReverseLag, known = '' }: Input,
+  ctx: EffectContext,
+): Promise<ReverseStatus | undefined> {
+  if (side !== 'source' || maxReverseLag === undefined) return undefined;
+  const wasBehind = isKeyOfLag(known);
   try {
-    return (await facet.auditFence?.(pair, side, ctx)) ?? null;
+    const failover = await facet.maintainReverse?.(pair, ctx);
+    return judgeReverse(await facet.stream(pair, 'back', ctx), maxReverseLag, failover, wasBehind);
   } catch (error) {
     ctx.signal.throwIfAborted();
-    const message = `could not check fenced cluster ${pair[side].name} for unexpected writes: ${secrets.redact(messageOf(error))}`;
-    return { side, kind: 'unverified', message };
+    const cause = unknown(secrets.redact(messageOf(error)));
+    return judgeReverse({ flowing: cause, lag: cause }, maxReverseLag, undefined, wasBehind);
   }
 }
 
@@ -44,7 +66,7 @@ async function tryAudit(
 export async function watchFence(
   deps: Dependencies,
   facet: MigrationFacet,
-  input: { pair: Pair; side: Side; known: string },
+  input: Input,
   ctx: EffectContext,
 ): Promise<FenceAudit | null> {
   if (!facet.auditFence) return null;

@@ -38,6 +38,12 @@ export interface PairTarget {
   readonly start?: 'standby';
 }
 
+export interface AuditInput {
+  readonly side: Side;
+  /** If set, an audit of the source also maintains asynchronous reverse replication and reports its state. */
+  readonly maxReverseLag?: number | undefined;
+}
+
 export interface MigrationReadingActivities {
   /**
    * Returns as many tables as fit in a Temporal payload, starting at index `from`. `next` is the index of the
@@ -79,9 +85,9 @@ export interface MigrationReadingActivities {
     input: PairTarget & { readonly accept?: readonly string[] },
   ): Promise<readonly FollowUp[] | undefined>;
   /** Checks a fenced cluster for writes. Returns `null` if there is nothing to audit. */
-  auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
+  auditFence(input: PairTarget & AuditInput): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
-  watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
+  watchFence(input: PairTarget & AuditInput & { known: string }): Promise<FenceAudit | null>;
   /**
    * Returns the first forecast after `waitMs` whose kind differs from `known`, or any forecast after
    * `timeoutMs`. Returns `null` if the system cannot measure its WAL.

@@ -1,4 +1,5 @@
 import type { Side } from './migration.js';
+import type { ReverseStatus } from './reverse.js';
 
 /**
  * The result of checking whether the fenced cluster (`side`) has committed anything other than replicated
@@ -9,11 +10,18 @@ export type FenceAudit = {
   readonly message: string;
   /** The replication slots on this cluster whose consumers have confirmed every change from before the fence. */
   readonly drainedSlots?: readonly string[];
+  /** Set for the source if reverse replication is configured as asynchronous. */
+  readonly reverse?: ReverseStatus;
 } & (
   | { readonly kind: 'intact' | 'unverified' }
   /** `tables` is empty if the fence was lifted but nothing was written. */
   | { readonly kind: 'bypassed'; readonly tables: readonly string[]; readonly remedy: string }
 );
+
+export const reverseKey = (reverse: ReverseStatus | undefined): string | undefined =>
+  reverse && (reverse.kind === 'current' ? reverse.message : `reverse-${reverse.kind}`);
+
+export const isKeyOfLag = (key: string): boolean => key.endsWith('reverse-behind');
 
 /** The key omits the message, which can vary between attempts. */
 export const auditKey = (audit: FenceAudit | undefined): string =>
@@ -23,5 +31,6 @@ export const auditKey = (audit: FenceAudit | undefined): string =>
         audit.kind,
         ...(audit.kind === 'bypassed' ? audit.tables : []),
         ...(audit.drainedSlots ?? []),
+        ...(audit.reverse ? [reverseKey(audit.reverse)] : []),
       ].join(' ')
     : '';

@@ -4,7 +4,7 @@ import { commonColumns, type RunKind } from '../kind.js';
 import { acceptedLoss } from './loss.js';
 import { isRetiring, shouldDiscard } from './state.js';
 import { explainApproval, describeMigrationRollback } from './undo.js';
-import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
+import { currentReverseStatus, migrationDetails, migrationText, migrationNodeTable } from './view.js';
 import { sideName } from './labels.js';
 import { currentFailure } from '../../run/status.js';
 import { migrationChanges } from './activities.js';
@@ -69,6 +69,12 @@ export const storageMigration = {
     data: { migration: { phase: migration.phase, authority: migration.authority } },
   }),
   acceptedLoss,
+  warning(state) {
+    const [reverse, at] = [currentReverseStatus(state), state.migration.reverseChangedAt];
+    return reverse && reverse.kind !== 'current' && at !== undefined
+      ? { text: reverse.message, at }
+      : undefined;
+  },
   stage: {
     // A completed major upgrade has been finalized, which is irreversible.
     isUndoable: () => false,

@@ -53,6 +53,14 @@ export interface MigrationView {
   readonly changedTypes?: readonly string[];
   /** The minimum write pause of a cutover, estimated from the latency and the data that is not replicated. */
   readonly shortestWritePauseMs?: number;
+  /** How well the target can protect its commits without the source. Absent if it does not run yet. */
+  readonly target?:
+    | {
+        readonly isSynchronous: boolean;
+        /** The reason if asynchronous reverse replication would not survive a failover of the target. */
+        readonly whyNoSlotSync?: string | undefined;
+      }
+    | undefined;
   /** Information for the operator that does not block the run. */
   readonly notes?: readonly string[];
   /** Further notes that need no attention. Plans show them only with `--verbose`. */

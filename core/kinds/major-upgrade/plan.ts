@@ -10,6 +10,7 @@ import type { StorageMigrationSpec } from './spec.js';
 import { duration, listed } from '../../format.js';
 import { known, type Observed, type Obstacle } from '../../view.js';
 import { estimateNotes, estimateUpgrade } from './estimate.js';
+import { describeReverseMode } from './reverse.js';
 import { reverseAsynchronous, withoutAccepted } from './loss.js';
 import type { MeasuredWork, MigrationView, Pair, Side } from './migration.js';
 import { type Draft, stepsFromStandby } from './standby-plan.js';
@@ -307,14 +308,13 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
   }));
 }
 
-const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInput): string[] => [
+const clientImpactOf = ({ pair, migration, view, redirectsClients }: MigrationPlanInput): string[] => [
   `Writes pause during cutover, and for at most ${duration(migration.cutover.maxWritePause)} at the start of a validation.`,
   redirectsClients === true
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`
     : `After cutover, clients must reconnect to ${pair.destination.name}.`,
-  migration.observe.synchronousReverse
-    ? 'Until finalization, most DDL is blocked, and commits on the target also wait for the source.'
-    : 'Most DDL is blocked until finalization.',
+  'Most DDL is blocked until finalization.',
+  ...describeReverseMode(migration.observe, view?.target),
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];
 

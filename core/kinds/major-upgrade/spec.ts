@@ -104,6 +104,9 @@ export const StorageMigrationSpec = z.strictObject({
       maxCommitWait: Duration.default(30_000).describe(
         'The maximum time that a commit on the target waits for the source. If the source is unreachable or cannot apply a change, reverse replication becomes asynchronous after this time, and the run reports the switch. If the target then fails, a rollback loses the writes that did not reach the source. Default: 30s.',
       ),
+      maxReverseLag: Size.optional().describe(
+        'With `synchronousReverse: false`, the amount of WAL by which the source can fall behind the target before the run warns and sends a notification. Commits never wait for the source. Default: 256MiB.',
+      ),
       acceptance: z
         .boolean()
         .default(true)

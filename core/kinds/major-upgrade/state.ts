@@ -129,6 +129,8 @@ export interface MigrationState {
   fenceCut?: Cut;
   /** The latest check for client writes on the fenced cluster, which would be missing on the active one. */
   fenceAudit?: FenceAudit;
+  /** When `fenceAudit.reverse` last changed. */
+  reverseChangedAt?: string;
   /**
    * The first 200 tables that audits have reported, including those that an operator has repaired since. If the
    * source has an entry, an audit is no longer sufficient for `sourceVerifiedBy`.

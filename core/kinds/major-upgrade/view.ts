@@ -6,6 +6,7 @@ import { counted } from '../../format.js';
 import { forecastText, needsAttention } from './forecast.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
+import type { ReverseStatus } from './reverse.js';
 import { sideName } from './labels.js';
 
 type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;
@@ -16,13 +17,18 @@ export const migrationText = ({ phase, authority }: MigrationState, names: Names
 export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
+export const currentReverseStatus = ({ migration, status }: MigrationRunState): ReverseStatus | undefined =>
+  migration.phase === 'observing' && status.kind !== 'ended' ? migration.fenceAudit?.reverse : undefined;
+
 export function migrationDetails(state: MigrationRunState): ViewLine[] {
+  const reverse = currentReverseStatus(state);
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
   const since = state.migration.asynchronousSince;
   return [
     line(`Major upgrade: ${migrationText(state.migration, names)}`),
     ...forecastLines(state),
+    ...(reverse ? [line(reverse.message, reverse.kind === 'current' ? 'plain' : 'attention')] : []),
     ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
     ...(indexes ? [line(`Indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(validationLines),

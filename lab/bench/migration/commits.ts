@@ -8,9 +8,8 @@ import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
 /** The numbers of concurrent clients to measure. The clients do not pause between transactions. */
-const clientCounts = [1, 32] as const;
+export const clientCounts = [1, 32] as const;
 const warmUpMs = 1000;
-const measuredMs = 2500;
 
 /** Reverse replication modes. The asynchronous mode shows the cost of logical replication alone. */
 const modes: Readonly<Record<string, { settings?: object; migration?: object }>> = {
@@ -21,7 +20,7 @@ const modes: Readonly<Record<string, { settings?: object; migration?: object }>>
   },
 };
 
-interface Commits extends CpuSample {
+export interface Commits extends CpuSample {
   readonly commits: number;
   readonly profile: CpuProfile;
 }
@@ -34,7 +33,7 @@ interface Comparison {
   readonly after: Commits;
 }
 
-const perSecond = ({ commits, ms }: Commits): number => (1000 * commits) / ms;
+export const perSecond = ({ commits, ms }: Commits): number => (1000 * commits) / ms;
 
 /**
  * Compares the commit rate of the source cluster alone with that of the target cluster while it replicates
@@ -84,7 +83,7 @@ export async function compareCommits(stage: BenchStage, pair: BenchPair, rounds:
   }
 }
 
-function printSamples(label: string, samples: readonly Commits[]): void {
+export function printSamples(label: string, samples: readonly Commits[]): void {
   const commits = samples.reduce((sum, sample) => sum + sample.commits, 0);
   const rate = Math.round(median(samples.map(perSecond)));
   console.log(`  ${label.padEnd(8)} ${rate} commits/s   ${describeLoad(samples, 'the clients')}`);
@@ -96,7 +95,12 @@ function printSamples(label: string, samples: readonly Commits[]): void {
   );
 }
 
-async function measureCommits({ signal }: BenchStage, { sides }: BenchPair, count: number): Promise<Commits> {
+export async function measureCommits(
+  { signal }: BenchStage,
+  { sides }: BenchPair,
+  count: number,
+  measuredMs = 2500,
+): Promise<Commits> {
   const shoppers = startShoppers([sides.source, sides.destination], { count, pauseMs: 0 });
   try {
     await delay(warmUpMs, undefined, { signal });

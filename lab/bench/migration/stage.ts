@@ -11,7 +11,7 @@ import { waitUntil } from '../../../adapters/util/poll.js';
 import { wireDependencies } from '../../../worker/wiring.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
-import { createSamplePair, type SamplePairOptions } from '../../postgres/sample-pair.js';
+import { createSamplePair, type SamplePair, type SamplePairOptions } from '../../postgres/sample-pair.js';
 import { startTemporal } from '../../temporal.js';
 import { superviseWorker, type WorkerProcess } from '../../worker-process.js';
 import type { Fill } from './data.js';
@@ -23,6 +23,7 @@ export interface BenchPair {
   readonly cluster: ClusterSpec;
   readonly destination: ClusterSpec;
   readonly sides: PairConnections;
+  readonly sample: SamplePair;
   /** The total table size, excluding indexes. */
   readonly bytes: number;
 }
@@ -48,7 +49,7 @@ export interface BenchStage {
     name: string,
     fill: Fill,
     body: (pair: BenchPair) => Promise<T>,
-    settings?: SamplePairOptions['settings'],
+    options?: SamplePairOptions,
   ): Promise<T>;
   /** Registers a run so that its probe (the test writers) is stopped even if the run does not finish. */
   trackRun(runId: string): void;
@@ -115,8 +116,8 @@ export async function onBenchStage<T>(
       workerPid: () => workers[0]?.pids.at(-1),
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
-      withPair: (name, fill, use, settings) =>
-        withPair({ name, fill, directory: join(work, name), signal, settings }, use),
+      withPair: (name, fill, use, options) =>
+        withPair({ ...options, name, fill, directory: join(work, name), signal }, use),
       trackRun: (runId) => void cleanUp.push(() => probe.stop(runId, sampleContext)),
       async awaitWorkers() {
         for (const worker of workers) await waitUntil(() => isPolling(worker), { pollMs: 100 }, { signal });
@@ -154,6 +155,7 @@ async function withPair<T>(
       cluster: withPgDump(pair.source.cluster),
       destination: withPgDump(pair.destination.cluster),
       sides,
+      sample: pair,
       bytes,
     });
   } finally {

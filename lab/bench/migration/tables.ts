@@ -33,7 +33,7 @@ export const benchManyTables = (signal: AbortSignal): Promise<void> =>
         name,
         createTables(count),
         (pair) => measurePauses(stage, pair, { cuts: 0, switches }),
-        settings,
+        { settings },
       );
       console.log(
         `${count} tables, ${pauses.acknowledged} writes acknowledged, 0 lost, load average ${loadavg()[0]?.toFixed(1)}`,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { RunState } from '../../../core/index.js';
 import { machineName, onMachine } from '../../machines/machine.js';
 import { countErrors, describeClientReport } from '../../patroni/clients.js';
+import { callPatroniApi } from '../../patroni/cluster.js';
 import { routerMachine } from '../../patroni/routers.js';
 import { formatDurations } from '../figures.js';
 import { withTemporal } from '../stage.js';
@@ -14,15 +15,21 @@ const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 50);
 /**
  * Upgrades a new Patroni cluster in each round, to find rare client errors. After a run with an error, it saves
  * the run's timeline and the logs of all hosts.
+ * @param hasCallback Adds an `on_role_change` callback, so that Patroni performs the promotion.
  */
-export const benchRepeatedUpgrades = (): Promise<void> =>
+export const benchRepeatedUpgrades = (hasCallback: boolean) => (): Promise<void> =>
   withTemporal(async () => {
     const waits: number[] = [];
     let failedRuns = 0;
     for (let round = 1; round <= rounds; round++) {
       await withCluster(async (sample) => {
+        if (hasCallback)
+          await callPatroniApi('n1', 'config', {
+            postgresql: { callbacks: { on_role_change: '/bin/true' } },
+          });
         const { result, report } = await underClients(upgradeByRollgate, sample);
-        console.error(`${round}: ${describeClientReport(report)}`);
+        const promotions = result.timeline.flatMap(({ text }) => (text.startsWith('Promoted ') ? text : []));
+        console.error(`${round}: ${promotions.join('; ')}: ${describeClientReport(report)}`);
         waits.push(Math.max(report.longestWriteMs, report.longestReadMs));
         if (countErrors(report) + report.lost === 0) return;
         failedRuns++;

@@ -12,6 +12,8 @@ export interface Load {
   calibrate(ms: number): Promise<void>;
   /** Waits until the rate is back after the first client error. */
   awaitRecovery(): Promise<LostWork>;
+  /** Returns the rate in the first `ms` after clients resume, as a share of the calibrated rate. */
+  measureResumed(ms: number): Promise<number>;
   stop(): Promise<void>;
 }
 
@@ -27,7 +29,7 @@ export function startLoad(
 ): Load {
   const completions: number[] = [];
   const stopped = new AbortController();
-  let [perMs, interruptedAt] = [0, Infinity];
+  let [perMs, interruptedAt, resumedAt] = [0, Infinity, Infinity];
   const work = async (): Promise<void> => {
     while (!stopped.signal.aborted) {
       let client: Client | undefined;
@@ -37,6 +39,7 @@ export function startLoad(
         client.on('error', () => undefined);
         stopped.signal.addEventListener('abort', end);
         await client.connect();
+        if (interruptedAt < Infinity) resumedAt = Math.min(resumedAt, performance.now());
         for (;;) {
           await client.query(nextStatement());
           completions.push(performance.now());
@@ -71,6 +74,11 @@ export function startLoad(
           gapMs: later.reduce((longest, at, i) => Math.max(longest, at - (later[i - 1] ?? at)), 0),
         };
       }
+    },
+    async measureResumed(ms) {
+      while (resumedAt === Infinity) await sleep(10, signal);
+      await sleep(ms, signal);
+      return (countSince(resumedAt) - countSince(resumedAt + ms)) / ms / perMs;
     },
     async stop() {
       stopped.abort();

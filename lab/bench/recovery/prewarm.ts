@@ -16,10 +16,10 @@ import { type LostWork, startLoad } from './lost-work.js';
 import { compareLostWork, measureUnder, type Method } from './rounds.js';
 
 const rows = 400_000;
-const schema = `CREATE TABLE profiles (id int PRIMARY KEY, body text);
+export const profiles = `CREATE TABLE profiles (id int PRIMARY KEY, body text);
   INSERT INTO profiles SELECT i, repeat(md5(i::text), 29) FROM generate_series(1, ${rows}) i`;
 
-const nextStatement = (): string =>
+export const lookUpProfiles = (): string =>
   `SELECT sum(length(body)) FROM profiles WHERE id IN (${Array.from({ length: 10 }, () => randomInt(1, rows)).join()})`;
 
 const group = '/sys/fs/cgroup/blkio/rollgate-bench';
@@ -47,9 +47,9 @@ async function measure(stage: BenchStage, name: string, switchOver: Method): Pro
   const settings = { shared_buffers: '512MB' };
   const sample = await createSampleCluster({ name, directory, nodes: 2, synchronous: null, settings });
   try {
-    await populateSource(sample.connection('pg-1'), [schema], stage.signal);
+    await populateSource(sample.connection('pg-1'), [profiles], stage.signal);
     await reboot(sample);
-    const load = startLoad(() => findPrimary(sample), 8, nextStatement, stage.signal);
+    const load = startLoad(() => findPrimary(sample), 8, lookUpProfiles, stage.signal);
     return await measureUnder(load, (recovery) => switchOver(stage, sample, recovery));
   } finally {
     await sample.destroy();

@@ -10,25 +10,26 @@ const marginMs = 10;
 /** Spans that outlast the switchover by this much, such as the probe and open shells, are omitted. */
 const outlastsMs = 5000;
 
+export async function traceRun(run: () => Promise<RunState>): Promise<{ state: RunState; spans: Span[] }> {
+  const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
+  const file = join(directory, 'trace.ndjson');
+  process.env['ROLLGATE_TRACE'] = file;
+  try {
+    const state = await run();
+    const lines = readFileSync(file, 'utf8').trim().split('\n');
+    return { state, spans: lines.map((line) => JSON.parse(line) as Span) };
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
 /**
  * Returns a benchmark that traces one run. It prints a timeline of the requests, processes and waits in the
  * switchover, followed by a timeline of all activities.
  */
 export const benchTrace = (title: string, run: () => Promise<RunState>) => async (): Promise<void> => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
-  const file = join(directory, 'trace.ndjson');
-  process.env['ROLLGATE_TRACE'] = file;
-  try {
-    const state = await withTemporal(run);
-    const lines = readFileSync(file, 'utf8').trim().split('\n');
-    printTimelines(
-      title,
-      state,
-      lines.map((line) => JSON.parse(line) as Span),
-    );
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const { state, spans } = await traceRun(() => withTemporal(run));
+  printTimelines(title, state, spans);
 };
 
 function printTimelines(title: string, { writes, spec, nodes }: RunState, spans: readonly Span[]): void {

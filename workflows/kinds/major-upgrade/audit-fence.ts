@@ -1,5 +1,6 @@
 import { CancellationScope, condition, isCancellation, patched, sleep } from '@temporalio/workflow';
-import { auditKey, type FenceAudit } from '../../../core/kinds/major-upgrade/fence-audit.js';
+import { reverseLagLimit } from '../../../core/kinds/major-upgrade/reverse.js';
+import { auditKey, type FenceAudit, reverseKey } from '../../../core/kinds/major-upgrade/fence-audit.js';
 import { receiverOf, type Side } from '../../../core/kinds/major-upgrade/migration.js';
 import { replicationDirection } from '../../../core/kinds/major-upgrade/phases.js';
 import { actLong } from '../../engine/activities.js';
@@ -61,12 +62,17 @@ async function keepAuditing(run: MigrationRun): Promise<never> {
   }
 }
 
+function auditInput(run: MigrationRun, side: Side) {
+  const { spec, pairInput } = migrationParts(run);
+  return { ...pairInput, side, maxReverseLag: reverseLagLimit(spec.observe) };
+}
+
 async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
-  const { pair, pairInput } = migrationParts(run);
+  const { pair } = migrationParts(run);
   for (;;) {
     try {
       const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
-      recordAudit(run, await watcherOf(run)('watchFence', summary, { ...pairInput, side, known }));
+      recordAudit(run, await watcherOf(run)('watchFence', summary, { ...auditInput(run, side), known }));
       return;
     } catch (error) {
       if (isCancellation(error)) throw error;
@@ -94,7 +100,13 @@ function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
       'migration',
       `Replication slot ${slot} is drained on ${pair[audit.side].name}, so its consumer can move to ${pair[state.authority].name}`,
     );
+  const { reverse } = audit;
+  const hasChanged = reverseKey(reverse) !== reverseKey(state.fenceAudit?.reverse);
   state.fenceAudit = audit;
+  if (reverse && hasChanged) {
+    state.reverseChangedAt = now();
+    addEvent(run, reverse.kind === 'current' ? 'migration' : 'failure', reverse.message);
+  }
   if (audit.kind === 'bypassed' && audit.tables.length > 0) {
     const tables = [...new Set([...(state.foreignWrites?.[audit.side] ?? []), ...audit.tables])];
     state.foreignWrites = { ...state.foreignWrites, [audit.side]: tables.slice(0, maxReportedTables) };
@@ -124,18 +136,20 @@ function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed
  * finalization.
  */
 export async function requireFenceIntact(run: MigrationRun): Promise<void> {
-  const { pair, pairInput } = migrationParts(run);
+  const { pair } = migrationParts(run);
   const side = fencedSide(run);
   if (!isAudited(side)) return;
-  recordAudit(
-    run,
-    await actLong('auditFence', `Check the fenced cluster ${pair[side].name} for client writes`, {
-      ...pairInput,
-      side,
-    }),
-  );
+  const summary = `Check the fenced cluster ${pair[side].name} for client writes`;
+  recordAudit(run, await actLong('auditFence', summary, auditInput(run, side)));
   const bypass = currentBypass(run);
   if (bypass) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
+}
+
+/** The monitor stops with a rollback request, which can come before it has noticed a failover of the target. */
+export async function followTargetPrimary(run: MigrationRun): Promise<void> {
+  const input = auditInput(run, 'source');
+  if (input.maxReverseLag === undefined || !patched('failback-follows-target-primary')) return;
+  await actLong('auditFence', 'Connect reverse replication to the current primary', input);
 }
 
 /**

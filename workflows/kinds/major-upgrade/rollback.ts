@@ -3,6 +3,7 @@ import { failbackValidationName } from '../../../core/kinds/major-upgrade/phases
 import { failStep, toRunFailure } from '../../engine/failure.js';
 import { interruptible } from '../../engine/run.js';
 import { setFailure } from '../../engine/status.js';
+import { followTargetPrimary } from './audit-fence.js';
 import { requireBothClusters } from './lost-cluster.js';
 import { enterPhase, type MigrationRun, migrationParts, toSource, toTarget } from './migration-run.js';
 import { endStream, moveWrites, releaseFenceSnapshots } from './move-writes.js';
@@ -17,7 +18,10 @@ export async function failBack(run: MigrationRun): Promise<void> {
   // Clients write to the target until it is fenced, and their commits must not hang if the source fails.
   await withCommitMonitor(run, async () => {
     // After an unfinished failback, the source may already accept writes, which must reach the target.
-    if (situationOf(run) === 'starting-failback') await endStream(run, toTarget);
+    if (situationOf(run) === 'starting-failback') {
+      await endStream(run, toTarget);
+      await followTargetPrimary(run);
+    }
     await releaseFenceSnapshots(run);
     await moveWrites(run, toSource);
     enterPhase(run, 'cut-back');

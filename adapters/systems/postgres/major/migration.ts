@@ -37,11 +37,12 @@ import { createInspect } from './inspect.js';
 import { checkPgDump } from './pg-dump.js';
 import { createRecheck } from './obstacles/recheck.js';
 import { requireEmpty } from './obstacles/destination.js';
-import { durabilityFollowUps, verifyTargetArchiving } from './obstacles/durability.js';
+import { durabilityFollowUps, inspectTarget, verifyTargetArchiving } from './obstacles/durability.js';
 import { createWalLimit, checkTargetDisks, checkSourceWalSpace } from './obstacles/server.js';
 import { finishSchema, isSchemaCopied } from './schema.js';
 import { restoreWalLimit } from './stream/wal-retention.js';
 import { createSampleWal } from './stream/wal-sample.js';
+import { maintainReverse } from './stream/publisher-failover.js';
 import { createStream } from './stream/stream.js';
 import { recordSuperusers } from './superusers.js';
 import { createListTables } from './tables.js';
@@ -95,6 +96,9 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       const inspected = {
         ...view,
         obstacles: [...view.obstacles, ...pgDump, ...disks, ...(wal?.obstacles ?? [])],
+        ...(view.shortestWritePauseMs !== undefined && {
+          target: await inspectTarget(sessions, pair),
+        }),
         notes: [...(view.notes ?? []), ...(wal?.notes ?? [])],
         routineNotes: [...(view.routineNotes ?? []), ...(wal?.routineNotes ?? [])],
       };
@@ -207,6 +211,7 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         });
       return audit && drainedSlots.length > 0 ? { ...audit, drainedSlots } : audit;
     },
+    maintainReverse: (pair, ctx) => maintainReverse(sessions, pair, ctx),
     verifyArchiving: (pair, ctx, options) => verifyTargetArchiving(sessions, pair, ctx, options),
     followUps: async (pair, ctx) => [
       ...(await durabilityFollowUps(sessions, pair)),

@@ -184,10 +184,11 @@ export const withPatroniRemedy = (obstacle: Obstacle, managed: readonly string[]
 
 /**
  * Drops the slots that a failover left on a previous primary. Patroni would not notice them until it
- * restarts.
+ * restarts. A synchronized slot cannot be dropped, and disappears with its original.
  */
 async function dropLeftoverSlots({ withClient }: Server): Promise<void> {
-  const drop = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE ${isRollgateSlot('slot_name')}`;
+  const drop = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
+    WHERE ${isRollgateSlot('slot_name')} AND (to_jsonb(s) ->> 'synced')::bool IS NOT TRUE`;
   try {
     await withClient((session) => queryValues(session, drop));
   } catch (error) {

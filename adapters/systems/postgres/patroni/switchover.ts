@@ -87,7 +87,11 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     async promote(cluster, candidate, fence, options, ctx) {
       // `lead` verifies maintenance mode together with the leader lock.
       if (!(await deps.maintenance.ensureArmed(cluster, fence.node, ctx))) throw maintenanceEnded(cluster);
-      return postgres.promote(cluster, candidate, fence, options, ctx);
+      const promotion = await postgres.promote(cluster, candidate, fence, options, ctx);
+      // A retry that finds the candidate promoted does not know the method.
+      const chosen = deps.promotionMethods.get(ctx);
+      if (chosen?.candidate !== candidate) return promotion;
+      return { ...promotion, method: chosen.isDirect ? 'with pg_promote' : 'through Patroni' };
     },
 
     async abandon(cluster, node, options, ctx) {

@@ -1,11 +1,12 @@
 import type { ClientBase } from 'pg';
-import type { EffectContext, Obstacle, Pair } from '../../../../../core/index.js';
+import type { EffectContext, MigrationView, Obstacle, Pair } from '../../../../../core/index.js';
 import { orAccept } from '../../../../../core/plan/input.js';
 import type { FollowUp } from '../../../../../core/ports/consumers.js';
 import { locatePrimary, onPrimary } from '../../server/primary.js';
 import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { type Inspected, serverLabel } from './check.js';
+import { whyNoSlotSync } from '../stream/slot-sync.js';
 import { testArchiving } from '../../server/test-archiving.js';
 import { archiverOf } from '../../server/archiver.js';
 
@@ -87,6 +88,12 @@ export async function synchronousNotes(source: Inspected, destination: Inspected
   return [
     `${source.cluster.name} uses synchronous replication, but ${destination.cluster.name} does not (enable it on ${destination.cluster.name} after finalization)`,
   ];
+}
+
+export async function inspectTarget(sessions: Sessions, pair: Pair): Promise<MigrationView['target']> {
+  const primary = await locatePrimary(sessions, pair.destination);
+  const { isSynchronous } = await primary.withClient(readDurability);
+  return { isSynchronous, whyNoSlotSync: await whyNoSlotSync(sessions, primary) };
 }
 
 export const receiverNotes = async ({ client, cluster }: Inspected): Promise<string[]> =>

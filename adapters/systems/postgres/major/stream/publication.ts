@@ -149,21 +149,25 @@ export interface StreamSlot {
   readonly lost: boolean;
   /** The bytes of WAL that the subscriber has not acknowledged, or `null` before the first acknowledgment. */
   readonly lag: number | null;
+  /** Whether PostgreSQL copies the slot to replicas. `null` before version 17. */
+  readonly failover: boolean | null;
 }
 
 export async function readSlot(client: ClientBase, name: string): Promise<StreamSlot | undefined> {
   const { rows } = await client.query<StreamSlot>(
     `SELECT active, coalesce(wal_status = 'lost', false) AS lost,
-            pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::float8 AS lag
-       FROM pg_replication_slots WHERE ${isOwnSlot('$1')}`,
+            pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::float8 AS lag,
+            (to_jsonb(s) ->> 'failover')::bool AS failover
+       FROM pg_replication_slots s WHERE ${isOwnSlot('$1')}`,
     [name],
   );
   return rows[0];
 }
 
 /** Waits for all open write transactions. */
-export async function createSlot(client: ClientBase, name: string): Promise<void> {
-  await client.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [name]);
+export async function createSlot(client: ClientBase, name: string, isFailover = false): Promise<void> {
+  const options = isFailover ? ', failover => true' : '';
+  await client.query(`SELECT pg_create_logical_replication_slot($1, 'pgoutput'${options})`, [name]);
 }
 
 /**

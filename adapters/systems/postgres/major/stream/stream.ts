@@ -24,6 +24,8 @@ import { isLegacyUpgrade, readFact } from '../bookkeeping.js';
 import { isAudited } from '../cutover/foreign-writes.js';
 import { readSideState } from '../cutover/side-state.js';
 import { streamPrimaries } from '../servers.js';
+import { forgetPublisher, recordedPublisher, recordPublisher, whyDiverged } from './publisher-failover.js';
+import { endSlotSync, startSlotSync, whyNoSlotSync } from './slot-sync.js';
 import { restoreWalWriter, tuneWalWriter } from './wal-writer.js';
 import { limitRetainedWal, whySlotDropped, type WalLimit } from './wal-retention.js';
 import { isMutedWhileOpen, mutedWhileOpenMessage } from './muting.js';
@@ -127,15 +129,30 @@ async function startStream(
   const slot = slotName(sender.cluster, name);
   // `synchronous_standby_names` needs a distinct name for each database's connection.
   const standbyName = slot === name ? '' : ` application_name=${slot}`;
-  // The subscription must also be able to connect while the sender is fenced.
-  const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'${standbyName}`;
   const resumes = await canResume(sender, receiver, direction);
+  // After a failover, the commits of a new primary would not wait for the source.
+  const isFailover =
+    direction === 'back' &&
+    !synchronous &&
+    (resumes
+      ? (await recordedPublisher(receiver)) !== undefined
+      : (await whyNoSlotSync(sessions, sender)) === undefined);
+  // A previous primary that returns as a replica still has the slot. The option requires libpq 14.
+  const primaryOnly =
+    isFailover && (await receiver.withClient(majorVersion)) >= 14 ? ' target_session_attrs=primary' : '';
+  // The subscription must also be able to connect while the sender is fenced.
+  const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'${standbyName}${primaryOnly}`;
 
   if (!resumes) await receiver.withClient((client) => dropSubscription(client, name), longTimeout);
   if (!resumes) await sender.withClient((client) => dropSlot(client, name, ctx), longTimeout);
   // Create the publication before the slot, because changes that predate it cannot be decoded.
   await ensurePublications(sessions, sender.cluster, direction, ctx);
-  if (!resumes) await sender.withClient((client) => createSlot(client, slot), longTimeout);
+  if (!resumes) {
+    if (direction === 'back')
+      await (isFailover ? recordPublisher(receiver, sender) : forgetPublisher(receiver));
+    await sender.withClient((client) => createSlot(client, slot, isFailover), longTimeout);
+  }
+  if (isFailover) await startSlotSync(sessions, everyDatabase(sessions, sender)[0], ctx);
   // A synchronous subscriber must flush promptly, because clients wait for it. By default, a tuned WAL writer
   // flushes commits in groups. If that is disabled or tuning fails, the apply worker flushes each commit.
   const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
@@ -218,6 +235,7 @@ export async function stopStream(
   await sequentially(await remainingDatabases(sessions, sender), (database) =>
     stopSending(database, direction, ctx),
   );
+  if (direction === 'back') await endSlotSync(sessions, sender, ctx);
   // Do this last. While the slot exists, `canResume` must know that a subscription has used it.
   await sequentially(receivers, ({ withClient }) => withClient((client) => forgetSubscription(client, name)));
 }
@@ -241,6 +259,7 @@ async function stopReceiving(
 ): Promise<void> {
   await receiver.withClient((client) => dropSubscription(client, streamName(direction)), longTimeout);
   await restoreWalWriter(sessions, receiver, ctx);
+  if (direction === 'back') await forgetPublisher(receiver);
   // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
   await receiver.withClient(async (client) => {
     if (!(await readSideState(client, receiverOf(direction))).fence) await dropSlot(client, auditSlot, ctx);
@@ -304,10 +323,7 @@ async function observeStream(
     slot.kind === 'known' && slot.value === undefined
       ? await observe(sender, (client) => whySlotDropped(client, direction))
       : undefined;
-  const failedOver =
-    receiver instanceof RollgateError
-      ? known(false)
-      : await observe(receiver, (client) => hasFailedOver(client, receiver.node, name));
+  const gap = await whyIncomplete(sender, receiver, direction);
   const commitWait = await observe(sender, (client) => scalar<number | null>(client, longestWait));
   const isMuted = valueOf(await observe(sender, (client) => isMutedWhileOpen(client, direction))) === true;
   const error = isMuted
@@ -317,15 +333,30 @@ async function observeStream(
     ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value ?? 0 }),
     flowing: isMuted ? known(false) : flowing(slot, subscription),
     lag:
-      failedOver.kind === 'unknown'
-        ? failedOver
-        : failedOver.value
-          ? unknown(
-              `${pair[receiverOf(direction)].name} failed over after subscription ${name} was created, so its new primary may be missing changes that the previous primary acknowledged`,
-            )
-          : lag(name, { sender, slot, subscription }, dropReason && valueOf(dropReason)),
+      gap === undefined
+        ? lag(name, { sender, slot, subscription }, dropReason && valueOf(dropReason))
+        : unknown(gap),
     ...(error !== undefined && { error }),
   };
+}
+
+/** Returns the reason if a failover of either cluster may have left a gap in the stream. */
+async function whyIncomplete(
+  sender: Server | RollgateError,
+  receiver: Server | RollgateError,
+  direction: Direction,
+): Promise<string | undefined> {
+  if (receiver instanceof RollgateError) return undefined;
+  const name = streamName(direction);
+  try {
+    if (await receiver.withClient((client) => hasFailedOver(client, receiver.node, name)))
+      return `${receiver.cluster.name} failed over after subscription ${name} was created, so its new primary may be missing changes that the previous primary acknowledged`;
+    if (direction === 'forward' || sender instanceof RollgateError) return undefined;
+    return await whyDiverged(receiver, sender);
+  } catch (error) {
+    if (isUnreachable(error)) return error.message;
+    throw error;
+  }
 }
 
 async function observe<T>(

@@ -185,6 +185,28 @@ export async function alterSubscription(
   });
 }
 
+/** Changes the publisher of a disabled subscription, and enables it in the same transaction as `record`. */
+export const redirectSubscription = (
+  client: ClientBase,
+  name: string,
+  conninfo: string,
+  record: () => Promise<void>,
+): Promise<void> =>
+  runDdl(client, async () => {
+    const alter = `ALTER SUBSCRIPTION ${client.escapeIdentifier(name)}`;
+    await client.query(suppressLogging);
+    await client.query(`${alter} CONNECTION ${client.escapeLiteral(conninfo)}; ${alter} ENABLE`);
+    await record();
+  });
+
+/** Idempotent. */
+export async function disableSubscription(client: ClientBase, name: string): Promise<void> {
+  if ((await readSubscription(client, name))?.enabled !== true) return;
+  await runDdl(client, async () => {
+    await client.query(`ALTER SUBSCRIPTION ${client.escapeIdentifier(name)} DISABLE`);
+  });
+}
+
 /**
  * Drops a subscription without contacting the publisher, which may be unreachable. The caller must drop the
  * slot. Idempotent.

@@ -15,6 +15,7 @@ import { queryRow, scalar } from '../../server/query.js';
 import { repoint } from '../replica.js';
 import type { SwitchoverDependencies } from './control-file.js';
 import { describeControl, othersOf, readControl, requireIdentity } from './control-file.js';
+import { deferRepointing, neededForCommits } from './followers.js';
 import { readSignal, writeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
@@ -30,7 +31,7 @@ const reloadEveryMs = 50;
 const followWithinMs = 200;
 
 /**
- * Promotes the candidate and points the other replicas at it. The step first verifies that the fence is
+ * Promotes the candidate and repoints the replicas that its commits need. The step first verifies that the fence is
  * intact, that no other node is a primary, and that the candidate has replayed exactly to the fence's LSN. A
  * retry accepts a candidate that was already promoted at that LSN.
  *
@@ -47,17 +48,19 @@ export const promote =
     const others = othersOf(cluster, fence.node).filter((id) => id !== candidate);
     // A cluster manager repoints the replicas itself.
     const followers = lead ? [] : others.filter((id) => options.staying?.includes(id) !== true);
-    /**
-     * Ignores failures, which must not leave the cluster without a primary. A later `rejoin` step repairs
-     * those replicas.
-     */
-    const repointOthers = (
-      upstream: Parameters<typeof repoint>[3],
-      ready?: Promise<void>,
-    ): Promise<PromiseSettledResult<void>[]> =>
-      Promise.allSettled(followers.map((id) => repoint(sessions, cluster, id, upstream, ready)));
     return sessions.withClient(cluster, candidate, async (client) => {
       const before = await readRecovery(client);
+      const urgent = neededForCommits(followers, before?.synchronous ?? '');
+      const deferred = followers.filter((id) => !urgent.includes(id));
+      /**
+       * Ignores failures, which must not leave the cluster without a primary. A later `rejoin` step repairs
+       * those replicas.
+       */
+      const repointOthers = (
+        upstream: Parameters<typeof repoint>[3],
+        ready?: Promise<void>,
+      ): Promise<PromiseSettledResult<void>[]> =>
+        Promise.allSettled(urgent.map((id) => repoint(sessions, cluster, id, upstream, ready)));
       // Without the identity, each replica would query it on this session, which would delay the promotion.
       const upstream = { id: candidate, client, identity: before?.identity };
       let repointing: Promise<PromiseSettledResult<void>[]>;
@@ -102,6 +105,7 @@ export const promote =
       const timeout = sleep(followWithinMs, [], { signal: ctx.signal });
       const repointed = (await Promise.race([repointing, timeout])).filter((r) => r.status === 'fulfilled');
       if (repointed.length > 0) await awaitReplicas(client, repointed.length, ctx);
+      deferRepointing(ctx, candidate, deferred);
       // A request that arrived too late leaves its signal file, which would otherwise remain until the next start.
       if (hasSignalFile) await deps.host(nodeSpec(cluster, candidate)).files.remove(signalFile, ctx);
       return { group: fence.group, node: candidate, epoch: timeline, at };
@@ -187,11 +191,17 @@ async function recordCandidate(
   await writeGuard(host, { runId: ctx.runId, was: 'primary', heir: candidate, at }, ctx);
 }
 
-async function readRecovery(
-  client: ClientBase,
-): Promise<{ replica: boolean; replayed: string | null; identity: string } | undefined> {
-  const { rows } = await client.query<{ replica: boolean; replayed: string | null; identity: string }>(
+interface Recovery {
+  readonly replica: boolean;
+  readonly replayed: string | null;
+  readonly identity: string;
+  readonly synchronous: string;
+}
+
+async function readRecovery(client: ClientBase): Promise<Recovery | undefined> {
+  const { rows } = await client.query<Recovery>(
     `SELECT pg_is_in_recovery() AS replica, pg_last_wal_replay_lsn()::text AS replayed,
+            current_setting('synchronous_standby_names') AS synchronous,
             (SELECT system_identifier::text FROM pg_control_system()) AS identity`,
   );
   return rows[0];

@@ -8,6 +8,7 @@ import { saveUnarchived } from '../promotion/unarchived.js';
 import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
+import { repointDeferred } from './followers.js';
 import { clearGuard, clearResumeGuard } from './guard.js';
 import { respondsAs, awaitRole, ensureStopped } from './resume.js';
 
@@ -21,6 +22,7 @@ export const rejoin =
     const { sessions } = deps;
     const host = deps.host(nodeSpec(cluster, node));
     const launch = deps.launch(cluster, node);
+    await repointDeferred(sessions, cluster, upstream, ctx);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(node, status.reason);
     if (status.kind === 'running' && (await respondsAs(deps, cluster, node, 'replica'))) {
