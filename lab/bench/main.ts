@@ -14,6 +14,7 @@ import { benchManyTables } from './migration/tables.js';
 import { benchWrites } from './migration/writes.js';
 import { benchNodes } from './nodes.js';
 import { benchPatroni, switchOverUnderPatroni } from './patroni/bench.js';
+import { benchInPlace } from './patroni/in-place.js';
 import { benchRepeatedUpgrades } from './patroni/repeated.js';
 import { benchPlan } from './plan.js';
 import { benchPrewarm } from './recovery/prewarm.js';
@@ -55,6 +56,7 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   startup: benchStartup,
   machines: benchMachines,
   patroni: benchPatroni,
+  'in-place patroni': benchInPlace,
   'repeat patroni': benchRepeatedUpgrades(false),
   'repeat through patroni': benchRepeatedUpgrades(true),
   trace: benchTrace('A switchover on one machine', localRoll),

@@ -126,7 +126,7 @@ export const inputRules = {
   // Limits and options
   epoch: number,
   forMs: number,
-  maxReverseLag: optional(number),
+  maxReverseLag: number,
   maxAgeMs: number,
   notAfter: number,
   patienceMs: number,

@@ -107,7 +107,7 @@ export async function switchOverByRollgate(
   });
 }
 
-async function runRollgate(
+export async function runRollgate(
   sample: PatroniCluster,
   start: ScenarioSetup<Sample>['start'],
   steps: ScenarioSteps<Sample> = {},

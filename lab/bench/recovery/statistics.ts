@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { layoutOf } from '../../../adapters/hosts/local/layout.js';
 import { resolveOwner } from '../../../adapters/hosts/local/run-as.js';
+import { poll } from '../../../adapters/util/poll.js';
 import { nodeSpec } from '../../../core/index.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { dataOf, newDisk } from '../../postgres/storage.js';
@@ -62,13 +63,21 @@ async function measure(stage: BenchStage, name: string, upgrade: Method): Promis
 
 const withRollgate: Method = async (stage, sample, recovery) => {
   await newDisk(sample);
-  const fields = { to: '17', transferMode: 'link', accept: ['no-rollback'], approveFinalize: false };
+  const fields = { to: '17', transferMode: 'link', accept: ['no-rollback'], approveFinalize: true };
   const handle = await startInPlace(stage.client, sample.cluster, fields);
   stage.trackRun(handle.runId);
+  // The script does not delete the old data either.
+  await recovery;
+  const { plan } = await poll(
+    () => handle.status(),
+    (s) => s.status.kind !== 'running',
+    { pollMs: 500 },
+    stage,
+  );
+  await handle.approve({ by: 'the bench', planHash: plan?.hash });
   const { status } = await handle.result();
   if (status.kind !== 'ended' || status.outcome !== 'completed')
     throw new Error(`the upgrade failed: ${JSON.stringify(status)}`);
-  await recovery;
 };
 
 /** Like rollgate, the script runs `initdb` and a checkpoint before the outage. */

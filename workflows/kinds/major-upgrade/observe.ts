@@ -37,6 +37,7 @@ export async function monitorTarget(run: MigrationRun, approval: () => Promise<v
   // Stop forward replication here, because a failure within the cutover step would undo reverse replication.
   await endStream(run, toTarget);
   await limitingCommitWaits(run, () => withFenceAudit(run, approval));
+  await letClientsSettle(run);
   const validate = () => compareAtFence(run, postCutoverValidationName(run.state.migration), toSource);
   // A rollback request does not wait for this validation.
   await withCommitMonitor(run, () => withFenceAudit(run, () => interruptible(run, validate)));
@@ -48,6 +49,21 @@ export async function monitorTarget(run: MigrationRun, approval: () => Promise<v
       if (!run.state.backupRequest?.known) await withFenceAudit(run, () => tryBackup(run, pairInput));
     });
   await awaitObservationPeriod(run);
+}
+
+const settleMs = 30_000;
+/** A smaller database is validated too quickly to affect its clients. */
+const minBytesToSettle = 100 * 2 ** 20;
+
+/** Delays the validation, which reads every table, while clients catch up and fill the target's caches. */
+async function letClientsSettle(run: MigrationRun): Promise<void> {
+  const { spec, state } = migrationParts(run);
+  const openedAt = Date.parse(state.switches.at(-1)?.openedAt ?? now());
+  const remainingMs = openedAt + Math.min(settleMs, spec.observe.for) - Date.parse(now());
+  const isLarge = (state.comparison?.totalBytes ?? 0) >= minBytesToSettle;
+  if (!isLarge || remainingMs <= 0 || !patched('validation-follows-settling')) return;
+  await withCommitMonitor(run, () => withFenceAudit(run, () => sleepInStep(run, remainingMs)));
+  checkInterrupt(run);
 }
 
 /**

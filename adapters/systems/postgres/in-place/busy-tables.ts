@@ -14,6 +14,8 @@ import { type BusyTables, hostOf, readState, type Upgrade } from './state.js';
 
 /** Every host stores the list, and prints it with each read of its state. */
 const maxTables = 200;
+/** A table with fewer scans than this share of the busiest table's is not worth extending the pause for. */
+const minShare = 1e-4;
 /** The longest time for which statistics extend the write pause. */
 export const maxAnalysisMs = 3000;
 export const defaultAnalysisJobs = 4;
@@ -45,7 +47,8 @@ export async function findBusyTables(
         tables.set(key, { database, oid, scans: scans + (tables.get(key)?.scans ?? 0) });
       }
     }
-  const busiest = [...tables.values()].sort((a, b) => b.scans - a.scans).slice(0, maxTables);
+  const sorted = [...tables.values()].sort((a, b) => b.scans - a.scans).slice(0, maxTables);
+  const busiest = sorted.filter(({ scans }) => scans >= Math.floor(minShare * (sorted[0]?.scans ?? 0)));
   return [...new Set(busiest.map(({ database }) => database))].map((database) => [
     database,
     busiest.flatMap((table) => (table.database === database ? table.oid : [])),

@@ -6,7 +6,7 @@ import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { queryValues } from '../server/query.js';
 import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
 import { replicationTasks } from './replication-tasks.js';
-import { defaultAnalysisJobs, roughSettings } from './busy-tables.js';
+import { defaultAnalysisJobs, keepsStatistics, roughSettings } from './busy-tables.js';
 import { executeAll, type WithClient } from './execute-all.js';
 import { allFinished, type BusyTables, type Upgrade, hostOf, readState } from './state.js';
 import { testArchiving } from '../server/test-archiving.js';
@@ -26,14 +26,15 @@ interface Pass {
 }
 
 /** Analyzing a partitioned table includes its partitions. Autovacuum analyzes the catalogs. */
-const analyzeTables = `SELECT format('ANALYZE %s', oid::regclass) FROM pg_class c
+export const analyzeTables = `SELECT format('ANALYZE %s', oid::regclass) FROM pg_class c
   WHERE oid >= 16384 AND relkind IN ('r', 'm', 'p') AND relpersistence <> 't' AND NOT relispartition`;
 
-/** This pass never replaces the statistics that version 18 preserves. */
-const roughStatistics = (busy: BusyTables = []): Pass => ({
+const busiestFirst = (busy: BusyTables = []): string =>
+  `ORDER BY array_position('{${busy.flatMap(([, oids]) => oids).join()}}', c.oid)`;
+
+const roughStatistics = (busy: BusyTables | undefined): Pass => ({
   goal: 'collect initial statistics',
-  query: `${analyzeTables} AND NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid)
-    ORDER BY array_position('{${busy.flatMap(([, oids]) => oids).join()}}', c.oid)`,
+  query: `${analyzeTables} AND NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid) ${busiestFirst(busy)}`,
   settings: roughSettings,
   isParallel: true,
 });
@@ -47,12 +48,23 @@ export const extensions: Pass = {
   settings: { lock_timeout: '1s' },
 };
 
-export const fullStatistics: Pass = {
-  goal: 'update statistics',
-  query: analyzeTables,
-  settings: { lock_timeout: '10s' },
-  isParallel: true,
-};
+/**
+ * The planner already has usable statistics, so this pass is throttled like autovacuum. The server's counter shows
+ * which tables an earlier attempt has finished.
+ */
+async function fullStatistics(upgrade: Upgrade): Promise<Pass> {
+  const roughPasses = keepsStatistics(upgrade.job.to) ? 0 : 1;
+  const busy = await readBusyTables(upgrade);
+  return {
+    goal: 'update statistics',
+    query: `${analyzeTables} AND pg_stat_get_analyze_count(c.oid) <= ${roughPasses} ${busiestFirst(busy)}`,
+    settings: { lock_timeout: '10s', vacuum_cost_delay: '2ms' },
+    isParallel: true,
+  };
+}
+
+const readBusyTables = async (upgrade: Upgrade): Promise<BusyTables | undefined> =>
+  (await readState(hostOf(upgrade, upgrade.job.layout.primary)))?.record.busyTables;
 
 async function indexPasses(upgrade: Upgrade): Promise<Pass[]> {
   const indexes = await recordedIndexes(upgrade);
@@ -70,7 +82,7 @@ async function indexPasses(upgrade: Upgrade): Promise<Pass[]> {
 
 /**
  * Rebuilds indexes and collects statistics concurrently with `work`, such as a replica rebuild that takes hours. The full pass ends with
- * `work`, because {@link refresh} repeats it and reports the statements that fail.
+ * `work`, because {@link refresh} completes it and reports the statements that fail.
  */
 export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>): Promise<void> {
   const finished = new AbortController();
@@ -79,10 +91,10 @@ export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>)
   const signal = AbortSignal.any([ctx.signal, finished.signal]);
   const analyze = async (): Promise<void> => {
     try {
-      const state = await readState(hostOf(upgrade, upgrade.job.layout.primary));
-      await runPass({ ...upgrade, ctx }, roughStatistics(state?.record.busyTables));
+      if (!keepsStatistics(upgrade.job.to))
+        await runPass({ ...upgrade, ctx }, roughStatistics(await readBusyTables(upgrade)));
       for (const pass of await indexPasses(upgrade)) await runPass({ ...upgrade, ctx }, pass);
-      await runPass({ ...upgrade, ctx: { ...ctx, signal } }, fullStatistics);
+      await runPass({ ...upgrade, ctx: { ...ctx, signal } }, await fullStatistics(upgrade));
     } catch (error) {
       if (error !== signal.reason) ctx.warn?.(`Could not collect statistics yet: ${messageOf(error)}`);
     }
@@ -124,7 +136,7 @@ export async function refresh(upgrade: Upgrade): Promise<FollowUp[]> {
   const { deps, clusters } = upgrade;
   const primary = await queryPrimary(deps.sessions, clusters.new);
   const tasks: FollowUp[] = [];
-  for (const pass of [...(await indexPasses(upgrade)), extensions, fullStatistics])
+  for (const pass of [...(await indexPasses(upgrade)), extensions, await fullStatistics(upgrade)])
     tasks.push(...(await runPass(upgrade, pass)));
   tasks.push(
     ...(await releaseTasks(upgrade, primary)),

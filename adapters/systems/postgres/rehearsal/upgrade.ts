@@ -6,7 +6,7 @@ import { blockingRebuilds, findStaleIndexes, invalidationVariables } from '../in
 import { scriptInputs } from '../in-place/prepare.js';
 import { analyzeBusyTables, findBusyTables } from '../in-place/busy-tables.js';
 import { executeAll } from '../in-place/execute-all.js';
-import { extensions, fullStatistics } from '../in-place/refresh.js';
+import { analyzeTables, extensions } from '../in-place/refresh.js';
 import { type BusyTables, scriptNamed } from '../in-place/state.js';
 import { type Copy, runCopyJob, scriptOf, timingsIn } from './copy-host.js';
 import { databasesOf, onCopy, startServers } from './copy-sessions.js';
@@ -133,7 +133,7 @@ export async function refreshCopy(copy: Copy): Promise<Results> {
   await startServers(copy);
   return mergeResults(
     await runPass(copy, 'Update extensions', extensions.query, 'extension'),
-    await runPass(copy, 'Update statistics', fullStatistics.query, 'new-error'),
+    await runPass(copy, 'Update statistics', analyzeTables, 'new-error'),
   );
 }
 
