@@ -1,5 +1,6 @@
 import { listed, messageOf } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
+import { runForValue } from '../clone/host-context.js';
 import { queryPrimary, type Member } from '../clone/members.js';
 import { longSession } from '../major/long-session.js';
 import { databaseOn, listDatabases } from '../scratch/schema-size.js';
@@ -22,7 +23,8 @@ interface Pass {
   readonly goal: string;
   readonly query: string;
   readonly settings: Readonly<Record<string, string>>;
-  readonly isParallel?: true;
+  /** The number of sessions, unless `jobs` is set. Without it, the statements run in order. */
+  readonly defaultJobs?: number;
 }
 
 /** Analyzing a partitioned table includes its partitions. Autovacuum analyzes the catalogs. */
@@ -36,7 +38,7 @@ const roughStatistics = (busy: BusyTables | undefined): Pass => ({
   goal: 'collect initial statistics',
   query: `${analyzeTables} AND NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid) ${busiestFirst(busy)}`,
   settings: roughSettings,
-  isParallel: true,
+  defaultJobs: defaultAnalysisJobs,
 });
 
 /** An update can lock objects that clients use, so it gives up quickly. */
@@ -49,17 +51,20 @@ export const extensions: Pass = {
 };
 
 /**
- * The planner already has usable statistics, so this pass is throttled like autovacuum. The server's counter shows
- * which tables an earlier attempt has finished.
+ * The planner already has usable statistics, so this pass is throttled like autovacuum, and leaves three
+ * quarters of the processors to clients. The server's counter shows which tables an earlier attempt has finished.
  */
 async function fullStatistics(upgrade: Upgrade): Promise<Pass> {
   const roughPasses = keepsStatistics(upgrade.job.to) ? 0 : 1;
   const busy = await readBusyTables(upgrade);
+  const cores = Number(
+    await runForValue(hostOf(upgrade, upgrade.job.layout.primary), 'count the processors', 'nproc'),
+  );
   return {
     goal: 'update statistics',
     query: `${analyzeTables} AND pg_stat_get_analyze_count(c.oid) <= ${roughPasses} ${busiestFirst(busy)}`,
     settings: { lock_timeout: '10s', vacuum_cost_delay: '2ms' },
-    isParallel: true,
+    defaultJobs: Math.min(defaultAnalysisJobs, Math.ceil(cores / 4)),
   };
 }
 
@@ -104,7 +109,7 @@ export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>)
 
 async function runPass(
   { deps: { sessions }, job, clusters, ctx }: Upgrade,
-  { code, goal, query, settings, isParallel }: Pass,
+  { code, goal, query, settings, defaultJobs }: Pass,
 ): Promise<FollowUp[]> {
   const primary = await queryPrimary(sessions, clusters.new);
   const followUps: FollowUp[] = [];
@@ -117,7 +122,11 @@ async function runPass(
     };
     const withClient: WithClient = (body) =>
       longSession(databaseOn(sessions, primary, database), ctx, session, body);
-    const failed = await executeAll(withClient, query, isParallel ? (job.jobs ?? defaultAnalysisJobs) : 1);
+    const failed = await executeAll(
+      withClient,
+      query,
+      defaultJobs === undefined ? 1 : (job.jobs ?? defaultJobs),
+    );
     if (failed.size > 0)
       followUps.push({
         code,
