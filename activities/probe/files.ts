@@ -20,6 +20,8 @@ export interface ProbeLayout {
   readonly stopped: string;
   /** The directory with a claim file and a heartbeat file for each start of the probe process. */
   readonly sessions: string;
+  /** The samples of the server's transaction counters. */
+  readonly counters: string;
   readonly writer: (writer: number) => string;
   /** Returns one journal path per replication group, or a single path if there are no groups. */
   readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
@@ -45,6 +47,7 @@ export function probeLayoutAt(directory: string): ProbeLayout {
     stop: join(directory, 'stop'),
     stopped: join(directory, 'stopped'),
     sessions: join(directory, 'sessions'),
+    counters: join(directory, 'counters.ndjson'),
     writer: (writer) => join(directory, `writer-${writer}.journal`),
     readers: ({ groups }) =>
       (groups?.map((_, i) => `reader-${i}`) ?? ['reader']).map((name) => join(directory, `${name}.journal`)),

@@ -25,6 +25,7 @@ import { type ProbeConfig, type ProbeLayout, probeLayoutAt, readConfig } from '.
 import { registerForRead } from './groups.js';
 import { type Journal, openJournal, type RegisterValue } from './journal.js';
 import { claimSession } from './sessions.js';
+import { sampleCounters } from './throughput.js';
 
 /*
  * The probe is independent of the worker, so it keeps measuring downtime if the worker crashes. Each lifetime
@@ -132,11 +133,13 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
       connect: () => probe.connect(cluster, { name: `probe ${name}`, also, group }),
     };
   };
+  let acknowledged = 0;
   const writes = writerJournals.map((journal, writer) =>
     runClient({
       ...loopOptions(`writer-${writer}`, journal, writer),
       attempt: (client, seq) => client.write({ runId, writer, seq }, timeout),
       acknowledged: () => {
+        acknowledged += 1;
         pendingGroups.delete(writer % readerJournals.length);
         if (stage !== 'opens' || pendingGroups.size > 0) return;
         stage = 'works';
@@ -161,7 +164,18 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   );
   const loops = [...writes, ...reads];
   // Every client listens to this signal while it sleeps.
-  setMaxListeners(loops.length + 1, shutdown.signal);
+  setMaxListeners(loops.length + 3, shutdown.signal);
+  const counter = shutdown.signal.aborted ? undefined : probe.counter?.(cluster, also);
+  if (counter)
+    void sampleCounters({
+      path: layout.counters,
+      counter,
+      session,
+      ownWrites: () => acknowledged,
+      now,
+      log,
+      stop: shutdown.signal,
+    });
   // If a client fails, such as on an unwritable journal, stop the others cleanly.
   for (const loop of loops) loop.catch((error: unknown) => end(messageOf(error)));
   const results = await Promise.allSettled(loops);

@@ -31,6 +31,7 @@ import { computeLedger } from './ledger.js';
 import { readRecord, groupsWithoutWrites } from './record.js';
 import { latestSession, type Session } from './sessions.js';
 import { stalledGroups, tryWrites } from './stalls.js';
+import { throughputAround } from './throughput.js';
 
 /*
  * The probe's state is in files, so any worker on the same host can adopt it, stop it or evaluate its
@@ -99,13 +100,18 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
       const layout = localLayout(place ?? deps, runId);
       const record = await readRecord(layout, now());
       const registers = await probe.registers?.(cluster);
-      return computeLedger({
+      const ledger = await computeLedger({
         ...record,
         runId,
         readBack: () => unlessAborted(probe.readBack(cluster, runId), ctx),
         history:
           registers === undefined ? undefined : { registers, check: (history) => checkHistory(history, ctx) },
       });
+      const throughput = throughputAround(
+        (await readOptionalText(layout.counters)) ?? '',
+        ledger.writeGaps[0],
+      );
+      return throughput ? { ...ledger, throughput } : ledger;
     },
   };
 }

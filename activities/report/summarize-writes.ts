@@ -52,6 +52,7 @@ export function summarizeWrites(
     ...gapStats(writes),
     unobserved: withSteps(unobserved),
     latency: latencyBySteps(writes, steps, asOf),
+    throughput: writes.throughput,
     ...(groups && {
       longestGapGroup: longest(writes.writeGaps)?.group,
       longestReadGapGroup: longest(writes.readGaps)?.group,

@@ -250,6 +250,8 @@ const Linearizability = z.strictObject({
     .describe('The reason that the check was not performed, or a description of the violation.'),
 });
 
+const Throughput = z.strictObject({ all: Count, writing: Count, ms: Ms });
+
 const Writes = z.strictObject({
   acknowledged: Count,
   lost: Count.describe(
@@ -292,6 +294,12 @@ const Writes = z.strictObject({
     .optional()
     .describe(
       "The latency of the probe's acknowledged writes in each step, including retries. Writes are assigned to steps by the second in which they were acknowledged, or by a longer interval in a long run.",
+    ),
+  throughput: z
+    .strictObject({ before: Throughput, after: Throughput })
+    .optional()
+    .describe(
+      "The transactions per second on the primary, without the probe's writes, during `ms` before and after the longest write gap. `all` includes monitoring queries.",
     ),
   reads: Count,
   writers: Count,

@@ -25,6 +25,20 @@ export interface ProbeClient {
   close(): Promise<void>;
 }
 
+/** The cumulative transaction counters of the server that accepts writes. */
+export interface TransactionCounts {
+  /** Identifies the server process. Counters with different values are not comparable. */
+  readonly server: string;
+  readonly all: number;
+  readonly writing: number;
+}
+
+export interface TransactionCounter {
+  /** Throws if no server accepts writes. */
+  read(timeoutMs: number): Promise<TransactionCounts>;
+  close(): void;
+}
+
 export interface ProbeKey {
   readonly runId: string;
   readonly writer: number;
@@ -50,6 +64,8 @@ export interface ProbeFacet {
    * @param options.group With `byGroup`, the only group that the client uses. The default is the first group.
    */
   connect(cluster: ClusterSpec, options: { name: string; also?: ClusterSpec; group?: GroupId }): ProbeClient;
+  /** Creates the client from which the report derives the application's throughput. `also` is as in `connect`. */
+  counter?(cluster: ClusterSpec, also?: ClusterSpec): TransactionCounter;
   /** Reads all of the run's keys from the primary of each group. */
   readBack(cluster: ClusterSpec, runId: string): AsyncIterable<ProbeKey>;
 }

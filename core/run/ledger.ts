@@ -81,6 +81,13 @@ export interface GroupLedger {
  * The results of the write probe. At the end of a run, rollgate compares the probe's recorded writes with the
  * data in the cluster. Application writes are not included.
  */
+/** The transactions per second on the primary in a period of `ms`, without the probe's writes. */
+export interface Throughput {
+  readonly all: number;
+  readonly writing: number;
+  readonly ms: number;
+}
+
 export interface WriteLedger {
   /** The number of writes that the cluster acknowledged. */
   readonly acknowledged: number;
@@ -127,6 +134,8 @@ export interface WriteLedger {
    * operations.
    */
   readonly linearizability?: Linearizability;
+  /** The application's throughput in up to a minute on each side of the longest write gap, if the system has counters. */
+  readonly throughput?: { readonly before: Throughput; readonly after: Throughput } | undefined;
   /**
    * A time series of probe activity with one bucket per second. In long runs, adjacent buckets are merged so
    * that there are at most 1,000.

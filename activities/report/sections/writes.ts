@@ -1,5 +1,5 @@
 import { type Row, type Content, section, paragraph, facts, table } from '../blocks.js';
-import { formatCount, counted } from '../../../core/format.js';
+import { formatCount, counted, duration } from '../../../core/format.js';
 import type { Summary } from '../summary-schema.js';
 import { whyNotMeasured, formatGap, formatClock, formatDuring } from '../format.js';
 
@@ -33,8 +33,14 @@ export function writesSection({ writes: w, measurement }: Summary): Content {
     'Mean latency': `${meanMs.toFixed(1)} ms`,
     Maximum: `${maxMs} ms`,
   }));
+  const rates = Object.entries(w.throughput ?? {}).map(([when, { all, writing, ms }]) => ({
+    When: `${duration(Math.round(ms / 1000) * 1000)} ${when} the longest write gap`,
+    'Writing transactions/s': formatCount(writing),
+    'All transactions/s, with monitoring': formatCount(all),
+  }));
   return [
     section('Write probe results', totals, table(gaps, ['When'])),
+    section('Application throughput on the primary', table(rates, ['When'])),
     section('Write latency by step', table(latencies, ['When'])),
   ];
 }

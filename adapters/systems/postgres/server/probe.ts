@@ -1,9 +1,10 @@
 import { type Client, type ClientConfig, DatabaseError } from 'pg';
 import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } from '../../../../core/index.js';
 import { messageOf } from '../../../../core/index.js';
+import type { TransactionCounter, TransactionCounts } from '../../../../core/ports/probe.js';
 import { fenceBypass } from './objects.js';
 import { locatePrimary, isPrimaryServer } from './primary.js';
-import { hasSqlState, isCanceledSyncWait, isQueryTimeout, yieldsRows } from './query.js';
+import { hasSqlState, isCanceledSyncWait, isQueryTimeout, queryRow, yieldsRows } from './query.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
@@ -27,6 +28,8 @@ export function createProbe(sessions: Sessions): ProbeFacet {
   return {
     connect: (cluster, { name, also }) =>
       createProbeClient(probedNodes(sessions, cluster, also, `rollgate ${name}`)),
+
+    counter: (cluster, also) => createCounter(probedNodes(sessions, cluster, also, 'rollgate probe counter')),
 
     async *readBack(cluster, runId): AsyncIterable<ProbeKey> {
       const schema = settingsOf(cluster).scratchSchema;
@@ -202,6 +205,40 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   };
 }
 
+/** Each transaction or subtransaction that writes takes one ID. https://www.postgresql.org/docs/18/transaction-id.html */
+const countsSql = `SELECT pg_postmaster_start_time()::text AS server, (SELECT sum(xact_commit)::float8 FROM pg_stat_database) AS "all",
+  pg_snapshot_xmax(pg_current_snapshot())::text::float8 AS writing`;
+
+function createCounter(nodes: readonly ProbedNode[]): TransactionCounter {
+  let session: Session | undefined;
+  const openPrimary = async (endpoint: ProbedNode, timeoutMs: number): Promise<Session> => {
+    const opened = await open(endpoint, timeoutMs);
+    let isPrimary = false;
+    try {
+      isPrimary = await isPrimaryServer(opened.client);
+    } finally {
+      if (!isPrimary) opened.end();
+    }
+    if (isPrimary) return opened;
+    throw new Error(`${endpoint.node} is a replica`);
+  };
+  return {
+    async read(timeoutMs) {
+      if (!session || session.lost()) {
+        session?.end();
+        session = await openAny(nodes, timeoutMs, openPrimary);
+      }
+      try {
+        return await queryRow<TransactionCounts>(session.client, countsSql);
+      } catch (error) {
+        session.end();
+        throw error;
+      }
+    },
+    close: () => session?.end(),
+  };
+}
+
 /** The notice handler sets this flag during a query. A function hides it from TypeScript's narrowing. */
 const wasSyncWaitCanceled = (session: Session): boolean => session.syncWaitCanceled;
 
@@ -213,8 +250,8 @@ interface Session {
   end(): void;
 }
 
-async function openAny(nodes: readonly ProbedNode[], timeoutMs: number): Promise<Session> {
-  const attempts = nodes.map((endpoint) => open(endpoint, timeoutMs));
+async function openAny(nodes: readonly ProbedNode[], timeoutMs: number, openOne = open): Promise<Session> {
+  const attempts = nodes.map((endpoint) => openOne(endpoint, timeoutMs));
   const chosen = await firstSuccess(attempts);
   for (const attempt of attempts) {
     attempt.then((other) => other !== chosen && other.end()).catch(() => undefined);
