@@ -36,6 +36,11 @@ export async function cancelWatchdog(run: RunScript, name: string, ctx: ScriptCo
   return wasApplied(name, await run(cancelScript, [name], ctx));
 }
 
+/** Makes a watchdog fire now if it is armed. */
+export async function expireWatchdog(run: RunScript, name: string, ctx: ScriptContext): Promise<void> {
+  wasApplied(name, await run(cancelScript, [name, 'expire'], ctx));
+}
+
 function wasApplied(name: string, { code, stderr }: ScriptResult): boolean {
   if (code === 0 || code === actionRunningCode) return code === 0;
   throw new Error(`could not set or cancel watchdog timer ${name}: ${stderr || `exit code ${code}`}`);

@@ -5,6 +5,7 @@ import {
   RollgateError,
   type Router,
 } from '../../../core/index.js';
+import { expireWatchdog } from '../../shell/watchdog.js';
 import { awaitAll } from '../../util/await-all.js';
 import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
 import type { ScriptsForHost } from '../../shell/scripts.js';
@@ -57,6 +58,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
   const commonArgs = (cluster: ClusterSpec): string[] =>
     scriptArguments(settings, cluster.nodes.map(addressOf), colocatedAddress(cluster));
   const watchdogName = (cluster: ClusterSpec): string => routerWatchdogName(cluster.name, settings);
+  const readsWatchdogName = (cluster: ClusterSpec): string => `${watchdogName(cluster)}-reads`;
 
   const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
     host.query(script, [...commonArgs(cluster), ...args], ctx);
@@ -168,7 +170,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       if (settings.reads.length === 0) return;
       const entries = settings.reads.join(' ');
       const watchdog = {
-        name: `${watchdogName(cluster)}-reads`,
+        name: readsWatchdogName(cluster),
         afterMs: pauseTimeoutMs + maxPauseMs,
         script: scripts.resumeReads,
         args: [...commonArgs(cluster), entries],
@@ -206,7 +208,10 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       // The load balancer is about to terminate the read sessions that the new primary served as a replica. A
       // retry skips the reconnect once the watchdog is canceled, so both requests are sent together.
       const reconnects = options?.keepsRoles ? [] : [reconnect(cluster, ctx)];
-      await awaitAll([...reconnects, cancelWatchdog(cluster, ctx)]);
+      // Readers that `holdReads` has paused resume through their watchdog.
+      const resumesReads =
+        settings.reads.length === 0 ? [] : [expireWatchdog(host.run, readsWatchdogName(cluster), ctx)];
+      await awaitAll([...reconnects, ...resumesReads, cancelWatchdog(cluster, ctx)]);
     },
   };
 }

@@ -476,6 +476,18 @@ test('R-ROUTE-2: read entries stay paused until writes resume and their load bal
   expect(arePaused()).toEqual([false, false]);
 });
 
+test('read entries resume with the release, without waiting for hold.limit', async () => {
+  for (const name of ['p1', 'p2']) serve(name, 'app = host=db-1 port=5432\nread = host=balancer port=5001');
+  for (const node of ['db-1', 'balancer']) stub.write(`nodes/${node}`, 'f\n');
+  const settings = { writes: ['app'], reads: ['read'], hold: { limit: '1h' } };
+  const isPaused = (): boolean => existsSync(join(stub.directory, 'p2/paused.read'));
+  await router(settings).hold?.(cluster, old, ctx);
+  await router(settings).holdReads?.(cluster, ctx);
+  expect(isPaused()).toBe(true);
+  await router(settings).release?.(cluster, old, ctx, { keepsRoles: true });
+  await until('reads have resumed', () => Promise.resolve(!isPaused()));
+});
+
 test.each([true, false])(
   'moves read sessions only after a promotion (keepsRoles: %s)',
   async (keepsRoles) => {
