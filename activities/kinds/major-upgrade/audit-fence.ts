@@ -6,8 +6,13 @@ import {
   unknown,
 } from '../../../core/index.js';
 import type { AuditInput } from '../../../core/kinds/major-upgrade/activities.js';
-import { judgeReverse, type ReverseStatus } from '../../../core/kinds/major-upgrade/reverse.js';
-import { auditKey, type FenceAudit, isKeyOfLag } from '../../../core/kinds/major-upgrade/fence-audit.js';
+import { judgeReverse } from '../../../core/kinds/major-upgrade/reverse.js';
+import {
+  auditKey,
+  type FenceAudit,
+  isKeyOfLag,
+  type ReverseStatus,
+} from '../../../core/kinds/major-upgrade/fence-audit.js';
 import { type ActivityDependencies, sleep } from '../../effect.js';
 
 /*

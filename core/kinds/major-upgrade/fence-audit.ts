@@ -1,5 +1,10 @@
 import type { Side } from './migration.js';
-import type { ReverseStatus } from './reverse.js';
+
+/** The state of asynchronous reverse replication. With `unavailable`, a rollback cannot start. */
+export interface ReverseStatus {
+  readonly kind: 'current' | 'behind' | 'unavailable';
+  readonly message: string;
+}
 
 /**
  * The result of checking whether the fenced cluster (`side`) has committed anything other than replicated

@@ -313,7 +313,7 @@ const clientImpactOf = ({ pair, migration, view, redirectsClients }: MigrationPl
   redirectsClients === true
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`
     : `After cutover, clients must reconnect to ${pair.destination.name}.`,
-  'Most DDL is blocked until finalization.',
+  'Until finalization, most DDL is blocked.',
   ...describeReverseMode(migration.observe, view?.target),
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];

@@ -1,15 +1,10 @@
 import type { StreamView } from '../../ports/migration.js';
 import { duration, formatBytes } from '../../format.js';
+import type { ReverseStatus } from './fence-audit.js';
 import type { MigrationView } from './migration.js';
 import type { StorageMigrationSpec } from './spec.js';
 
 /* Describes the modes of reverse replication, and judges the lag of the asynchronous one. */
-
-/** The state of asynchronous reverse replication. With `unavailable`, a rollback cannot start. */
-export interface ReverseStatus {
-  readonly kind: 'current' | 'behind' | 'unavailable';
-  readonly message: string;
-}
 
 type Observe = StorageMigrationSpec['observe'];
 
@@ -44,7 +39,7 @@ export function describeReverseMode(observe: Observe, target: MigrationView['tar
   const limit = reverseLagLimit(observe);
   if (limit === undefined) {
     return [
-      `Until finalization, commits on the target wait for the source for up to ${duration(observe.maxCommitWait)}. This can halve the commit rate, but losing the whole target loses no commits. A failover of the target prevents a rollback.`,
+      `Commits on the target then wait for the source for up to ${duration(observe.maxCommitWait)}. This can halve the commit rate, but losing the whole target loses no commits. A failover of the target prevents a rollback.`,
       ...(target?.isSynchronous
         ? [
             'The target has a synchronous replica, so observe.synchronousReverse: false would keep the commit rate, at the risk of losing recent commits with the whole target.',

@@ -6,7 +6,7 @@ import { counted } from '../../format.js';
 import { forecastText, needsAttention } from './forecast.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
-import type { ReverseStatus } from './reverse.js';
+import type { ReverseStatus } from './fence-audit.js';
 import { sideName } from './labels.js';
 
 type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;

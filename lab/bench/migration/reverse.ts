@@ -47,13 +47,14 @@ async function measure(stage: BenchStage, pair: BenchPair): Promise<Samples[]> {
   const onTarget = (statement: string) => runSql(destination, 'new-1', 'postgres', statement);
   const measureAll = async (): Promise<Commits[]> => {
     const samples: Commits[] = [];
-    for (const count of clientCounts) {
+    // The first load fills the caches, and is discarded.
+    for (const count of [32, ...clientCounts]) {
       samples.push(await measureCommits(stage, pair, count, 6000));
       const lagging =
         'SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn < pg_current_wal_lsn() - 100000';
       await until('the source has caught up', async () => (await onTarget(lagging)).length === 0);
     }
-    return samples;
+    return samples.slice(1);
   };
   await enableSlotSync(destination);
   const run = await startRun(stage, pair, {

@@ -46,5 +46,6 @@ it("R-MIG-2: a failback loses no transaction after the target's primary was kill
   expect(outcomeOf(state)).toBe('rolled-back');
   expect(migrationIn(state)?.validations.at(-1)).toMatchObject({ mismatches: 0 });
   expect(state.writes).toMatchObject({ lost: 0 });
+  expect(state.writes?.throughput?.before.writing).toBeGreaterThan(20);
   expect(state.plan?.clientImpact?.join(' ')).toContain('A rollback survives a failover of the target');
 });
