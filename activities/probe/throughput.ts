@@ -54,12 +54,12 @@ export async function sampleCounters({
   } while (await sleepUnlessAborted(intervalMs, stop));
 }
 
-/** Returns `undefined` unless both periods have two comparable samples. A crash can leave an incomplete line. */
+/** Returns `undefined` unless both periods have two comparable samples. A crash can leave an incomplete or zeroed line. */
 export function throughputAround(text: string, gap: Gap | undefined): WriteLedger['throughput'] {
   if (!gap) return undefined;
   const samples = text
     .split('\n')
-    .filter((line) => line.endsWith('}'))
+    .filter((line) => line.endsWith('}') && !line.includes('\0'))
     .map((line) => JSON.parse(line) as Sample);
   const [from, to] = [Date.parse(gap.from), Date.parse(gap.to)];
   const earlier = samples.filter(({ at }) => at >= from - windowMs && at <= from);

@@ -12,6 +12,7 @@ it('uses only the samples of one server within a minute of the gap', () => {
     line(90, 'a', 1000, 100),
     line(100, 'a', 3000, 600),
     '{"at":100500,"ser',
+    '\0\0\0"writing":1}',
     line(102, 'b', 10, 700),
     line(106, 'b', 410, 780),
     line(110, 'c', 0, 9000),
