@@ -134,7 +134,7 @@ export interface WriteLedger {
    * operations.
    */
   readonly linearizability?: Linearizability;
-  /** The application's throughput in up to a minute on each side of the longest write gap, if the system has counters. */
+  /** The application's throughput in up to a minute before and after the longest write gap, if the system has counters. */
   readonly throughput?: { readonly before: Throughput; readonly after: Throughput } | undefined;
   /**
    * A time series of probe activity with one bucket per second. In long runs, adjacent buckets are merged so
