@@ -1,8 +1,8 @@
 import type { Side } from './migration.js';
 
-/** The state of asynchronous reverse replication. With `unavailable`, a rollback cannot start. */
+/** The state of asynchronous reverse replication. It is `broken` if the target responds but replication cannot resume. */
 export interface ReverseStatus {
-  readonly kind: 'current' | 'behind' | 'unavailable';
+  readonly kind: 'current' | 'behind' | 'unavailable' | 'broken';
   readonly message: string;
 }
 
@@ -25,6 +25,10 @@ export type FenceAudit = {
 
 export const reverseKey = (reverse: ReverseStatus | undefined): string | undefined =>
   reverse && (reverse.kind === 'current' ? reverse.message : `reverse-${reverse.kind}`);
+
+/** An unreachable source is left out, because a rollback request is the way to declare it lost. */
+export const whyNoRollback = (audit: FenceAudit | undefined): string | undefined =>
+  audit?.reverse?.kind === 'broken' && audit.kind !== 'unverified' ? audit.reverse.message : undefined;
 
 export const isKeyOfLag = (key: string): boolean => key.endsWith('reverse-behind');
 

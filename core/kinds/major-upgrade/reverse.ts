@@ -17,11 +17,13 @@ export const reverseLagLimit = ({ synchronousReverse, maxReverseLag }: Observe):
  * @param wasBehind Halves the limit, so that a lag near it does not cause repeated warnings.
  */
 export function judgeReverse(
-  { lag, error }: StreamView,
+  { flowing, lag, error }: StreamView,
   limit: number,
   failover: string | undefined,
   wasBehind: boolean,
 ): ReverseStatus {
+  if (lag.kind === 'unknown' && flowing.kind === 'known')
+    return { kind: 'broken', message: `Reverse replication has failed: ${lag.reason}` };
   if (lag.kind === 'unknown')
     return { kind: 'unavailable', message: `A rollback is currently not possible: ${lag.reason}` };
   if (lag.value <= (wasBehind ? limit / 2 : limit)) {
@@ -49,7 +51,7 @@ export function describeReverseMode(observe: Observe, target: MigrationView['tar
   }
   const loss = target?.isSynchronous === false ? 'the target primary' : 'the whole target';
   const failover = !target
-    ? 'A rollback survives a failover of the target only if its replicas synchronize slots at the cutover.'
+    ? 'A rollback survives a failover of the target only if you set sync_replication_slots and hot_standby_feedback on its nodes before the cutover.'
     : target.whyNoSlotSync === undefined
       ? 'A rollback survives a failover of the target once the status shows that a replica is ready.'
       : `A failover of the target prevents a rollback, because ${target.whyNoSlotSync}.`;

@@ -1,6 +1,7 @@
 import type { MigrationRunState } from './types.js';
 import { awaitedApproval } from '../../run/status.js';
 import { duration } from '../../format.js';
+import { whyNoRollback } from './fence-audit.js';
 import type { Validation } from './migration.js';
 import { isRetiring, type MigrationState } from './state.js';
 import { restartWarning } from './changed-types.js';
@@ -12,6 +13,8 @@ export function describeMigrationRollback(migration: MigrationState): string {
   if (isRetiring(migration)) return 'not possible, because the upgrade is being finalized';
   if (phase === 'discarded') return 'nothing to undo, because the upgrade has already been discarded';
   if (authority === 'destination') {
+    if (whyNoRollback(migration.fenceAudit) !== undefined)
+      return 'not possible, because reverse replication has failed';
     return `moves writes back to the source cluster with one write pause${lastPauseText(switches)} and keeps all acknowledged writes; point of no return: finalize`;
   }
   return "deletes the copy on the target cluster and removes rollgate's objects, without interrupting clients; point of no return: finalize";

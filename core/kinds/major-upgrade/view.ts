@@ -17,8 +17,14 @@ export const migrationText = ({ phase, authority }: MigrationState, names: Names
 export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
-export const currentReverseStatus = ({ migration, status }: MigrationRunState): ReverseStatus | undefined =>
-  migration.phase === 'observing' && status.kind !== 'ended' ? migration.fenceAudit?.reverse : undefined;
+export const currentReverseStatus = ({
+  migration,
+  direction,
+  status,
+}: MigrationRunState): ReverseStatus | undefined =>
+  migration.phase === 'observing' && direction === 'forward' && status.kind !== 'ended'
+    ? migration.fenceAudit?.reverse
+    : undefined;
 
 export function migrationDetails(state: MigrationRunState): ViewLine[] {
   const reverse = currentReverseStatus(state);

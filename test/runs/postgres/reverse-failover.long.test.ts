@@ -32,6 +32,13 @@ it('warns at observe.maxReverseLag, outlasts the loss of a replica, and leaves n
       );
       await locker.end();
 
+      await sql(destination, 'new-3', 'ALTER SYSTEM SET sync_replication_slots = off');
+      await sql(destination, 'new-3', 'SELECT pg_reload_conf()');
+      await until(
+        'the status names the cause',
+        isReadyFor('new-2 (new-3 needs sync_replication_slots = on)'),
+      );
+      await sql(destination, 'new-3', 'ALTER SYSTEM SET sync_replication_slots = on');
       await loseNode(destination, 'new-3');
       await until('the source has caught up without new-3', isReadyFor('new-2'));
       await startAgain(destination, 'new-3');
@@ -52,7 +59,7 @@ it('rejects a failback if the promoted replica lacks transactions that the sourc
   const scenario = withSlotSync();
   await runMigrationScenario({
     ...scenario,
-    migration: { ...scenario.migration, timeouts: { gate: '10s' }, probe: { enabled: false } },
+    migration: { ...scenario.migration, probe: { enabled: false } },
     sample: { destinationNodes: 2, destinationSynchronous: null },
     during: async ({ until, handle, sample: { pair } }) => {
       const { source, destination } = pair;
@@ -63,20 +70,26 @@ it('rejects a failback if the promoted replica lacks transactions that the sourc
       const changed = () => sql(source, 'pg-1', 'SELECT FROM shop.orders WHERE amount = 4711');
       await expect.poll(changed, { timeout: 60_000 }).toHaveLength(1);
       await loseNode(destination, 'new-1');
+      await handle.rollback({ by: 'the test' });
+      await until('the target has no primary', (s) => s.status.kind === 'blocked');
       await startAgain(destination, 'new-2');
       await eventually(
         'new-2 is promoted',
         async () => (await sql(destination, 'new-2', 'SELECT pg_promote()')).length > 0,
       );
 
-      await handle.rollback({ by: 'the test' });
-      const blocked = await until('the failback is held', (s) => s.status.kind === 'blocked');
+      await handle.retry({ by: 'the test' });
+      const blocked = await until(
+        'the failback is held',
+        (s) => s.status.kind === 'blocked' && s.status.failure.code === 'GATE_HELD',
+      );
       expect(currentFailure(blocked)?.message).toMatch(/but the new primary new-2 has it only up to/);
       expect(await sql(source, 'pg-1', 'SELECT FROM pg_subscription WHERE subenabled')).toEqual([]);
       await handle.skip({ by: 'the test' });
-      const warned = await until('the run warns', (s) => reverseOf(s)?.kind === 'unavailable');
-      expect(reverseOf(warned)?.message).toContain('A rollback is currently not possible');
+      await until('the run warns', (s) => reverseOf(s)?.kind === 'broken');
+      await expect(handle.rollback({ by: 'the test' })).rejects.toThrow('stay on the target and finalize');
       await loseNode(destination, 'new-2');
+      await until('the target is down', (s) => reverseOf(s)?.kind === 'unavailable');
       await handle.rollback({ by: 'the test' });
       await until('the target is missed', (s) => currentFailure(s)?.code === 'SYSTEM_UNREACHABLE');
       await handle.skip({ by: 'the test' });

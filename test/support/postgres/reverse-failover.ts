@@ -23,7 +23,7 @@ export const withSlotSync = (
 export const reverseOf = (state: RunState) => migrationIn(state)?.fenceAudit?.reverse;
 
 export const isReadyFor = (replicas: string) => (state: RunState) =>
-  reverseOf(state)?.message.endsWith(`after a failover to ${replicas}`) === true;
+  reverseOf(state)?.message.endsWith(`after a failover from new-1 to ${replicas}`) === true;
 
 /** Promotes the replica with the most WAL and attaches the other one, as a cluster manager would. */
 export async function promoteLatest(

@@ -1,6 +1,11 @@
 import { CancellationScope, condition, isCancellation, patched, sleep } from '@temporalio/workflow';
 import { reverseLagLimit } from '../../../core/kinds/major-upgrade/reverse.js';
-import { auditKey, type FenceAudit, reverseKey } from '../../../core/kinds/major-upgrade/fence-audit.js';
+import {
+  auditKey,
+  type FenceAudit,
+  reverseKey,
+  whyNoRollback,
+} from '../../../core/kinds/major-upgrade/fence-audit.js';
 import { receiverOf, type Side } from '../../../core/kinds/major-upgrade/migration.js';
 import { replicationDirection } from '../../../core/kinds/major-upgrade/phases.js';
 import { actLong } from '../../engine/activities.js';
@@ -149,7 +154,14 @@ export async function requireFenceIntact(run: MigrationRun): Promise<void> {
 export async function followTargetPrimary(run: MigrationRun): Promise<void> {
   const input = auditInput(run, 'source');
   if (input.maxReverseLag === undefined || !patched('failback-follows-target-primary')) return;
-  await actLong('auditFence', 'Connect reverse replication to the current primary', input);
+  const audit = await actLong('auditFence', 'Connect reverse replication to the current primary', input);
+  const reason = whyNoRollback(audit ?? undefined);
+  if (reason !== undefined)
+    failStep(
+      'GATE_HELD',
+      reason,
+      'A rollback is no longer possible. Run rollgate skip to stay on the target.',
+    );
 }
 
 /**

@@ -34,7 +34,7 @@ export async function requireBothClusters(run: MigrationRun): Promise<void> {
   failStep(
     'SYSTEM_UNREACHABLE',
     `could not query cluster ${missing}: ${reason}`,
-    `Bring ${missing} back online, then retry. If it is permanently lost, make sure that all of its servers are stopped, then run rollgate skip ${pair.source.name} to continue with ${other} only.`,
+    `Bring ${missing} back online or wait until it has failed over, then retry. If it is permanently lost, make sure that all of its servers are stopped, then run rollgate skip ${pair.source.name} to continue with ${other} only.`,
   );
 }
 

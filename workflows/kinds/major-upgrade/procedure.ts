@@ -1,6 +1,7 @@
 import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
 import type { FollowUp } from '../../../core/ports/consumers.js';
 import type { Side, Validation } from '../../../core/kinds/major-upgrade/migration.js';
+import { whyNoRollback } from '../../../core/kinds/major-upgrade/fence-audit.js';
 import { validationOf } from '../../../core/kinds/major-upgrade/phases.js';
 import {
   isRetiring,
@@ -156,7 +157,13 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
   // The last two reasons apply only to an abort.
   whyRejected(run, request) {
     if (isPastPointOfNoReturn(run)) return 'the upgrade is being finalized and can no longer be rolled back';
-    if (request === 'rollback') return undefined;
+    if (request === 'rollback') {
+      const reason = isTargetActive(run) ? whyNoRollback(run.state.migration.fenceAudit) : undefined;
+      return (
+        reason &&
+        `the source no longer receives the target's writes, so stay on the target and finalize the upgrade. ${reason}`
+      );
+    }
     if (isTargetActive(run)) {
       return 'the target cluster is already accepting writes, so either roll back to the source or approve the finalize step';
     }

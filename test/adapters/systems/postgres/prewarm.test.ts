@@ -36,12 +36,12 @@ test('reads what the primary has cached, and leaves nothing in the database', as
   const before = await real.sql('pg-1', objects);
   expect(await warm({ prewarm: { for: '0s' } })).toBeUndefined();
   // Each table has almost 10 MiB.
-  expect(await warm()).toMatch(/^Read 19\.\d MiB that pg-1 has cached/);
+  expect(await warm()).toMatch(/^Warmed pg-2 with 19\.\d MiB that pg-1 has cached/);
   expect(await real.sql('pg-1', objects)).toEqual(before);
 });
 
 test('reads no more than its limits permit', async () => {
-  expect(await warm({ prewarm: { for: '1m', maxRate: '64KiB' } })).toMatch(/^Read 3\.\d MiB/);
+  expect(await warm({ prewarm: { for: '1m', maxRate: '64KiB' } })).toMatch(/^Warmed pg-2 with 3\.\d MiB/);
 });
 
 test('a failure is only reported', async () => {

@@ -8,7 +8,7 @@ it.each([
   [known(1001), false, 'behind'],
   [known(501), true, 'behind'],
   [known(500), true, 'current'],
-  [unknown('the slot is missing'), false, 'unavailable'],
+  [unknown('the slot is missing'), false, 'broken'],
 ])('judges a lag of %j with a limit of 1000 (behind before: %s) as %s', (lag, wasBehind, kind) => {
   expect(judgeReverse({ flowing: known(true), lag }, 1000, undefined, wasBehind).kind).toBe(kind);
 });
@@ -21,7 +21,7 @@ it.each([
     { isSynchronous: false, whyNoSlotSync: 'it is off' },
     /losing the target primary.*prevents a rollback, because it is off/,
   ],
-  [false, undefined, /only if its replicas synchronize slots/],
+  [false, undefined, /only if you set sync_replication_slots/],
 ])('describes synchronousReverse: %s with the target %j', (synchronousReverse, target, text) => {
   const { observe } = StorageMigrationSpec.parse({
     name: 'm',

@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import { type EffectContext, nodeSpec, type Pair } from '../../../../../core/index.js';
+import { type EffectContext, listed, nodeSpec, type Pair } from '../../../../../core/index.js';
 import { formatConninfo, parseConninfo } from '../../server/conninfo.js';
 import { terminateBackends } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
@@ -116,7 +116,7 @@ export async function maintainReverse(sessions: Sessions, pair: Pair, ctx: Effec
   const [main] = await migratedPairs(sessions, pair, 'destination');
   const target = await locatePrimary(sessions, main.destination);
   const unprotected = (reason: string): string =>
-    `a failover of ${target.cluster.name} would prevent a rollback, because ${reason}`;
+    `a failover from ${target.node} would prevent a rollback, because ${reason}`;
   const { slot, isOpen } = await target.withClient(async (client) => ({
     slot: await readSlot(client, name),
     isOpen: (await readSideState(client, 'destination')).open,
@@ -126,7 +126,7 @@ export async function maintainReverse(sessions: Sessions, pair: Pair, ctx: Effec
       (await whyNoSlotSync(sessions, target)) ?? 'slot synchronization was off at the cutover',
     );
   // The new primary must wait for its replicas before the source connects to it.
-  const ready = await maintainSlotSync(sessions, target, ctx);
+  const { ready, problems } = await maintainSlotSync(sessions, target, ctx);
   const source = await ifReachable(locatePrimary(sessions, main.source));
   if (source) {
     const targets = everyDatabase(sessions, target);
@@ -134,6 +134,7 @@ export async function maintainReverse(sessions: Sessions, pair: Pair, ctx: Effec
       followPrimary(sessions, database, targets[index] ?? target),
     );
   }
-  if (ready.length > 0) return `it would continue after a failover to ${ready.join(' or ')}`;
-  return unprotected((await whyNoSlotSync(sessions, target)) ?? `no replica has a copy of slot ${name} yet`);
+  if (ready.length === 0) return unprotected(listed(problems) || 'no replica is reachable');
+  const remarks = problems.length === 0 ? '' : ` (${listed(problems)})`;
+  return `it would continue after a failover from ${target.node} to ${ready.join(' or ')}${remarks}`;
 }

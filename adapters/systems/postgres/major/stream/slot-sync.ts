@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import { type EffectContext, listed } from '../../../../../core/index.js';
+import type { EffectContext } from '../../../../../core/index.js';
 import { isRollgateSlot, streamName } from '../../server/objects.js';
 import { ifReachable, type Server, serverOf } from '../../server/primary.js';
 import { currentSettings, queryRow, queryValues, scalar } from '../../server/query.js';
@@ -64,7 +64,7 @@ export async function whyNoSlotSync(sessions: Sessions, primary: Server): Promis
   if (replicas.length === 0) return `${primary.cluster.name} has no running replica`;
   if (replicas.some(({ lacks }) => lacks.length === 0)) return undefined;
   const lacking = [...new Set(replicas.flatMap(({ lacks }) => lacks))];
-  return `slot synchronization needs ${lacking.join(', ')} on ${listed(replicas.map(({ node }) => node))}`;
+  return `slot synchronization needs ${lacking.join(', ')} on every node of ${primary.cluster.name}`;
 }
 
 /** Call it after creating the failover slots, and before the target accepts writes. Idempotent. */
@@ -89,13 +89,13 @@ const isManaged = async ({ withClient }: Server): Promise<boolean> =>
 
 /**
  * Makes the failover slots wait for the replicas that are streaming now.
- * @returns the replicas whose promotion reverse replication would survive
+ * @returns the replicas whose promotion reverse replication would survive, and the reasons why others are missing
  */
 export async function maintainSlotSync(
   sessions: Sessions,
   primary: Server,
   ctx: EffectContext,
-): Promise<string[]> {
+): Promise<{ ready: string[]; problems: string[] }> {
   const replicas = await readReplicas(sessions, primary);
   const [streaming, [synchronous]] = await primary.withClient(async (client) => [
     await queryValues<string>(
@@ -115,12 +115,31 @@ export async function maintainSlotSync(
   const [awaited = ''] = await primary.withClient((client) => currentSettings(client, setting));
   const names = awaited.split(',').map((name) => name.replaceAll(/[\s"]/g, '').toLowerCase());
   const slots = slotNames(primary.cluster, [streamName('back')]);
-  const configured = replicas.filter(({ slot, lacks }) => lacks.length === 0 && names.includes(slot));
-  const ready = configured.filter(({ copies }) => slots.every((slot) => copies.includes(slot)));
+  const isCopied = ({ copies }: Replica): boolean => slots.every((slot) => copies.includes(slot));
   // A copy becomes usable once the original has passed a later record of running transactions.
-  if (ready.length < configured.length)
+  if (replicas.some((replica) => replica.lacks.length === 0 && !isCopied(replica)))
     await primary.withClient((client) => client.query('SELECT pg_log_standby_snapshot()'));
-  return ready.map(({ node }) => node);
+  const whyUnready = (replica: Replica): string | undefined => {
+    const { node, slot, lacks } = replica;
+    if (lacks.length > 0) return `${node} needs ${lacks.join(', ')}`;
+    if (!streaming.includes(slot)) return `${node} is not streaming from ${primary.node}`;
+    if (!names.includes(slot)) return `${setting} on ${primary.node} does not list ${slot}`;
+    return isCopied(replica) ? undefined : `${node} has not synchronized the slot yet`;
+  };
+  const idle = await primary.withClient((client) =>
+    queryValues<string>(
+      client,
+      'SELECT unnest($1::text[]) EXCEPT SELECT slot_name FROM pg_replication_slots WHERE active ORDER BY 1',
+      [names.filter((name) => name !== '')],
+    ),
+  );
+  return {
+    ready: replicas.filter((replica) => whyUnready(replica) === undefined).map(({ node }) => node),
+    problems: [
+      ...idle.map((slot) => `replication waits for the inactive slot ${slot} in ${setting}`),
+      ...replicas.flatMap((replica) => whyUnready(replica) ?? []),
+    ],
+  };
 }
 
 const setStandbySlots = ({ node, withClient }: Server, value: string, ctx: EffectContext): Promise<void> =>

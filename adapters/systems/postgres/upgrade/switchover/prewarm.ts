@@ -82,5 +82,5 @@ export const prewarm =
     const { bytes, isComplete } = await sessions.withClient(cluster, candidate, read, limits);
     if (bytes < 2 ** 20 && isComplete) return undefined;
     const ending = isComplete ? '' : ', and stopped at the time limit';
-    return `Read ${formatBytes(bytes)} that ${from} has cached into the cache of ${candidate} in ${formatMs(elapsedMs())}${ending}`;
+    return `Warmed ${candidate} with ${formatBytes(bytes)} that ${from} has cached, in ${formatMs(elapsedMs())}${ending}`;
   };
