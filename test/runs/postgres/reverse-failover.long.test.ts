@@ -96,3 +96,30 @@ it('rejects a failback if the promoted replica lacks transactions that the sourc
     },
   });
 });
+
+it("leaves a user's synchronized_standby_slots alone, and reports its effects", async () => {
+  const scenario = withSlotSync();
+  await runMigrationScenario({
+    ...scenario,
+    sample: { destinationNodes: 3 },
+    async before(sample) {
+      await sql(sample.pair.destination, 'new-1', "ALTER SYSTEM SET synchronized_standby_slots = 'new_2'");
+      return (await scenario.before?.(sample)) ?? sample.cluster;
+    },
+    during: async ({ until, handle, sample: { pair } }) => {
+      const isReady = isReadyFor('new-2 (synchronized_standby_slots on new-1 does not list new_3)');
+      await until('the finalization waits', (s) => awaitedApproval(s)?.step === 'accept');
+      await until('only new-2 is ready', isReady);
+      await loseNode(pair.destination, 'new-2');
+      const stall = 'replication waits for the inactive slot new_2';
+      await until('the status names the stall', (s) => reverseOf(s)?.message.includes(stall) === true);
+      await startAgain(pair.destination, 'new-2');
+      const { plan } = await until('new-2 is back', isReady);
+      await handle.approve({ by: 'the test', planHash: plan?.hash });
+    },
+    after: async ({ sample: { pair } }) => {
+      const rows = await sql(pair.destination, 'new-1', 'SHOW synchronized_standby_slots');
+      expect(rows).toEqual([{ synchronized_standby_slots: 'new_2' }]);
+    },
+  });
+});

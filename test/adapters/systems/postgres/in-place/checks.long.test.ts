@@ -194,6 +194,8 @@ test('an upgrade ends with statistics, current extensions and a separate archive
 });
 
 test('a failed ANALYZE and failed archiving become tasks for the operator', async () => {
+  // Tables that the previous test has analyzed would be skipped.
+  await sql('SELECT pg_stat_reset()');
   await sql(`CREATE FUNCTION same(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1; END';
     CREATE INDEX ON orders (same(id));
     CREATE OR REPLACE FUNCTION same(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 0; END'`);
