@@ -14,7 +14,7 @@ it.each([
 });
 
 it.each([
-  [true, { isSynchronous: true }, /can halve the commit rate.*synchronousReverse: false would keep/],
+  [true, { isSynchronous: true }, /can halve the commit rate.*synchronousReverse: false would avoid/],
   [false, { isSynchronous: true }, /losing the whole target.*256.*A rollback survives a failover/],
   [
     false,

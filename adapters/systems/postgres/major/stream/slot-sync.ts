@@ -75,7 +75,9 @@ export async function startSlotSync(sessions: Sessions, primary: Server, ctx: Ef
   const unset = await Promise.all(
     [primary, ...others].map(({ withClient }) => ifReachable(withClient(isUnset))),
   );
-  if (!unset.includes(false)) await primary.withClient((client) => writeFact(client, managedFact, true));
+  // An unreachable node may have a value of the user's, which `cleanReplica` would remove.
+  if (unset.every((answer) => answer === true))
+    await primary.withClient((client) => writeFact(client, managedFact, true));
   await maintainSlotSync(sessions, primary, ctx);
   await Promise.all(others.map(wakeSyncWorker));
 }

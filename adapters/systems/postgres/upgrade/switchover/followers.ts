@@ -4,7 +4,7 @@ import type { Sessions } from '../../server/sessions.js';
 import { matchingStandbys, parseStandbyNames } from '../../server/standby-names.js';
 import { repoint } from '../replica.js';
 
-/* Keeps the write pause independent of the cluster size: most replicas are repointed after clients have resumed. */
+/* Shortens the write pause in a large cluster: most replicas are repointed after clients have resumed. */
 
 /** Selects the synchronous standbys that a commit waits for, and one more in case one of them hangs. */
 export function neededForCommits(replicas: readonly NodeId[], synchronousStandbyNames: string): NodeId[] {
