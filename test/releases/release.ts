@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
+import { version } from '../../adapters/temporal/worker-identity.js';
 import { inCheckout } from '../../lab/checkout.js';
 
 /** Released commits. Each folder holds files that were written for that release or by it. Never change them. */
@@ -16,6 +17,9 @@ export const releasedVersions: Record<Release, string> = {
   '7f9897c1': '0.1.0',
   '1a2bcf69': '0.2.0',
 };
+
+/** The full releases whose workers differ from this one. Just after a release, that excludes the latest. */
+export const earlierReleases = fullReleases.filter((release) => releasedVersions[release] !== version);
 
 export const ofRelease = (release: Release, ...path: string[]): string =>
   inCheckout('test/releases', release, ...path);

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inCheckout } from '../../lab/checkout.js';
@@ -6,10 +7,18 @@ import {
   version,
   workerIdentity,
 } from '../../adapters/temporal/worker-identity.js';
+import { sourceDirectories } from '../../lab/source-directories.js';
 import { releasedVersions, releases } from './release.js';
 
-it.each(releases)('a worker of %s is reported as mismatched', (release) => {
-  expect(otherRelease(`1@host rollgate/${releasedVersions[release]}`)).toContain(releasedVersions[release]);
+function changedSince(commit: string): string {
+  const args = ['diff', '--name-only', commit, '--', ...sourceDirectories, ':!*.md'];
+  return execFileSync('git', args, { cwd: inCheckout(), encoding: 'utf8' });
+}
+
+it.each(releases)('a worker of %s is reported as mismatched, unless it runs the same code', (release) => {
+  const released = releasedVersions[release];
+  if (released === version) expect(changedSince(release), 'increment the version').toBe('');
+  else expect(otherRelease(`1@host rollgate/${released}`)).toContain(released);
 });
 
 it('a worker of this version is not', () => {

@@ -1,7 +1,8 @@
 import { describe } from 'vitest';
-import { fullReleases } from '../releases/release.js';
+import { earlierReleases } from '../releases/release.js';
 import { testTakeoverFrom } from './released-worker.js';
 
-describe.each(fullReleases.slice(0, -1))('R-KEEP-2: the current worker finishes what %s started', (release) =>
-  testTakeoverFrom(release, 'full'),
+describe.each(earlierReleases.slice(0, -1))(
+  'R-KEEP-2: the current worker finishes what %s started',
+  (release) => testTakeoverFrom(release, 'full'),
 );

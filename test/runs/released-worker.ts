@@ -15,7 +15,7 @@ import {
   type Scenario,
   type ScenarioContext,
 } from '../../lab/scenario/run.js';
-import { fullReleases, ofRelease, type Release, releasedVersions } from '../releases/release.js';
+import { earlierReleases, ofRelease, type Release, releasedVersions } from '../releases/release.js';
 import { createUserProject } from '../releases/user-project.js';
 
 /**
@@ -47,7 +47,7 @@ const momentsOf = (release: Release): Record<string, Scenario & { readonly progr
 
 /** CI tests only this takeover from the latest release. `test:full` has the others. */
 const isMainPath = (release: Release, moment: string): boolean =>
-  release === fullReleases.at(-1) && moment === 'between fence and promotion';
+  release === earlierReleases.at(-1) && moment === 'between fence and promotion';
 
 /** Registers tests in which the current worker finishes a run that a worker of `release` started. */
 export function testTakeoverFrom(release: Release, tier: 'ci' | 'full'): void {
