@@ -222,7 +222,7 @@ function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string
   const known = keysOf(map);
   const near = nearestWord(key, Object.keys(map.properties ?? {}));
   if (near !== undefined) return `Did you mean "${spellingsOf([...parent, near])[0]}"?`;
-  const elsewhere = findKeyPaths(schema, key, []);
+  const elsewhere = findKeyPaths(schema, document, key, []);
   const first = elsewhere[0];
   if (first) return `Did you mean ${formatPath(first)}?`;
   return known.length === 0
@@ -254,30 +254,34 @@ function schemaAt(schema: Schema, document: unknown, path: Path): Schema {
   return current;
 }
 
-function selectBranch(schema: Schema, value: unknown): Schema {
-  const options = (schema.oneOf ?? schema.anyOf ?? []).filter((o) => typeof o === 'object');
-  if (options.length === 0) return schema;
-  const match = options.find((option) => {
+const branchesOf = (schema: Schema): Schema[] =>
+  (schema.oneOf ?? schema.anyOf ?? []).filter((option) => typeof option === 'object');
+
+/** Returns the branch of a union that a key such as `system` or `kind` selects. */
+const matchingBranch = (schema: Schema, value: unknown): Schema | undefined =>
+  branchesOf(schema).find((option) => {
     const constants = Object.entries(option.properties ?? {}).flatMap(([key, p]) =>
       typeof p === 'object' && p.const !== undefined ? [{ key, expected: p.const }] : [],
     );
     return constants.length > 0 && constants.every(({ key, expected }) => expected === valueAt(value, [key]));
   });
-  return match ?? options.find((o) => o.properties !== undefined) ?? schema;
-}
+
+const selectBranch = (schema: Schema, value: unknown): Schema =>
+  matchingBranch(schema, value) ?? branchesOf(schema).find((o) => o.properties !== undefined) ?? schema;
 
 const keysOf = (schema: Schema): string[] =>
   Object.entries(schema.properties ?? {}).flatMap(([key, child]) =>
     typeof child === 'object' && child.deprecated === true ? [] : [key],
   );
 
-function findKeyPaths(schema: Schema, key: string, path: Path): Path[] {
+function findKeyPaths(schema: Schema, value: unknown, key: string, path: Path): Path[] {
   const here = schema.properties?.[key] === undefined ? [] : [[...path, spellingsOf([...path, key])[0]]];
   const below = Object.entries(schema.properties ?? {}).flatMap(([name, child]) =>
-    typeof child === 'object' ? findKeyPaths(child, key, [...path, name]) : [],
+    typeof child === 'object' ? findKeyPaths(child, valueAt(value, [name]), key, [...path, name]) : [],
   );
-  const options = [...(schema.oneOf ?? []), ...(schema.anyOf ?? [])].flatMap((option) =>
-    typeof option === 'object' ? findKeyPaths(option, key, path) : [],
+  const match = matchingBranch(schema, value);
+  const options = (match ? [match] : branchesOf(schema)).flatMap((option) =>
+    findKeyPaths(option, value, key, path),
   );
   return [...here, ...below, ...options];
 }

@@ -1,11 +1,12 @@
 import { lookup, lookupService } from 'node:dns/promises';
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls';
 import { messageOf, RollgateError } from '../../core/index.js';
 import { splitAddress } from '../util/address.js';
 import { errorCode } from '../util/errors.js';
-import type { DiscoveryPrompts, TlsFiles } from './discovery.js';
+import type { DiscoveryPrompts } from './discovery.js';
+import { readTlsOptions, type TlsOptions } from './tls-options.js';
+import type { TlsSettings } from './tls-settings.js';
 
 /* Servers often report each other by IP address, although their certificates contain only host names. */
 
@@ -17,18 +18,17 @@ export const isUntrustedIssuer = (error: unknown): boolean =>
     errorCode(error) ?? '',
   );
 
+const isWrongName = (error: unknown): boolean => errorCode(error) === 'ERR_TLS_CERT_ALTNAME_INVALID';
+
 /** Returns the error of a TLS handshake, or `undefined` if the handshake succeeds or times out. */
-async function tryHandshake(address: string, tls: TlsFiles): Promise<Error | undefined> {
+async function tryHandshake(address: string, tls: TlsSettings): Promise<Error | undefined> {
   const [host, port] = splitAddress(address);
-  const [ca, cert, key] = await Promise.all([tls.ca, tls.cert, tls.key].map(readTlsFile));
   const servername = isIP(host) === 0 ? host : undefined;
   const socket = connect({
     host,
     port: Number(port),
     servername,
-    ca,
-    cert,
-    key,
+    ...readOptions(tls),
     timeout: handshakeTimeoutMs,
   });
   return new Promise<Error | undefined>((resolve) => {
@@ -37,9 +37,9 @@ async function tryHandshake(address: string, tls: TlsFiles): Promise<Error | und
   }).finally(() => socket.destroy());
 }
 
-async function readTlsFile(path: string | undefined): Promise<Buffer | undefined> {
+function readOptions(tls: TlsSettings): TlsOptions {
   try {
-    return path === undefined ? undefined : await readFile(path);
+    return readTlsOptions(tls);
   } catch (error) {
     throw new RollgateError(
       'USAGE',
@@ -49,8 +49,14 @@ async function readTlsFile(path: string | undefined): Promise<Buffer | undefined
   }
 }
 
+const skipVariables = { vault: 'VAULT_SKIP_VERIFY', etcd: 'ETCDCTL_INSECURE_SKIP_TLS_VERIFY' } as const;
+
+/** Returns whether the environment tells the system's own client to accept any certificate. */
+export const skipsVerification = (system: keyof typeof skipVariables): boolean =>
+  /^(1|t|true)$/i.test(process.env[skipVariables[system]] ?? '');
+
 /** Returns TLS files that trust the issuer of the server's certificate, and asks for the CA file if necessary. */
-export async function trustServer<T extends TlsFiles>(
+export async function trustServer<T extends TlsSettings>(
   address: string,
   tls: T,
   prompts: DiscoveryPrompts | undefined,
@@ -62,7 +68,7 @@ export async function trustServer<T extends TlsFiles>(
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
     `the certificate of ${address} is not signed by ${tls.ca === undefined ? 'a public certificate authority' : `a certificate authority in ${tls.ca}`}: ${messageOf(error)}`,
-    'Pass the certificate of its certificate authority with --ca FILE.',
+    `Pass the certificate of its certificate authority with --ca FILE. For Vault or etcd, you can instead set ${skipVariables.vault} or ${skipVariables.etcd} to true.`,
   );
 }
 
@@ -70,9 +76,9 @@ export async function trustServer<T extends TlsFiles>(
  * If the server's certificate is not valid for `address`, returns the address with a name for which it is valid. The
  * name must lead to that host alone. Without such a name, the address is returned unchanged.
  */
-export async function certifiedAddress(address: string, tls: TlsFiles | undefined): Promise<string> {
+export async function certifiedAddress(address: string, tls: TlsSettings | undefined): Promise<string> {
   const error = tls && (await tryHandshake(address, tls));
-  if (errorCode(error) !== 'ERR_TLS_CERT_ALTNAME_INVALID') return address;
+  if (!isWrongName(error)) return address;
   // Node.js checks the names only after it has verified the issuer.
   const { cert } = error as Error & { readonly cert: PeerCertificate };
   const [host, port] = splitAddress(address);
@@ -88,6 +94,9 @@ export async function certifiedAddress(address: string, tls: TlsFiles | undefine
   return index < 0 ? address : `${names[index] ?? ''}:${port}`;
 }
 
+export const hasNoUsableName = async (address: string, tls: TlsSettings): Promise<boolean> =>
+  isWrongName(await tryHandshake(await certifiedAddress(address, tls), tls));
+
 /** `reply` is undefined if the server could not be reached, and `failure` then gives the reason. */
 export interface Located<T> {
   readonly address: string;
@@ -101,7 +110,10 @@ export interface Located<T> {
  */
 export async function locateServer<T>(
   candidates: readonly string[],
-  { tls, prompts }: { readonly tls: TlsFiles | undefined; readonly prompts?: DiscoveryPrompts | undefined },
+  {
+    tls,
+    prompts,
+  }: { readonly tls: TlsSettings | undefined; readonly prompts?: DiscoveryPrompts | undefined },
   query: (address: string) => Promise<T>,
 ): Promise<Located<T>> {
   const failures: string[] = [];

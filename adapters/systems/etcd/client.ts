@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { Agent, request } from 'undici';
 import { z, type ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../../core/index.js';
@@ -6,6 +5,7 @@ import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { sleep } from '../../util/poll.js';
 import { timeoutSignal } from '../../util/timeout-signal.js';
 import { isUnreachable } from '../failures.js';
+import { readTlsOptions } from '../tls-options.js';
 import { callGrpc } from './grpc.js';
 import { createLogins, type Token } from './logins.js';
 import { isAuthError, EtcdError, isStaleLogin, parseEtcdError } from './errors.js';
@@ -80,7 +80,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
       agents.get(name) ??
       new Agent({
         keepAliveTimeout: 5000,
-        connect: { ...readTlsFiles({ tls }), timeout: 2000 },
+        connect: { ...readTlsOptions(tls ?? {}), timeout: 2000 },
       });
     agents.set(name, agent);
     return agent;
@@ -176,7 +176,14 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
         const signal = timeoutSignal(options.timeoutMs ?? settings.requestTimeout, options.signal);
         const origin = `${settings.tls ? 'https' : 'http'}://${address}`;
         try {
-          return await callGrpc({ origin, tls: readTlsFiles(settings), method, message, token, signal });
+          return await callGrpc({
+            origin,
+            tls: readTlsOptions(settings.tls ?? {}),
+            method,
+            message,
+            token,
+            signal,
+          });
         } catch (error) {
           options.signal?.throwIfAborted();
           throw error instanceof EtcdError ? error : unreachable(node, address, error);
@@ -212,19 +219,6 @@ function parseResponse<T>(text: string, schema: ZodType<T>, node: NodeId, path: 
     );
   }
 }
-
-const readTlsFiles = ({ tls }: Pick<EtcdSettings, 'tls'>) =>
-  tls
-    ? {
-        ca: readPem(tls.ca),
-        cert: readPem(tls.cert),
-        key: readPem(tls.key),
-        ...(tls.rejectUnauthorized === false && { rejectUnauthorized: false }),
-      }
-    : {};
-
-const readPem = (path: string | undefined): Buffer | undefined =>
-  path === undefined ? undefined : readFileSync(path);
 
 async function readBody(
   response: { statusCode: number; body: { text(): Promise<string> } },

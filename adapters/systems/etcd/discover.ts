@@ -20,7 +20,7 @@ import { type ListedMember, readMembers, withoutScheme } from './member-list.js'
 import { asRollgateError, isAuthError } from './errors.js';
 import type { EtcdSettings } from './settings.js';
 import { readStatus } from './status.js';
-import { certifiedAddress } from '../locate-server.js';
+import { skipsVerification, certifiedAddress } from '../locate-server.js';
 import { nodeIdsOf } from '../node-ids.js';
 import { hostPart } from '../../util/address.js';
 import {
@@ -189,7 +189,7 @@ function candidateAddresses({ clientUrls, peerUrls }: ListedMember, entryAddress
 
 /** A certificate from `--auto-tls` cannot be verified, so etcdctl needs this variable too. */
 const withEtcdctlSettings = (tls: DiscoveryRequest['tls']): EtcdSettings['tls'] =>
-  process.env['ETCDCTL_INSECURE_SKIP_TLS_VERIFY'] === 'true' ? { ...tls, rejectUnauthorized: false } : tls;
+  skipsVerification('etcd') ? { ...tls, rejectUnauthorized: false } : tls;
 
 export const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Address, Duration, SecretRef } from '../../../core/spec.js';
-import { tlsFiles } from '../tls-settings.js';
+import { tlsSchema } from '../tls-settings.js';
 
 export const EtcdSettings = z.strictObject({
   peers: z
@@ -8,16 +8,7 @@ export const EtcdSettings = z.strictObject({
     .describe(
       'Map of node IDs to peer addresses (host:port), as shown in the member list. Required for every node, because rollgate identifies members by peer address.',
     ),
-  tls: z
-    .strictObject({
-      ...tlsFiles,
-      rejectUnauthorized: z
-        .boolean()
-        .optional()
-        .describe(
-          'Reject a server whose certificate cannot be verified. With --auto-tls, set this to false. Default: true.',
-        ),
-    })
+  tls: tlsSchema({})
     .optional()
     .describe(
       "TLS files for connecting to the members' client URLs, as paths on the worker host. If omitted, rollgate uses plain HTTP.",

@@ -1,16 +1,15 @@
 import { z } from 'zod';
 import { Address, Duration, SecretRef } from '../../../core/spec.js';
 import { Size } from '../../../core/spec-values.js';
-import { tlsFiles } from '../tls-settings.js';
+import { tlsSchema } from '../tls-settings.js';
 import { BackupSettings } from './backup/settings.js';
 
-const tlsSettings = {
-  ...tlsFiles,
+const Tls = tlsSchema({
   rejectUnauthorized: z
     .boolean()
     .default(true)
     .describe('Reject a server whose certificate cannot be verified. Default: true.'),
-};
+});
 
 /** https://patroni.readthedocs.io/en/latest/rest_api.html */
 const PatroniSettings = z.strictObject({
@@ -45,12 +44,9 @@ const PatroniSettings = z.strictObject({
     })
     .optional()
     .describe('Credentials for the Patroni REST API. Required if restapi.authentication is set.'),
-  tls: z
-    .strictObject(tlsSettings)
-    .optional()
-    .describe(
-      "TLS settings for the Patroni REST API. Paths refer to the worker's host. Default: plain HTTP.",
-    ),
+  tls: Tls.optional().describe(
+    "TLS settings for the Patroni REST API. Paths refer to the worker's host. Default: plain HTTP.",
+  ),
 });
 export type PatroniSettings = z.infer<typeof PatroniSettings>;
 
@@ -89,12 +85,9 @@ export const PostgresSettings = z.strictObject({
     .describe(
       'The database in which rollgate creates its temporary test tables. In a major upgrade, also the main database, which records the state of the upgrade. Default: postgres.',
     ),
-  tls: z
-    .strictObject(tlsSettings)
-    .optional()
-    .describe(
-      "TLS settings for connections to PostgreSQL. Paths refer to the worker's host. Default: no TLS.",
-    ),
+  tls: Tls.optional().describe(
+    "TLS settings for connections to PostgreSQL. Paths refer to the worker's host. Default: no TLS.",
+  ),
   connectTimeout: Duration.default(2000).describe('The timeout for each connection attempt. Default: 2s.'),
   responseTimeout: Duration.refine((ms) => ms > 0, 'a duration greater than zero')
     .optional()

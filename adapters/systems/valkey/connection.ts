@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import type { Redis } from 'ioredis';
 import { messageOf, type Obstacle, RollgateError } from '../../../core/index.js';
+import { certificateRemedy, readTlsOptions } from '../tls-options.js';
 import type { ValkeySettings } from './settings.js';
 import { splitAddress } from '../../util/address.js';
 
@@ -63,7 +63,8 @@ export async function withConnection<T>(
     new RollgateError(
       hadNoEffect ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE',
       `${action} ${endpoint.label}: ${cause ?? messageOf(error)}`,
-      'Check the server log, and the address, user, password and TLS settings in the cluster file.',
+      certificateRemedy(cause ?? '') ??
+        'Check the server log, and the address, user, password and TLS settings in the cluster file.',
       { cause: error },
     );
   const call: Call = async <R>(...[name, ...args]: Command) => {
@@ -119,13 +120,10 @@ function keepIdle(key: string, client: Redis): void {
 async function createClient({ address, tls }: Endpoint): Promise<Redis> {
   const { Redis } = await import('ioredis');
   const [host, port] = splitAddress(address);
-  const [ca, cert, key] = await Promise.all(
-    [tls?.ca, tls?.cert, tls?.key].map(async (path) => (path === undefined ? undefined : readFile(path))),
-  );
   return new Redis({
     host,
     port: Number(port),
-    ...(tls && { tls: { ca, cert, key, ...(isIP(host) === 0 && { servername: host }) } }),
+    ...(tls && { tls: { ...readTlsOptions(tls), ...(isIP(host) === 0 && { servername: host }) } }),
     protocol: 2,
     lazyConnect: true,
     enableReadyCheck: false,

@@ -12,6 +12,7 @@ import type { SetupContext, SetupHostAccess, SetupLogin, StorePassword } from '.
 import type { DiscoveryRequest, SystemDiscovery } from '../discovery.js';
 import {
   certifiedAddress,
+  hasNoUsableName,
   type Located,
   locateServer,
   trustServer,
@@ -93,11 +94,18 @@ async function logIn(request: DiscoveryRequest, url: URL, address: string): Prom
   const { secrets, login, prompts } = request;
   const user = login?.user ?? (decodeURIComponent(url.username) || 'default');
   const usesTls = /^(rediss|valkeys):$/.test(url.protocol);
-  const tls = usesTls ? await trustServer(address, request.tls, prompts) : undefined;
+  const tls = usesTls ? await trustAsRedisCli(address, request) : undefined;
   const anonymous = { user, password: undefined, tls, prompts };
   const hasPassword =
     user !== 'default' || (await needsPassword(at(anonymous, await certifiedAddress(address, tls))));
   return hasPassword ? { ...anonymous, password: await secrets.resolve(passwordRef) } : anonymous;
+}
+
+/** Redis and `redis-cli` verify only the issuer, so many certificates name no host. */
+async function trustAsRedisCli(address: string, { tls, prompts }: DiscoveryRequest): Promise<Access['tls']> {
+  const trusted = await trustServer(address, tls, prompts);
+  const ignoresName = trusted.ca !== undefined && (await hasNoUsableName(address, trusted));
+  return ignoresName ? { ...trusted, verifyHostname: false } : trusted;
 }
 
 /** Lists the primary first. */

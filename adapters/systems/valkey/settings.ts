@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Address, Duration, SecretRef } from '../../../core/spec.js';
-import { tlsFiles } from '../tls-settings.js';
+import { tlsSchema } from '../tls-settings.js';
 
 const login = (server: string) => ({
   user: z.string().min(1).default('default').describe(`ACL user on the ${server}. Default: default.`),
@@ -12,8 +12,7 @@ const login = (server: string) => ({
 export const ValkeySettings = z
   .strictObject({
     ...login('nodes'),
-    tls: z
-      .strictObject(tlsFiles)
+    tls: tlsSchema({})
       .optional()
       .describe(
         'TLS files for the nodes and Sentinels, as paths on the worker host. If omitted, TLS is not used.',

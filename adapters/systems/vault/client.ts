@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -7,6 +6,7 @@ import type { ClusterSpec, EffectContext, NodeId, SystemDependencies } from '../
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { tryParseJson } from '../../util/json.js';
 import { timeoutSignal } from '../../util/timeout-signal.js';
+import { certificateRemedy, readTlsOptions } from '../tls-options.js';
 import type { VaultSettings } from './settings.js';
 
 /*
@@ -52,7 +52,7 @@ export class VaultError extends RollgateError {
       message,
       isPermanent
         ? 'Check settings.token, its policy, settings.kv and settings.tls, then retry.'
-        : 'Check the node with `vault status`, then retry.',
+        : (certificateRemedy(message) ?? 'Check the node with `vault status`, then retry.'),
     );
   }
 }
@@ -81,14 +81,12 @@ export async function send(
     'x-vault-request': 'true',
     ...(!request.withoutToken && { 'x-vault-token': await v.secrets.resolve(token) }),
   };
-  const [ca, cert, key] = await Promise.all(
-    [tls?.ca, tls?.cert, tls?.key].map(async (file) => file && readFile(file, 'utf8')),
-  );
+  const secure = tls && { ...readTlsOptions(tls), agent: tlsAgent, servername: tls.serverName };
   const options = { method, headers, signal: timeoutSignal(timeoutMs, v.ctx.signal) };
   const fail = (error: unknown): never => throwNoResponse(v, node, path, error);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const outgoing = tls
-      ? https.request(url, { ...options, agent: tlsAgent, ca, cert, key, servername: tls.serverName })
+    const outgoing = secure
+      ? https.request(url, { ...options, ...secure })
       : http.request(url, { ...options, agent: plainAgent });
     outgoing
       .on('response', resolve)

@@ -7,6 +7,7 @@ import { hostPart, portPart, splitAddress } from '../../util/address.js';
 import type { DiscoveryPrompts, DiscoveryRequest } from '../discovery.js';
 import { orUnknown } from '../failures.js';
 import {
+  skipsVerification,
   certifiedAddress,
   type Located,
   locateServer,
@@ -44,7 +45,12 @@ function tlsFor(url: URL, files: DiscoveryRequest['tls']): Tls {
     return path ? [[key, resolve(path)] as const] : [];
   });
   const serverName = process.env['VAULT_TLS_SERVER_NAME'];
-  return { ...Object.fromEntries(fromEnvironment), ...(serverName && { serverName }), ...files };
+  return {
+    ...Object.fromEntries(fromEnvironment),
+    ...(serverName && { serverName }),
+    ...(skipsVerification('vault') && { rejectUnauthorized: false }),
+    ...files,
+  };
 }
 
 /** A server that cannot be queried, for example because its CA is unknown, is recognized by Vault's port. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Duration, SecretRef } from '../../../core/spec.js';
-import { tlsFiles } from '../tls-settings.js';
+import { tlsSchema } from '../tls-settings.js';
 
 const Path = z.string().regex(/^\w[\w.-]*(\/\w[\w.-]*)*$/, 'a path without a leading or trailing slash');
 
@@ -12,15 +12,13 @@ export const VaultSettings = z.strictObject({
     .describe(
       'References to unseal key shares, one per entry. Omit them for auto-unseal or manual unsealing.',
     ),
-  tls: z
-    .strictObject({
-      ...tlsFiles,
-      serverName: z
-        .string()
-        .min(1)
-        .optional()
-        .describe("Name to verify in the server certificates. Default: the host in each node's address."),
-    })
+  tls: tlsSchema({
+    serverName: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("Name to verify in the server certificates. Default: the host in each node's address."),
+  })
     .optional()
     .describe('TLS files for the Vault API, as paths on the worker host. If omitted, TLS is not used.'),
   kv: z

@@ -1,5 +1,6 @@
 import { RollgateError } from '../../../core/index.js';
 import type { Questions, SetupContext, SetupOptions } from '../../../adapters/discovery/setup/index.js';
+import type { TlsSettings } from '../../../adapters/systems/tls-settings.js';
 import type { Invocation } from '../cli.js';
 import { parseAddress, tlsFiles } from '../actions/discover.js';
 import { collectAccess } from '../actions/host-access.js';
@@ -63,6 +64,10 @@ export async function initialize(
       ? await keepCluster(questions, file, { name, spec })
       : undefined;
   const cluster = kept ?? (await saveCluster(questions, file, { name, spec }, options.overwrite));
+  if ((cluster.settings['tls'] as TlsSettings | undefined)?.rejectUnauthorized === false)
+    questions.tell(
+      `The certificates of the servers are not verified. To verify them, replace rejectUnauthorized with ca in settings.tls.`,
+    );
   for (const [path, secret] of passwords) {
     await savePassword(path, secret);
     questions.tell(`Saved the secret in ${path} (unencrypted, mode 0600). ${file} refers to that file.`);

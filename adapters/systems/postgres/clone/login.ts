@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Obstacle, SecretResolver } from '../../../../core/index.js';
-import { type Conninfo, endpointOf, formatConninfo, withTargets } from '../server/conninfo.js';
+import { type Conninfo, endpointOf, formatConninfo, verifyingMode, withTargets } from '../server/conninfo.js';
 import type { Sessions } from '../server/sessions.js';
 import type { PostgresSettings } from '../settings.js';
 import { loginRemedy } from '../upgrade/preflight/remedy.js';
@@ -93,7 +93,7 @@ async function tlsOptionsFor(
   hostCtx: HostContext,
   { tls, replication }: Pick<PostgresSettings, 'tls' | 'replication'>,
 ): Promise<Readonly<Record<string, string>>> {
-  const verifyWith = (sslrootcert: string) => ({ sslmode: 'verify-full', sslrootcert });
+  const verifyWith = (sslrootcert: string) => ({ sslmode: verifyingMode(tls), sslrootcert });
   if (replication?.sslrootcert !== undefined) return verifyWith(replication.sslrootcert);
   if (!tls) return {};
   if (!tls.rejectUnauthorized) return { sslmode: 'require' };

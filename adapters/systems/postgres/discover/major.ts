@@ -241,12 +241,7 @@ async function discoverTarget(
     const [api] = Object.values(patroni.addresses);
     const port = api === undefined ? patroni.port : portOf(api);
     const url = new URL(`${patroni.tls ? 'https' : 'http'}://${hostPart(address)}:${port}`);
-    const { ca, cert, key } = patroni.tls ?? {};
-    const tls = {
-      ...(ca !== undefined && { ca }),
-      ...(cert !== undefined && { cert }),
-      ...(key !== undefined && { key }),
-    };
+    const { tls = {} } = patroni;
     if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
   }
   const settings = omit(login, 'manager', 'patroni');

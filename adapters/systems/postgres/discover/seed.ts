@@ -95,6 +95,11 @@ function toSettings(conninfo: Conninfo): Record<string, unknown> {
     }),
     ...(database !== undefined && { database }),
     ...(mode === 'require' && { tls: { rejectUnauthorized: false } }),
-    ...(verifies && { tls: ca === undefined || ca === 'system' ? {} : { ca } }),
+    ...(verifies && {
+      tls:
+        ca === undefined || ca === 'system'
+          ? {}
+          : { ca, ...(mode !== 'verify-full' && { verifyHostname: false }) },
+    }),
   };
 }

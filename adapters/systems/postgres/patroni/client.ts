@@ -1,9 +1,9 @@
-import { readFile } from 'node:fs/promises';
 import { Agent, request } from 'undici';
 import type { ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { tryParseJson } from '../../../util/json.js';
+import { readTlsOptions } from '../../tls-options.js';
 import { endpointOf, formatAddress } from '../server/conninfo.js';
 import { derivedTimeout, maxResponseTimeoutMs, measureResponse } from '../server/response-times.js';
 import { settingsOf } from '../server/sessions.js';
@@ -48,13 +48,13 @@ export class PatroniRejection extends RollgateError {
 const minTimeoutMs = 3000;
 
 export function createPatroniClient(secrets: SecretResolver): PatroniClient {
-  const agents = new Map<string, Promise<Agent>>();
-  const agentOf = (tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> => {
+  const agents = new Map<string, Agent>();
+  const agentOf = (tls: PatroniSettings['tls'], connectMs: number): Agent => {
     const name = JSON.stringify([tls, connectMs]);
-    const agent = agents.get(name) ?? createAgent(tls, connectMs);
+    const agent =
+      agents.get(name) ??
+      new Agent({ keepAliveTimeout: 5000, connect: { timeout: connectMs, ...readTlsOptions(tls ?? {}) } });
     agents.set(name, agent);
-    // Do not cache a failure, because an unreadable TLS file may be fixed before the next request.
-    agent.catch(() => agents.delete(name));
     return agent;
   };
 
@@ -89,7 +89,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       const { statusCode, body } = await request(`${tls ? 'https' : 'http'}://${address}${path}`, {
         // The connection timeout precedes `usualMs`, so that a failure to connect is reported as such. It is
         // rounded to seconds, because each value needs its own agent.
-        dispatcher: await agentOf(tls, Math.ceil(usualMs / 1000 - 1) * 1000),
+        dispatcher: agentOf(tls, Math.ceil(usualMs / 1000 - 1) * 1000),
         method: change?.method ?? 'GET',
         body: change ? JSON.stringify(change.body) : null,
         headers: {
@@ -155,15 +155,4 @@ export function addressOf(cluster: ClusterSpec, node: NodeId): string {
   const { addresses, port } = settingsOf(cluster).patroni;
   const { host } = endpointOf(nodeSpec(cluster, node));
   return addresses[node] ?? formatAddress(host, port);
-}
-
-async function createAgent(tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> {
-  const read = async (path: string | undefined): Promise<string | undefined> =>
-    path === undefined ? undefined : readFile(path, 'utf8');
-  const files = { ca: await read(tls?.ca), cert: await read(tls?.cert), key: await read(tls?.key) };
-  const { rejectUnauthorized } = tls ?? {};
-  return new Agent({
-    keepAliveTimeout: 5000,
-    connect: { timeout: connectMs, ...(tls && { ...files, rejectUnauthorized }) },
-  });
 }

@@ -5,6 +5,7 @@ import { queryServerInfo, toDiscoveredNode } from '../discover/server-info.js';
 import { negotiateTls } from '../discover/seed.js';
 import { isPasswordError } from '../discover/login.js';
 import { formatAddress } from '../server/conninfo.js';
+import type { TlsSettings } from '../../tls-settings.js';
 import { createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
@@ -14,10 +15,8 @@ import { ClusterStatus, type Member, NodeStatus } from './status.js';
 /** A placeholder ID for the member at the given URL, whose name is not known yet. */
 const entryNode = 'first';
 
-type Tls = { readonly ca?: string; readonly cert?: string; readonly key?: string };
-
 /** An etcd URL has the same form. */
-export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<boolean> =>
+export const isPatroni = (url: URL, tls: TlsSettings, secrets: SecretResolver): Promise<boolean> =>
   createPatroniClient(secrets)
     .get(stubCluster(url, tls), entryNode, '/patroni', NodeStatus)
     .then(
@@ -32,7 +31,7 @@ export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<
  */
 export async function discoverPatroni(
   url: URL,
-  tls: Tls,
+  tls: TlsSettings,
   secrets: SecretResolver,
   overrides: DiscoveryLogin = {},
 ): Promise<DiscoveredCluster> {
@@ -124,7 +123,8 @@ const defaultLogin = {
   ...(process.env['PGPASSWORD'] !== undefined && { password: 'env:PGPASSWORD' }),
 };
 
-const tlsSettings = (url: URL, tls: Tls): { tls?: Tls } => (url.protocol === 'https:' ? { tls } : {});
+const tlsSettings = (url: URL, tls: TlsSettings): { tls?: TlsSettings } =>
+  url.protocol === 'https:' ? { tls } : {};
 
 const portOf = ({ port, protocol }: URL): number => Number(port || (protocol === 'https:' ? 443 : 80));
 
@@ -143,7 +143,7 @@ function apiSettings(url: URL, members: readonly Member[]): Record<string, unkno
 }
 
 /** Builds a one-node cluster definition through which the client can reach `url`. */
-const stubCluster = (url: URL, tls: Tls): ClusterSpec =>
+const stubCluster = (url: URL, tls: TlsSettings): ClusterSpec =>
   ClusterSchema.parse({
     name: 'discovered',
     system: 'postgres',

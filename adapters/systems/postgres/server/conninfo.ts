@@ -1,6 +1,7 @@
 import { RollgateError } from '../../../../core/errors.js';
 import type { NodeSpec } from '../../../../core/index.js';
 import { splitAddress } from '../../../util/address.js';
+import type { TlsSettings } from '../../tls-settings.js';
 
 /**
  * The keywords and values of a connection string, in order. It may contain a password, so never log it or
@@ -166,3 +167,7 @@ export function endpointOf(node: Pick<NodeSpec, 'address'>): { host: string; por
   const [host, port] = splitAddress(node.address);
   return { host, port: Number(port) };
 }
+
+/** Returns the `sslmode` for a connection that verifies the server's certificate. */
+export const verifyingMode = (tls: TlsSettings | undefined): string =>
+  tls?.verifyHostname === false ? 'verify-ca' : 'verify-full';

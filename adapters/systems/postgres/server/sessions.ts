@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { type Client, type ClientBase, type ClientConfig, Pool } from 'pg';
 import type {
   ClusterSpec,
@@ -9,6 +8,7 @@ import type {
 } from '../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
+import { certificateRemedy, readTlsOptions } from '../../tls-options.js';
 import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
 import { fenceBypass } from './objects.js';
@@ -137,8 +137,6 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
   const config: Sessions['config'] = async (cluster, node, name) => {
     const settings = settingsOf(cluster);
     const { tls } = settings;
-    const read = async (path: string | undefined): Promise<string | undefined> =>
-      path === undefined ? undefined : readFile(path, 'utf8');
     return {
       ...endpointOf(node),
       user: settings.user,
@@ -147,15 +145,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       application_name: name,
       options: `${startupOptions} ${fenceBypass}`,
       connectionTimeoutMillis: settings.connectTimeout,
-      ssl:
-        tls === undefined
-          ? false
-          : {
-              ca: await read(tls.ca),
-              cert: await read(tls.cert),
-              key: await read(tls.key),
-              rejectUnauthorized: tls.rejectUnauthorized,
-            },
+      ssl: tls === undefined ? false : readTlsOptions(tls),
     };
   };
   const unreachable = (id: string, address: string, error: unknown): RollgateError => {
@@ -177,7 +167,8 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         ? 'For rollgate discover, set PGPASSWORD. For other commands, set settings.password in the cluster file.'
         : sqlState(error) === invalidAuthorization
           ? "Check that the role exists and can log in. In the server's pg_hba.conf, allow it to connect from this host to all databases, before any rule that rejects it, and reload."
-          : `Check that ${id} is running and accepts connections from the worker, and that the role and password are correct.`,
+          : (certificateRemedy(reason) ??
+            `Check that ${id} is running and accepts connections from the worker, and that the role and password are correct.`),
       { cause: error },
     );
   };

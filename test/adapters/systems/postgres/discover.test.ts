@@ -73,7 +73,15 @@ it('R-HOST-2: uses TLS if the server requires it, and honors sslmode and sslroot
     await expect(discover(`${at} sslmode=disable`)).rejects.toThrow('no encryption');
     await expect(discover(`${at} sslrootcert=system`)).rejects.toThrow('certificate');
     // The certificate is trusted, but names another host.
-    await expect(discover(`${at} sslmode=require sslrootcert=${certificate}`)).rejects.toThrow('certificate');
+    const trusting = `${at} sslrootcert=${certificate}`;
+    await expect(discover(`${trusting} sslmode=verify-full`)).rejects.toMatchObject({
+      remedy: expect.stringContaining('verifyHostname'),
+    });
+    for (const mode of ['require', 'verify-ca'])
+      expect((await discover(`${trusting} sslmode=${mode}`)).settings['tls']).toEqual({
+        ca: certificate,
+        verifyHostname: false,
+      });
   } finally {
     await writeFile(rules, was);
     await real.stop('pg-1');

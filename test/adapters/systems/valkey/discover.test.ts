@@ -53,6 +53,38 @@ it('finds the names in the certificates of servers that report IP addresses, and
   expect(await blockers({ ...sample.cluster, nodes, settings })).toEqual([]);
 });
 
+it('verifies only the issuer of a certificate that names no host, as redis-cli does', async () => {
+  const { sample, blockers } = await startSystem({ nodesEach: 2 });
+  const [tls, other] = [
+    selfSigned(sample.directory, 'DNS:a.invalid'),
+    selfSigned(sample.directory, 'DNS:a.invalid'),
+  ];
+  const ports = [await freePort(), await freePort()];
+  for (const [i, port] of ports.entries()) {
+    const files = ['tls-cert-file', tls.cert, 'tls-key-file', tls.key, 'tls-ca-cert-file', tls.ca];
+    await sample.call(
+      `n${i + 1}`,
+      'CONFIG',
+      'SET',
+      ...files,
+      'tls-port',
+      String(port),
+      'tls-replication',
+      'yes',
+    );
+  }
+  await sample.call('n2', 'REPLICAOF', '127.0.0.1', String(ports[0]));
+  await expect.poll(() => sample.call('n1', 'INFO')).toContain(`port=${ports[1]},state=online`);
+
+  const url = `rediss://rollgate:PASSWORD@127.0.0.1:${ports[0]}`;
+  await expect(discover(url, { ...tls, ca: other.ca })).rejects.toThrow('is not signed by');
+  const { spec } = await discover(url, tls);
+  expect(spec.settings['tls']).toEqual({ ...tls, verifyHostname: false });
+  const nodes = sample.cluster.nodes.map((node, i) => ({ ...node, address: `127.0.0.1:${ports[i]}` }));
+  const settings = { ...sample.cluster.settings, tls: spec.settings['tls'] };
+  expect(await blockers({ ...sample.cluster, nodes, settings })).toEqual([]);
+});
+
 it('names a renamed CONFIG command as the cause, and still observes the nodes', async () => {
   const { sample, system, ctx, blockers } = await startSystem({
     nodesEach: 2,

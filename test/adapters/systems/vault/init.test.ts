@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterSpec } from '../../../../core/index.js';
 import { discoverCluster } from '../../../../adapters/discovery/index.js';
 import { draftCluster, type SetupContext, SetupHosts } from '../../../../adapters/discovery/setup/index.js';
@@ -90,6 +90,15 @@ it('saves no unseal key with --yes, and can be repeated', async () => {
     expect(cluster.settings).not.toHaveProperty('unsealKeys');
     expect(await blockers(cluster)).toEqual([]);
   }
+});
+
+it('skips the verification of certificates with VAULT_SKIP_VERIFY, as the vault command does', async () => {
+  const setup = { ...operatorTyping([], { yes: true }), env: { VAULT_TOKEN: sample.rootToken } };
+  vi.stubEnv('VAULT_SKIP_VERIFY', '1');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { cluster } = await init(setup);
+  expect(cluster.settings['tls']).toEqual({ rejectUnauthorized: false });
+  expect(await blockers(cluster)).toEqual([]);
 });
 
 it('refers to the files of a restricted token and of the keys, and finds its KV engine', async () => {

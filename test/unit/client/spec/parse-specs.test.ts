@@ -299,3 +299,16 @@ describe('R-SPEC-2: spec errors include the file, line, key and remedy', () => {
     );
   });
 });
+
+test('does not suggest a key that only another system has', () => {
+  const text = `apiVersion: rollgate/v1
+kind: Cluster
+metadata: { name: c }
+spec:
+  system: redis
+  settings: { tls: { serverName: a } }
+  nodes: [{ id: a, address: 'a:1', host: { kind: local, directory: /a } }]`;
+  expect(() => parseSpecs([{ file: 'c.yaml', text }])).toThrow(
+    expect.objectContaining({ remedy: expect.stringContaining('verifyHostname') }),
+  );
+});

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, messageOf, nodeSpec, RollgateError } from '../../../../../core/index.js';
-import { formatConninfo } from '../../server/conninfo.js';
+import { formatConninfo, verifyingMode } from '../../server/conninfo.js';
 import { bypassDdlGuard } from '../../server/objects.js';
 import { queryTimeline } from '../../server/primary.js';
 import {
@@ -306,7 +306,7 @@ function tlsParameters(tls: PostgresSettings['tls']): (readonly [string, string]
   if (tls === undefined) return [['sslmode', 'disable']];
   const { ca, cert, key } = tls;
   return [
-    ['sslmode', tls.rejectUnauthorized ? 'verify-full' : 'require'],
+    ['sslmode', tls.rejectUnauthorized ? verifyingMode(tls) : 'require'],
     // Without a CA file, use the system trust store, as the worker does.
     ...(tls.rejectUnauthorized ? [['sslrootcert', ca ?? 'system'] as const] : []),
     ...(cert === undefined ? [] : [['sslcert', cert] as const]),
