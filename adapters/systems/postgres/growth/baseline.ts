@@ -17,6 +17,8 @@ const GrowthBaseline = z.object({
   rules: z.record(z.string(), z.object({ value: z.string(), written: z.string().optional() })).default({}),
   /** The replication slot name for each joining node's ID. */
   slots: z.record(z.string(), z.string()).default({}),
+  /** Set if the joining node replicates without a slot, so that its slot only retains WAL until it has caught up. */
+  isSlotTemporary: z.boolean().optional(),
 });
 export type GrowthBaseline = z.infer<typeof GrowthBaseline>;
 

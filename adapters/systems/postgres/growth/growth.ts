@@ -110,8 +110,13 @@ export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Pro
       await primary.withClient((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
     },
 
-    admit: async (cluster, joining, ctx) =>
-      admitToRule(await queryMembers(sessions, cluster), joining.node, decodeBaseline(joining), ctx),
+    async admit(cluster, joining, ctx) {
+      const [members, baseline] = [await queryMembers(sessions, cluster), decodeBaseline(joining)];
+      if (baseline.isSlotTemporary)
+        for (const member of [members.primary, ...members.replicas])
+          await dropSlot(member, slotFor(joining), joining.node, ctx);
+      await admitToRule(members, joining.node, baseline, ctx);
+    },
   };
 }
 
@@ -196,7 +201,10 @@ async function copyPrimary(
       await dropSlot(primary, slot, id, ctx);
     throw error;
   }
-  const replication = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
+  const replication = {
+    primary_conninfo: formatConninfo(joiner.conninfo),
+    primary_slot_name: decodeBaseline(joining).isSlotTemporary ? '' : slot,
+  };
   const { autoConf, originalAutoConf } = joiner.configuration;
   return withOriginalBytes(settingsText(replication, autoConf), originalAutoConf);
 }

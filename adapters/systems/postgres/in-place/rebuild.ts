@@ -71,11 +71,16 @@ async function rebuildNode(
     await changeHost(hostCtx, 'empty the data directory', { script: emptyScript, args: [target.dataDir] });
   }
   const { slot, rule } = record.nodes[id] ?? {};
+  // A previous primary uses a slot if its replicas did.
+  const usesSlot =
+    id === record.layout.primary
+      ? Object.values(record.nodes).some((other) => other.slot !== undefined)
+      : slot !== undefined;
   const vacate = () =>
     changeHost(hostCtx, 'empty the data directory', { script: vacateScript, args: [target.dataDir] });
   const restoreFiles = () =>
     changeHost(hostCtx, "restore the node's own files", { script: restoreScript, args: [version] });
-  await supervisor.rebuild(job, { node: id, members, slot, vacate, restoreFiles }, version, ctx);
+  await supervisor.rebuild(job, { node: id, members, slot, usesSlot, vacate, restoreFiles }, version, ctx);
   await awaitCaughtUp(deps.sessions, withOnly(clusters[version], [...members, id]), id, ctx);
   await removeWorkDir(target);
   // The node may have inherited the primary's temporary setting.

@@ -52,6 +52,8 @@ export interface Supervisor {
       readonly node: NodeId;
       readonly members: readonly NodeId[];
       readonly slot: string | undefined;
+      /** Whether the node keeps a slot once it has caught up. */
+      readonly usesSlot: boolean;
       /** Moves aside the files that were written to the data directory during a base backup to another path. */
       readonly vacate: () => Promise<unknown>;
       readonly restoreFiles: () => Promise<unknown>;

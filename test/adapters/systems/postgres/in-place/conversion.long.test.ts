@@ -125,6 +125,20 @@ test('copy mode converts a cascading replica and rebuilds a delayed one, even if
   expect(f.leftovers()).toEqual([]);
 }, 240_000);
 
+test('the rebuilt spare gets no replication slot if it had none', async () => {
+  const f = await conversionFixture({ mode: 'link', replicas: ['pg-2'], spare: 'pg-3' });
+  await f.configure('pg-3', { primary_slot_name: '' });
+  const dropIdle =
+    'SELECT count(pg_drop_replication_slot(slot_name))::int FROM pg_replication_slots WHERE NOT active';
+  await until('the slot is dropped', async () => (await f.value('pg-1', dropIdle)) === 1);
+  await f.real.streaming('pg-1', ['pg-2', 'pg-3']);
+
+  await f.run('prepare', 'convert', 'open', 'restoreRedundancy', 'finalize');
+  await f.real.streaming('pg-1', ['pg-2', 'pg-3']);
+  expect(await f.value('pg-3', 'SHOW primary_slot_name')).toBe('');
+  expect(await f.value('pg-1', slotNames)).toBe('pg_2');
+}, 240_000);
+
 test('an upgrade survives a worker crash after every host operation, and the restart of the services', async () => {
   const f = await conversionFixture({ mode: 'link', replicas: ['pg-2'], spare: 'pg-3' });
   const { real, job, ctx } = f;
