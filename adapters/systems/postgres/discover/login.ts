@@ -1,4 +1,4 @@
-import { sqlState } from '../server/query.js';
+import { invalidAuthorization, sqlState } from '../server/query.js';
 
 const invalidPassword = '28P01';
 
@@ -8,3 +8,7 @@ export function isPasswordError(error: unknown): boolean {
   // The driver reports a missing password without a SQLSTATE.
   return sqlState(error) === invalidPassword || /password/i.test(error.message);
 }
+
+/** Returns whether the role is missing or pg_hba.conf rejects it. The message depends on `lc_messages`. */
+export const isRoleRejected = (error: unknown): boolean =>
+  error instanceof Error && sqlState(error.cause) === invalidAuthorization;

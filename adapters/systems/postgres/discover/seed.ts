@@ -2,7 +2,7 @@ import { userInfo } from 'node:os';
 import { RollgateError } from '../../../../core/index.js';
 import type { DiscoveryLogin } from '../../../../core/ports/discovery.js';
 import { type Conninfo, formatAddress, parseConninfo, targetsOf } from '../server/conninfo.js';
-import { invalidAuthorization, sqlState } from '../server/query.js';
+import { isRoleRejected } from './login.js';
 import { causeMessageOf, type Sessions } from '../server/sessions.js';
 import { queryServerInfo, type ServerInfo, tryParse } from './server-info.js';
 
@@ -64,8 +64,7 @@ export async function negotiateTls(
     await queryServerInfo(sessions, settings, address);
     return settings;
   } catch (error) {
-    // The text of the message depends on `lc_messages`. This SQLSTATE includes a rejection by pg_hba.conf.
-    if (!(error instanceof Error && sqlState(error.cause) === invalidAuthorization)) throw error;
+    if (!isRoleRejected(error)) throw error;
     const encrypted = { ...settings, tls: { rejectUnauthorized: false } };
     await queryServerInfo(sessions, encrypted, address).catch((other: unknown): never => {
       // If the server has no TLS, the original rejection by pg_hba.conf is the relevant error.

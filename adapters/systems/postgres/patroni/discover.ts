@@ -3,7 +3,7 @@ import type { DiscoveredCluster, DiscoveredNode, DiscoveryLogin } from '../../..
 import { ClusterSpec as ClusterSchema, Name } from '../../../../core/spec.js';
 import { queryServerInfo, toDiscoveredNode } from '../discover/server-info.js';
 import { negotiateTls } from '../discover/seed.js';
-import { isPasswordError } from '../discover/login.js';
+import { isPasswordError, isRoleRejected } from '../discover/login.js';
 import { formatAddress } from '../server/conninfo.js';
 import type { TlsSettings } from '../../tls-settings.js';
 import { createSessions } from '../server/sessions.js';
@@ -68,14 +68,18 @@ export async function discoverPatroni(
       }
     }),
   );
-  // A failed query normally becomes a note on its node. If all failed and one mentions a password, the
+  // A failed query normally becomes a note on its node. If all failed and one rejected the login, the
   // operator can get a complete result by supplying credentials, so discovery fails instead.
-  if (errors.length === members.length && errors.some(isPasswordError)) {
+  const rejection = errors.find(isPasswordError) ?? errors.find(isRoleRejected);
+  if (errors.length === members.length && rejection !== undefined) {
+    const fix = isPasswordError(rejection)
+      ? 'set PGPASSWORD'
+      : "allow its logins from this host in Patroni's pg_hba";
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `PostgreSQL authentication failed for ${postgresLogin.user}: ${messageOf(errors[0])}`,
-      'Set PGPASSWORD, and set PGUSER if the superuser is not postgres. Then run the command again.',
-      { cause: errors.find(isPasswordError) },
+      `PostgreSQL authentication failed for ${postgresLogin.user}: ${messageOf(rejection)}`,
+      `If the superuser has another name, set PGUSER, or pass --user to rollgate init. Otherwise, ${fix}. Then run the command again.`,
+      { cause: rejection },
     );
   }
   const isApiUserGuessed = login !== undefined && process.env[apiUser] === undefined;

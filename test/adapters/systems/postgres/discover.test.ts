@@ -2,7 +2,9 @@ import { execFile } from 'node:child_process';
 import { chown, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi, onTestFinished } from 'vitest';
+import { discoverPatroni } from '../../../../adapters/systems/postgres/patroni/discover.js';
+import { restApi } from '../../../unit/systems/postgres/patroni/rest-api.js';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
 import { discoverPostgres } from '../../../../adapters/systems/postgres/discover/cluster.js';
@@ -106,6 +108,22 @@ it('R-HOST-2: reports a missing pg_hba.conf entry, even if the server has no TLS
       );
     await until('the rules are read', isRefused);
     await expect(discover(at)).rejects.toThrow('no pg_hba.conf entry');
+
+    const member = { name: 'p1', state: 'running', role: 'leader' };
+    const members = [{ ...member, host: '127.0.0.1', port: real.sample.connection('pg-1').port }];
+    const patroni = { scope: 'orders', version: '4.1.4', name: 'p1' };
+    const api = await restApi({
+      get: (_, path) => (path === '/cluster' ? { members, scope: 'orders' } : { ...member, patroni }),
+      change: () => [400, ''],
+    });
+    onTestFinished(() => api.close());
+    const secrets = { resolve: () => Promise.resolve('x'), redact: (text: string) => text };
+    await expect(
+      discoverPatroni(new URL(`http://${api.addresses['p1'] ?? ''}`), {}, secrets),
+    ).rejects.toMatchObject({
+      code: 'SYSTEM_REFUSED',
+      remedy: expect.stringContaining('--user'),
+    });
   } finally {
     await writeFile(rules, was);
     await real.stop('pg-1');
