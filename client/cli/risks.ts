@@ -1,6 +1,7 @@
 import { isAcknowledged } from '../../core/risks.js';
 import { documentOf, type Plan, type RunSpec } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
+import { messageWithNode } from '../../core/plan/describe.js';
 
 /** Returns the names of the risks to acknowledge, or none if the plan also fails a check that `--accept` cannot waive. */
 export function openRisks({ refusals }: Plan, input: RunSpec): readonly string[] {
@@ -13,12 +14,7 @@ export function openRisks({ refusals }: Plan, input: RunSpec): readonly string[]
 
 export function describeRisk({ refusals }: Plan, name: string): string {
   const checks = refusals.filter(({ acceptAs }) => acceptAs === name);
-  const lines = new Set([
-    ...checks.map(({ node, message }) =>
-      node === undefined || message.includes(node) ? message : `${node}: ${message}`,
-    ),
-    ...checks.map(({ remedy }) => `Fix: ${remedy}`),
-  ]);
+  const lines = new Set([...checks.map(messageWithNode), ...checks.map(({ remedy }) => `Fix: ${remedy}`)]);
   return [`\nRisk: ${name}`, ...lines].join('\n    ');
 }
 

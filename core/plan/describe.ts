@@ -51,7 +51,7 @@ export function describePipelinePlan(
 const sectionsOf = (plan: Plan, layout: PlanLayout, verbose: boolean): string[][] => [
   heading(plan, layout),
   nodeTable(plan, layout),
-  ...plan.refusals.map(describeRefusal),
+  ...describeRefusals(plan.refusals),
   ...(verbose ? plan.steps.map((step, i) => describeStep(step, i, plan)) : [stepList(plan)]),
   summary(plan, layout, verbose),
 ];
@@ -103,12 +103,27 @@ function nodeTable({ nodes }: Plan, layout: PlanLayout): string[] {
   ).map(({ text }) => text);
 }
 
-/** These lines are not wrapped, so that the commands in them can be copied. */
-const describeRefusal = (refusal: Refusal): string[] => [
-  `Failed check: ${refusal.code}${refusal.node === undefined ? '' : ` (${refusal.node})`}`,
-  `    ${refusal.message}`,
-  `    Fix: ${refusal.remedy}`,
-];
+/** Failed checks with the same code and fix share a section. It is not wrapped, so that its commands can be copied. */
+function describeRefusals(refusals: readonly Refusal[]): string[][] {
+  return refusals.flatMap((refusal) => {
+    const { code, remedy } = refusal;
+    const alike = refusals.filter((other) => other.code === code && other.remedy === remedy);
+    if (alike[0] !== refusal) return [];
+    const nodes = [...new Set(alike.flatMap(({ node }) => node ?? []))];
+    const messages = new Set(alike.map(({ message }) => message));
+    const isAmbiguous = nodes.length > 1 && messages.size > 1;
+    const lines = isAmbiguous ? alike.map(messageWithNode) : [...messages];
+    return [
+      [
+        `Failed check: ${code}${nodes.length === 0 ? '' : ` (${nodes.join(', ')})`}`,
+        ...[...lines, `Fix: ${remedy}`].map((text) => `    ${text}`),
+      ],
+    ];
+  });
+}
+
+export const messageWithNode = ({ node, message }: Refusal): string =>
+  node === undefined || message.includes(node) ? message : `${node}: ${message}`;
 
 const stepList = ({ steps }: Plan): string[] =>
   aligned(steps.map((step, i) => [`${i + 1}.`, stepName(step.id), step.title]));

@@ -58,6 +58,11 @@ export function assessSharedHost(
       remedy: `Run "systemctl enable ${manual.join(' ')}" as root on the host.`,
       acceptAs: 'service-disabled',
     });
+  // Any other service may be one that the operator starts after each boot.
+  const others = host.services.filter(({ name, startsAtBoot }) => !startsAtBoot && !manual.includes(name));
+  if (reboots)
+    for (const { name } of others)
+      notes.push(`${name} is running but not enabled, so it stays stopped after a reboot`);
   for (const [kind, title] of Object.entries(proxies)) {
     // This excludes companions such as `pgbouncer_exporter`.
     const program = new RegExp(`^${kind}\\d?(@|$)`);

@@ -105,3 +105,18 @@ it('names a command that only a replica disables, and the users that lose their 
   await addLine(configFileOf(sample, 'n1'), 'acl-pubsub-default allchannels');
   expect(await risks()).not.toContain('setting/acl-pubsub-default');
 });
+
+it('does not compare databases in cluster mode, where Redis 7 overrides it and other versions do not', async () => {
+  const options = {
+    product: 'redis',
+    mode: 'cluster',
+    shards: 1,
+    nodesEach: 1,
+    config: ['databases 16'],
+  } as const;
+  const { sample, system, ctx } = await startSystem(options);
+  expect(await sample.call('a1', 'CONFIG', 'GET', 'databases')).toBe('databases\n1');
+  const { facts } = (await system.safety?.readNode(sample.cluster, 'a1', ctx)) ?? expect.unreachable();
+  expect(facts).toHaveProperty(['setting/maxmemory']);
+  expect(facts).not.toHaveProperty(['setting/databases']);
+});

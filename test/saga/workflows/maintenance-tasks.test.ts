@@ -141,6 +141,14 @@ describe.concurrent('a maintenance task', () => {
     expect(tasks.log).toEqual(['update b', 'command b']);
   });
 
+  it('notes any other service that would stay stopped after a reboot', async () => {
+    const { tasks, start } = setUp();
+    tasks.facts['b'] = { services: [{ name: 'monit', startsAtBoot: false }] };
+    expect((await (await start()).result()).plan?.notes).toContainEqual(
+      expect.stringContaining('monit is running'),
+    );
+  });
+
   it.each<[string, (tasks: ModelTasks) => unknown]>([
     ['DCS_QUORUM', (tasks) => tasks.unhealthyMembers.add('c')],
     ['DCS_UNVERIFIED', (tasks) => (tasks.dcs.members = () => Promise.reject(new Error('timeout')))],

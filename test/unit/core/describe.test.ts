@@ -93,6 +93,15 @@ describe('R-PLAN-1: the text of a plan', () => {
     expect(unwrapped(describePlan(plan, undefined, { verbose: true }))).toContain(risk);
   });
 
+  it('lists a failed check once for all nodes that have the same fix', () => {
+    const refusal = (node: string, message: string) =>
+      ({ code: 'NOT_IN_SYNC', node, message, remedy: 'Wait.' }) as const;
+    const refusals = [refusal('pg-2', 'pg-2 lags'), refusal('pg-3', 'no slot')];
+    expect(describePlan({ ...planOf({}), kind: 'refused', refusals })).toContain(
+      'Failed check: NOT_IN_SYNC (pg-2, pg-3)\n    pg-2 lags\n    pg-3: no slot\n    Fix: Wait.\n',
+    );
+  });
+
   it('lists each failed check with its remedy, and no steps', () => {
     const view = sampleView({ 'pg-3': { inSync: known(false) } });
     const plan = planOf({ view, capabilities: { probe: true, backup: false } });

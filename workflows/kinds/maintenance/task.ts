@@ -126,7 +126,7 @@ async function runJob(run: TaskRun, node: NodeId, part: JobPart): Promise<void> 
       addEvent(
         run,
         'step',
-        `${node} did not stay stopped: the ${part}, a package script or another service started it`,
+        `${node} did not stay stopped: the ${part}, a package script or another service started it, but it stays drained`,
         node,
       );
     if (keptBack.length > 0)

@@ -80,7 +80,7 @@ export async function readHealth(v: Valkey): Promise<Health> {
       }),
     },
     {
-      name: 'the data is saved to disk',
+      name: 'no RDB or AOF write has failed',
       ...(failing && {
         problem: {
           message: `the last RDB or AOF write failed on ${failing}`,

@@ -33,11 +33,13 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
   const version = versionOf(info);
   const unread: Unread[] = [];
   if (saved) {
-    ignoreAdjustments(v, current, next, directives);
+    allowForFileLimit(current, next, directives);
     unread.push(...allowForVersion([version, saved.version], current, next, directives));
   }
   for (const [name, original] of await readOriginals(v, node))
     for (const values of [current, next]) values.set(`setting/${name}`, original);
+  // Cluster mode ignores this setting, and only some versions report it as 1.
+  if (v.settings.clusterMode) for (const values of [current, next]) values.delete('setting/databases');
 
   const facts: Record<FactName, Fact> = renamedCommands(directives);
   for (const name of new Set([...current.keys(), ...next.keys()])) {
@@ -146,15 +148,14 @@ function allowForVersion(
   return [{ what: 'unsaved changes, and edited users and modules', reason }];
 }
 
-/** A server lowers `maxclients` to fit its limit on open files, and `databases` in cluster mode. */
-function ignoreAdjustments(v: Valkey, current: Values, next: Values, directives: readonly Directive[]): void {
+/** A server lowers `maxclients` to fit its limit on open files. */
+function allowForFileLimit(current: Values, next: Values, directives: readonly Directive[]): void {
   const configured = Number(directives.findLast(({ name }) => name === 'maxclients')?.value ?? 10_000);
   const inUse = Number(current.get('setting/maxclients'));
   // The server reserves 32 descriptors, and a limit is usually a round number or one less.
   const isLowered =
     inUse < configured && [32, 33].some((n) => (inUse + n) % 1024 === 0 || (inUse + n) % 1000 === 0);
   next.set('setting/maxclients', String(isLowered ? inUse : configured));
-  if (v.settings.clusterMode) next.set('setting/databases', current.get('setting/databases'));
 }
 
 /** The server does not report renamed commands. A new name serves as a password. */
