@@ -203,11 +203,11 @@ export const releaseChanges: readonly ReleaseChange[] = [
   {
     id: 'unlogged-partitioned',
     since: ['18.0'],
-    kind: 'blocker',
-    effect: 'rejects these unlogged partitioned tables',
+    kind: 'task',
+    effect: 'no longer creates partitioned tables as UNLOGGED, so it marks these tables as logged',
     query: "SELECT oid::regclass::text, NULL FROM pg_class WHERE relkind = 'p' AND relpersistence = 'u'",
     advice:
-      'Recreate each parent table without UNLOGGED, and attach its partitions, which can remain unlogged.',
+      'Their partitions remain unlogged. Remove UNLOGGED from any script that creates the parent tables.',
   },
   {
     id: 'inherited-not-null',

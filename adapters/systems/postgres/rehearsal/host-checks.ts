@@ -30,7 +30,9 @@ export function accessProblem({ cluster, hostCtx }: Rehearsal, error: unknown): 
     `could not run a command on ${id}: ${messageOf(error).slice(prefix.length)}`,
     messageOf(error).includes('sudo')
       ? `Add this sudo rule on ${id}: ${/^.*(?=@)/.exec(destination)?.[0] ?? 'SSH_USER'} ALL=(${String(spec.host['user'])}) NOPASSWD: ALL`
-      : `Create the account of ${destination} if necessary, and authorize the SSH key of the workers. To log in as another account, use --host USER@HOST.`,
+      : messageOf(error).includes('Host key')
+        ? `Verify and accept the host key of ${id}, then repeat the command.`
+        : `Create the account of ${destination} if necessary, and authorize the SSH key of the workers. To log in as another account, use --host USER@HOST.`,
   );
 }
 

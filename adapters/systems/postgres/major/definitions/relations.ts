@@ -56,7 +56,11 @@ const relations: DefinitionQuery = (majors) => `
            comment: comment('pg_class', 'c.oid'),
            options: sortedList('c.reloptions'),
            'toast options': `SELECT ${sortedList('t.reloptions')} FROM pg_class t WHERE t.oid = c.reltoastrelid`,
-           persistence: codeLabel('c.relpersistence', { p: 'logged', u: 'unlogged' }),
+           // A partitioned table has no storage, and PostgreSQL 18 restores it as logged.
+           persistence: codeLabel("CASE c.relkind WHEN 'p' THEN 'p' ELSE c.relpersistence END", {
+             p: 'logged',
+             u: 'unlogged',
+           }),
            'replica identity': `${codeLabel('c.relreplident', { d: 'default', n: 'nothing', f: 'full' })} ||
              coalesce((SELECT ': ' || i.indexrelid::regclass FROM pg_index i
                         WHERE i.indrelid = c.oid AND i.indisreplident AND c.relreplident = 'i'), '')`,

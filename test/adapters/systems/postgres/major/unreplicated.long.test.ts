@@ -45,6 +45,8 @@ const schema = String.raw`
   ALTER TABLE cache DROP gone;
   INSERT INTO cache (note, n, "Odd ""t", padded, doc, tags) VALUES (1, 1, E'ä\t"(,)\\\n', 'a', '{ "a":1}', 'a=>1'), (NULL, NULL, '', NULL, NULL, NULL);
   ALTER TABLE cache ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY visible ON cache USING (n > 0);
+  CREATE UNLOGGED TABLE parted (id int PRIMARY KEY) PARTITION BY LIST (id);
+  CREATE UNLOGGED TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1);
   CREATE MATERIALIZED VIEW total AS SELECT id, random(), 'a'::varchar(3) AS s FROM note;
   CREATE UNIQUE INDEX ON total (id); CREATE INDEX ON total (checked(id));
   CREATE MATERIALIZED VIEW nested AS SELECT sum(random) FROM total;
@@ -61,7 +63,7 @@ const configTable = `
 
 const contents = `
   SELECT t::text FROM cache t UNION ALL SELECT t::text FROM total t UNION ALL SELECT t::text FROM nested t
-  UNION ALL SELECT t::text FROM config t WHERE NOT builtin
+  UNION ALL SELECT t::text FROM parted t UNION ALL SELECT t::text FROM config t WHERE NOT builtin
   UNION ALL SELECT (matviewname, ispopulated)::text FROM pg_matviews
   UNION ALL SELECT (oid, lomowner::regrole, lomacl, md5(lo_get(oid)), obj_description(oid, 'pg_largeobject'))::text FROM pg_largeobject_metadata
   ORDER BY 1`;
@@ -139,7 +141,9 @@ describe.each([
   it('is no blocker, and the plan predicts its pause', () => {
     expect(planned.obstacles.filter((o) => o.code !== 'PG_APPLY_AS_SUPERUSER')).toEqual([]);
     expect(planned.shortestWritePauseMs).toBeGreaterThan(150);
-    expect(planned.notes?.join()).toMatch(/3 materialized views, 1 unlogged table, 5 large objects.* \d+ ms/);
+    expect(planned.notes?.join()).toMatch(
+      /3 materialized views, 2 unlogged tables, 5 large objects.* \d+ ms/,
+    );
   });
 
   it('is copied before replication starts, without changing the schema', async () => {
