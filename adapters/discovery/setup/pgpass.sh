@@ -13,6 +13,7 @@ for address; do
   if has_line "$address" "$file"; then continue; fi
   has_line "$address" "$standard_file" || echo "$address"
   [ "$action" = add ] || continue
+  [ -e "$file" ] || [ -w "${file%/*}" ] || { echo "the home directory ${file%/*} of $(id -un) must exist and be writable" >&2; exit 1; }
   if [ -s "$file" ] && [ -n "$(tail -c 1 "$file")" ]; then echo >>"$file"; fi
   touch "$file" && chmod 600 "$file" && printf '%s\n' "$(host_of "$address" '\\:'):${address##*:}:postgres:$role:$password" >>"$file" || exit
 done

@@ -8,16 +8,19 @@ binary_name=$1 executable=$2 exec_start=$3 argv0=$4 refresh_package_lists=$5 is_
 . ./package/fresh-lists.sh
 
 # A system directory is never a version link, although /bin is a symbolic link on most distributions.
-is_version_link() {
+is_own_link() {
   case $1 in /usr | /usr/local | /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin | [!/]*) false ;; *) [ -L "$1" ] ;; esac
 }
+
+# The name of the target must be a version. A link to /usr/lib/postgresql/16/bin merely abbreviates a package's path.
+is_version_link() { is_own_link "$1" && readlink "$1" | grep -q '[0-9]\.[0-9][^/]*/*$'; }
 
 # Checks for a path such as /opt/redis/bin/redis-server or /opt/redis/src/redis-server, where /opt/redis links to a
 # version directory. Sets `prefix` to the link and `subdirectory` to the rest of the binary's directory.
 is_below_version_link() {
   prefix=${1%/*/*} subdirectory=${1%/*}
   subdirectory=${subdirectory##*/}/
-  case ${1##*/} in "$binary_name" | "$binary_name "*) is_version_link "$prefix" && readlink "$prefix" | grep -q '[0-9]\.[0-9][^/]*/*$' ;; *) false ;; esac
+  case ${1##*/} in "$binary_name" | "$binary_name "*) is_version_link "$prefix" ;; *) false ;; esac
 }
 
 describe_link() {

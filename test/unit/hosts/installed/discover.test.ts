@@ -69,7 +69,7 @@ test("R-HOST-2: parses a unit's binary path regardless of its arguments", async 
   const { pick, next } = createRandom(seed);
   for (let round = 0; round < 8; round++) {
     const link = join(stub.directory, `${pick(['thing', 'my thing', 'path=x'])}-${round}`);
-    symlinkSync('data', link);
+    symlinkSync('thing-1.2.3', link);
     const words = ['--data-path=/x', 'path=/y', ';', '{', '}', 'a b', '$HOME'] as const;
     const args = Array.from({ length: Math.floor(next() * 5) }, () => pick(words)).join(' ');
     const shown = `{ path=${link}/cat ; argv[]=${link}/cat ${args} ; ignore_errors=no ; pid=0 ; status=0/0 }`;
@@ -82,8 +82,10 @@ test("R-HOST-2: parses a unit's binary path regardless of its arguments", async 
   }
 });
 
-test('R-HOST-2: discovers an apt package with its installed and available versions', async () => {
-  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+test('R-HOST-2: discovers an apt package and its versions, even through a link to its directory', async () => {
+  symlinkSync('thing/17/bin', join(stub.directory, 'current'));
+  const execStart = `{ path=${stub.directory}/current/cat ; argv[]=cat ; ignore_errors=no ; }`;
+  stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
   stub.stand('dpkg', 'echo "thing-17: $2"');
   stub.stand(
     'dpkg-query',

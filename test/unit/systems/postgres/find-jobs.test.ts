@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { inCheckout } from '../../../../lab/checkout.js';
@@ -22,8 +23,11 @@ test('finds the jobs that name the old major version, even in a variable', () =>
     'systemd/system/postgresql@14-main.service.d/limits.conf',
     'PGDATA=/var/lib/postgresql/14/main\n',
   );
+  const link = join(stub.directory, 'jobs/bin');
+  symlinkSync('/usr/lib/postgresql/14/bin', link);
+  symlinkSync('/usr/lib/postgresql/18/bin', join(stub.directory, 'jobs/new'));
   const places = ['jobs', 'systemd/system', 'absent'].map((place) => join(stub.directory, place));
   const env = { desk: stub.directory, PATH: `${stub.directory}/bin:${process.env['PATH'] ?? ''}` };
   const output = execFileSync('sh', [script, '14', ...places], { env, encoding: 'utf8' });
-  expect(output.trimEnd().split('\n')).toEqual([...outdated, 'the crontab of postgres']);
+  expect(output.trimEnd().split('\n')).toEqual([...outdated, link, 'the crontab of postgres']);
 });

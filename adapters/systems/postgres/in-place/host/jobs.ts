@@ -12,6 +12,7 @@ const places = [
   '/etc/systemd/system',
   '/usr/local/bin',
   '/usr/local/sbin',
+  '/usr/lib/postgresql',
 ];
 
 /** Reports the jobs that name the old version. A backup job can otherwise stop working without an error. */
@@ -25,7 +26,7 @@ export async function outdatedJobs(hostCtx: HostContext, from: string): Promise<
   if (jobs.length === 0) return [];
   return [
     {
-      what: `These jobs and scripts on ${hostCtx.id} mention PostgreSQL ${major}, and can stop working after the upgrade without an error: ${listed(jobs, 10)}`,
+      what: `These jobs, scripts and links on ${hostCtx.id} mention PostgreSQL ${major}, and can stop working after the upgrade without an error: ${listed(jobs, 10)}`,
       command: 'adapt them to the new version, and run each backup job once',
     },
   ];
