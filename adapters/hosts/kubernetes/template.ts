@@ -96,7 +96,7 @@ export async function selectVersion(
   }
   await record('patch');
   return {
-    description: `The template of ${setName(node)} still names ${set.image}, so upgraded pods will be patched to ${image}`,
+    description: `The template of ${setName(node)} still names ${set.image}, so pods with another version will be patched to ${image}`,
     followUp: {
       what: `Revert the template of ${setName(node)} in its source, because a recreated pod would run ${set.image}`,
       command: setImageCommand(node, set, image),
@@ -170,6 +170,11 @@ export async function inspectTemplate(
   const notes = [
     `the template of ${setName(node)} names ${set.image}${set.image === image ? '' : `, and ${change} ${image}`}; a rollback ${writeTemplate ? 'restores the template' : undo[rollback]}`,
     `once the template names ${image}, any pod that is evicted or deleted restarts with that image, regardless of approvals and maintenance windows`,
+    ...(writeTemplate || rollback !== 'patch'
+      ? []
+      : [
+          'a patched pod stays in its Services while it restarts, so some new connections fail until its readiness probe does; to avoid that, change the template before a rollback or downgrade',
+        ]),
   ];
   return { notes, obstacles: [] };
 }
