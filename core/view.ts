@@ -169,7 +169,7 @@ export interface Obstacle {
   readonly subject?: string;
   /** The value that the setting in `subject` needs. Of several such blockers, the plan shows the highest. */
   readonly minimum?: number;
-  /** Set if the blocker does not apply to a cluster growth without a switchover. */
+  /** Set if the blocker does not apply to a run without a switchover. */
   readonly switchoverOnly?: true;
   /** Set if a rolling restart resolves the blocker, so that it does not apply to a maintenance run. */
   readonly resolvedByRestart?: true;

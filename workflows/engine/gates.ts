@@ -82,7 +82,10 @@ export const buildGateInput = (
       ? {
           ...gate,
           accepted: [...gate.accepted, ...expectedBlockers(run)],
-          primaryStays: gate.primaryStays ?? run.state.plan?.growth?.primaryStays,
+          primaryStays:
+            gate.primaryStays ??
+            run.state.plan?.growth?.primaryStays ??
+            (run.procedure.keepsPrimary?.(run) || undefined),
           ...(run.procedure.appliesSettings && { appliesSettings: true as const }),
         }
       : gate,

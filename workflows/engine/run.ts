@@ -86,6 +86,8 @@ export interface Procedure<S extends RunState = RunState> {
   nodeEvents?(run: Run<S>, node: NodeId): Partial<Record<NodeStatus, string>>;
   /** Present if restarts are meant to apply pending settings. Returns whether they do nothing else. */
   appliesSettings?(run: Run<S>): { readonly onlyRestarts: boolean };
+  /** Returns true if neither the plan nor the current step includes a switchover. */
+  keepsPrimary?(run: Run<S>): boolean;
   /** Set if the run does not need access to every host. */
   readonly skipsInaccessibleHosts?: true;
   /** Present if a `retry` request can change the limit of the write pause. */

@@ -74,7 +74,7 @@ export function planMaintenance(seen: MaintenancePlanInput): Plan {
       : { ...facts, rehearsed: facts.rehearsed?.filter((o) => o.cause === afterRestart) ?? [] },
     maintenance,
     blockers,
-    (obstacle) => !obstacle.resolvedByRestart,
+    (obstacle) => !obstacle.resolvedByRestart && (stopsPrimary || !obstacle.switchoverOnly),
   );
   const nodes = planNodes(input).map((n) => ({
     ...n,

@@ -80,6 +80,13 @@ describe.concurrent('a rolling restart', () => {
     expect((await finished(model, document)).plan?.kind).toBe('done');
   });
 
+  it('ignores the blockers of a switchover if it restarts only replicas', async () => {
+    const model = new Model();
+    model.obstacles = [{ code: 'PG_LOGICAL_SLOTS', message: 'm', remedy: 'r', switchoverOnly: true }];
+    expect(refusals(await finished(model))).toEqual(['PG_LOGICAL_SLOTS']);
+    expectEnded(model, await finished(model, { nodes: ['b', 'c'] }));
+  });
+
   it('restarts a replica again if it had to be restarted first', async () => {
     const state = await finished(withPending(['c'], ['c']), { nodes: ['b', 'c'] });
     expect(stepsOf(state)).toEqual(['restart-first/c', 'restart/b', 'restart/c']);

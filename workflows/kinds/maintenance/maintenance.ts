@@ -193,6 +193,8 @@ const procedure: Procedure<MaintenanceRunState> = {
     ...(state.current?.kind === 'maintain' && { restarting: `Maintaining ${node}` }),
   }),
   appliesSettings: ({ state }) => ({ onlyRestarts: state.spec.maintenance.task === undefined }),
+  keepsPrimary: ({ state: { plan, step = '' } }) =>
+    ![step, ...(plan?.steps.map(({ id }) => id) ?? [])].some((id) => id.startsWith('switchover/')),
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };
 

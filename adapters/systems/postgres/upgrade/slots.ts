@@ -39,6 +39,13 @@ function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boo
     ({ slot, lacking }) => `${slot.name} (missing on ${lacking.join(', ') || 'all other nodes'})`,
   );
   const stale = replicas.filter((r) => r.logicalSlots.some((s) => names.includes(s.name) && isStale(s)));
+  // PostgreSQL keeps a copy temporary until the original has advanced past the copy's position.
+  const isSynchronizing =
+    replicas.length > 0 &&
+    replicas.every((r) => names.every((name) => r.logicalSlots.some((s) => s.name === name && s.synced)));
+  const setup = isSynchronizing
+    ? 'Wait until the consumers have advanced. The replicas already have temporary copies of these slots, which then become permanent.'
+    : 'Drop the slots, or recreate them on the new primary and resynchronize their subscribers afterward. PostgreSQL 17 and later can synchronize slots automatically. To use this, set failover = true on each slot, and enable sync_replication_slots and hot_standby_feedback on all nodes including the primary. Every replica also needs a physical slot in primary_slot_name, and dbname in primary_conninfo.';
   return [
     {
       code: 'PG_LOGICAL_SLOTS',
@@ -47,7 +54,7 @@ function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boo
       remedy:
         stale.length > 0
           ? `Drop the stale copies of these slots on ${stale.map((r) => r.id).join(', ')}. They are left over from an earlier switchover and are not being synchronized.`
-          : 'Drop the slots, or recreate them on the new primary and resynchronize their subscribers afterward. PostgreSQL 17 and later can synchronize slots automatically. To use this, set failover = true on each slot, enable sync_replication_slots and hot_standby_feedback on all nodes including the primary, and add dbname to primary_conninfo on every replica.',
+          : setup,
       acceptAs: 'logical-slots-lost',
     },
   ];

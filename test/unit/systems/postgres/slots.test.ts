@@ -76,3 +76,11 @@ it('PG_ARCHIVE_SLOT: under Patroni, reports the physical slot but not a copied l
   const codes = slotObstacles([answer('a', {}), answer('b', {})], true).map((o) => o.code);
   expect(codes).toEqual(['PG_ARCHIVE_SLOT']);
 });
+
+it('PG_LOGICAL_SLOTS: advises waiting if every replica has a temporary copy', () => {
+  const replica = answer('b', { ...failover, synced: true, whole: false }, { on: true });
+  const remedyWith = (other: NodeReport) =>
+    slotObstacles([answer('a', failover, { on: true }), replica, other], false)[0]?.remedy;
+  expect(remedyWith(replica)).toMatch(/^Wait/);
+  expect(remedyWith(answer('c', undefined))).toContain('primary_slot_name');
+});
