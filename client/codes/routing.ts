@@ -46,6 +46,13 @@ export const routingCodes = {
     help: "Set `host=` and `port=` in the entry to the primary's address. If each node has its own local PgBouncer, set `routing.beside` instead.",
     see: 'docs/routing.md#pgbouncer-on-each-database-host',
   },
+  ROUTER_NOT_ON_EVERY_NODE: {
+    means:
+      'Some nodes have their own PgBouncer (`beside`), but a node that can be promoted has none. After a switchover to that node, every PgBouncer would lead to a replica.',
+    help: "Add a PgBouncer for each node, or set `promote: never`. If one PgBouncer serves the whole cluster, point it to the primary's address, allow its users in `pg_hba.conf` on every node, and remove `beside`.",
+    accept: 'router-not-on-every-node',
+    see: 'docs/routing.md#pgbouncer-on-each-database-host',
+  },
   ROUTER_LEFT_OUT: {
     means:
       'A PgBouncer database points to a cluster node but is not listed in `writes` or `reads`. Its clients would still be sent to that node after a switchover.',

@@ -51,7 +51,7 @@ it("R-ROUTE-2: a PgBouncer on the old primary's host disconnects its clients bet
   client.on('error', () => undefined);
   await client.connect();
   await client.query('CREATE TABLE written (n int)');
-  expect(await router.obstacles?.(cluster, ctx)).toEqual([]);
+  expect(await router.obstacles?.(cluster, ctx)).toMatchObject([{ code: 'ROUTER_NOT_ON_EVERY_NODE' }]);
   expect(await createRouters()({ ...cluster, routing: alone }).obstacles?.(cluster, ctx)).toContainEqual(
     expect.objectContaining({
       code: 'ROUTER_ENTRY',

@@ -1,5 +1,5 @@
 import type { Code, RiskName } from '../../../core/codes.js';
-import type { Obstacle } from '../../../core/index.js';
+import { type ClusterSpec, listed, type Obstacle } from '../../../core/index.js';
 import type { PgbouncerSettings } from './settings.js';
 
 /*
@@ -200,7 +200,7 @@ function checkInstance(inspection: Inspection): void {
     add(
       'ROUTER_BETWEEN',
       `this PgBouncer serves only node ${settings.beside} and cannot redirect clients to another cluster`,
-      'Remove this PgBouncer from routing, and arrange for its clients to connect to the target cluster after cutover.',
+      `${redirectHint} Otherwise, remove this PgBouncer from routing, and arrange for its clients to connect to the target cluster after cutover.`,
     );
   }
   // `other` rows are the entries that the routing settings do not cover.
@@ -285,4 +285,23 @@ function roundRobinNodes(address: string, nodes: readonly string[]): string | un
   const hosts = address.slice(0, -port.length).split(',');
   const matches = hosts.map((host) => host + port).filter((address) => nodes.includes(address));
   return hosts.length > 1 && matches.length > 0 ? matches.join(' and ') : undefined;
+}
+
+const redirectHint =
+  "If this PgBouncer serves the whole cluster, set host= in its entries to the primary's address, allow its users from this host in pg_hba.conf on every node, and remove routing.beside.";
+
+/** Reports the nodes whose promotion would leave the clients of the colocated instances without a primary. */
+export function missingInstanceObstacles({ nodes, routing }: ClusterSpec): Obstacle[] {
+  const served = [routing].flat().flatMap((entry) => entry['beside'] ?? []);
+  const unserved = nodes.filter(({ id, promote }) => promote !== 'never' && !served.includes(id));
+  if (unserved.length === 0) return [];
+  return [
+    {
+      code: 'ROUTER_NOT_ON_EVERY_NODE',
+      message: `routing has no PgBouncer beside ${listed(unserved.map(({ id }) => id))}. An instance with routing.beside is never redirected, so its clients could not write after a switchover to such a node`,
+      remedy: `Add a PgBouncer for each node to routing, or set promote: never on the nodes without one. ${redirectHint}`,
+      acceptAs: 'router-not-on-every-node',
+      switchoverOnly: true,
+    },
+  ];
 }

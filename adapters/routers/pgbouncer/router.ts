@@ -11,7 +11,7 @@ import { expireWatchdog } from '../../shell/watchdog.js';
 import { awaitAll } from '../../util/await-all.js';
 import { routerWatchdogName, pauseFailed, refused, routerHost } from '../router-host.js';
 import type { ScriptsForHost } from '../../shell/scripts.js';
-import { pgbouncerObstacles } from './obstacles.js';
+import { missingInstanceObstacles, pgbouncerObstacles } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
@@ -172,7 +172,18 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsForHost: Scr
       const nodes = [...cluster.nodes.map(addressOf), ...balancers];
       const options = { isMajorUpgrade, outageMs, colocatedAddress: colocatedAddress(cluster) };
       const obstacles = pgbouncerObstacles(name, settings, nodes, output, options);
-      return [...obstacles, ...(await host.checkWatchdogSupport(ctx))];
+      // Neither kind of major upgrade switches over. The first colocated instance reports for all of them.
+      const first = [cluster.routing].flat().find((entry) => entry['beside'] !== undefined)?.['beside'];
+      const reports =
+        colocatedNodeId !== undefined &&
+        colocatedNodeId === first &&
+        !isMajorUpgrade &&
+        outageMs === undefined;
+      return [
+        ...obstacles,
+        ...(reports ? missingInstanceObstacles(cluster) : []),
+        ...(await host.checkWatchdogSupport(ctx)),
+      ];
     },
 
     async logins(nodes, ctx) {

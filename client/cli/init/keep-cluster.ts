@@ -46,7 +46,7 @@ export async function keepCluster(
       document.setIn([...path, 'config'], wanted['config']);
       isChanged = true;
     }
-    if (wanted['beside'] === undefined && current['beside'] !== undefined && nodesOf(spec).size === 1)
+    if (wanted['beside'] === undefined && current['beside'] !== undefined)
       isChanged = document.deleteIn([...path, 'beside']);
   }
   const text = isChanged ? document.toString({ lineWidth: 0 }) : original;

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { pgbouncerObstacles } from '../../../../adapters/routers/pgbouncer/obstacles.js';
+import { ClusterSpec } from '../../../../core/spec.js';
+import {
+  missingInstanceObstacles,
+  pgbouncerObstacles,
+} from '../../../../adapters/routers/pgbouncer/obstacles.js';
 import { PgbouncerSettings } from '../../../../adapters/routers/pgbouncer/settings.js';
 
 const settings = PgbouncerSettings.parse({
@@ -151,6 +155,27 @@ test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any add
   expect(found('db-2:5432')).toEqual(['ROUTER_ENTRY']);
   expect(found('db-1:5432', { colocatedAddress: undefined })).toEqual(['ROUTER_LACKS_NAME']);
   expect(found('db-1:5432', { isMajorUpgrade: true })).toEqual(['ROUTER_BETWEEN']);
+});
+
+test('R-ROUTE-2: requires a colocated PgBouncer on every node that can be promoted', () => {
+  const found = (served: readonly string[]) =>
+    missingInstanceObstacles(
+      ClusterSpec.parse({
+        name: 'c',
+        system: 'postgres',
+        nodes: ['a', 'b', 'c'].map((id) => ({
+          id,
+          address: `${id}:5432`,
+          host: { kind: 'local' },
+          ...(id === 'c' && { promote: 'never' }),
+        })),
+        routing: served.map((beside) => ({ kind: 'pgbouncer', beside })),
+      }),
+    );
+  expect(found(['a', 'b'])).toEqual([]);
+  expect(found(['a'])).toMatchObject([
+    { code: 'ROUTER_NOT_ON_EVERY_NODE', message: expect.stringContaining('beside b.') },
+  ]);
 });
 
 test.each([
