@@ -8,7 +8,13 @@ import { splitAddress } from '../../util/address.js';
 import { helloChannel } from './sentinel.js';
 import { listedReplicas, productOf, readConfig, versionOf } from './server.js';
 import type { ValkeySettings } from './settings.js';
-import type { SetupContext, SetupHostAccess, SetupLogin, StorePassword } from '../setup-context.js';
+import {
+  answerTo,
+  type SetupContext,
+  type SetupHostAccess,
+  type SetupLogin,
+  type StorePassword,
+} from '../setup-context.js';
 import type { DiscoveryRequest, SystemDiscovery } from '../discovery.js';
 import {
   certifiedAddress,
@@ -227,13 +233,14 @@ async function findSentinels(
 }
 
 async function askSentinelLogin(
-  { options, questions, env }: SetupContext,
+  setup: SetupContext,
   cluster: DiscoveredCluster,
   store: StorePassword,
 ): Promise<object> {
   const sentinel = cluster.settings['sentinel'] as { readonly password?: string } | undefined;
   if (sentinel?.password === undefined) return {};
-  const user = options.answer?.['sentinel.user'] ?? 'default';
+  const { questions, env } = setup;
+  const user = await answerTo(setup, 'sentinel.user', 'ACL user on the Sentinels', 'default');
   const password =
     env['SENTINEL_PASSWORD'] ??
     (await questions.secret(`Password of Sentinel user ${user}`, 'SENTINEL_PASSWORD in the environment'));
