@@ -47,6 +47,8 @@ export interface AddressDiscovery {
   /** The supported addresses, as an error message lists them. */
   readonly forms: readonly string[];
   readonly passwordVariable: string;
+  /** Returns whether the environment tells the system's own client to accept any certificate. */
+  skipsVerification?(): boolean;
   /** The first system in the registry that recognizes an address discovers the cluster. */
   recognizes(request: DiscoveryRequest): boolean | Promise<boolean>;
   /** Read-only. */

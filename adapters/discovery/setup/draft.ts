@@ -8,7 +8,7 @@ import type { SetupHosts } from './hosts.js';
 import { completeHost, completeAddresses } from './node-questions.js';
 import { chooseRelease } from './release.js';
 import { chooseRouting } from './routing.js';
-import { skipsVerification, trustServer } from '../../systems/locate-server.js';
+import { trustServer } from '../../systems/locate-server.js';
 import { createDiscoveryPrompts } from '../prompts.js';
 import { discoveryFor } from '../systems.js';
 
@@ -104,11 +104,13 @@ function withoutProxies({ options, questions }: SetupContext): [] {
   return [];
 }
 
-/** Patroni, Vault and etcd all have HTTPS addresses, and can be told apart only once the certificate is trusted. */
+/** Patroni, Vault and etcd all have HTTPS addresses, and discovery tells them apart once the certificate is trusted. */
 async function withTrustedServer(setup: SetupContext, url: URL | string): Promise<SetupContext> {
   const hasCa = setup.tls.ca !== undefined || Boolean(setup.env['VAULT_CACERT']);
-  const isSkipped = skipsVerification('vault') || skipsVerification('etcd');
-  if (hasCa || isSkipped || typeof url === 'string' || url.protocol !== 'https:') return setup;
+  if (hasCa || typeof url === 'string' || url.protocol !== 'https:') return setup;
+  // Recognizing a system sends no credentials.
+  const unverified = { ...setup.tls, rejectUnauthorized: false };
+  if ((await discoveryFor({ url, tls: unverified })).skipsVerification?.()) return setup;
   const address = `${url.hostname}:${url.port || '443'}`;
   return { ...setup, tls: await trustServer(address, setup.tls, createDiscoveryPrompts(setup)) };
 }

@@ -189,7 +189,7 @@ function candidateAddresses({ clientUrls, peerUrls }: ListedMember, entryAddress
 
 /** A certificate from `--auto-tls` cannot be verified, so etcdctl needs this variable too. */
 const withEtcdctlSettings = (tls: DiscoveryRequest['tls']): EtcdSettings['tls'] =>
-  skipsVerification('etcd') ? { ...tls, rejectUnauthorized: false } : tls;
+  tls.ca === undefined && skipsVerification('etcd') ? { ...tls, rejectUnauthorized: false } : tls;
 
 export const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
 
@@ -233,6 +233,7 @@ export const etcdDiscovery: SystemDiscovery = {
   byAddress: {
     forms: ['an etcd client URL (https://host:2379)'],
     passwordVariable: 'ETCD_PASSWORD',
+    skipsVerification: () => skipsVerification('etcd'),
     recognizes: ({ url }) => typeof url !== 'string' && /^https?:$/.test(url.protocol),
     discover: ({ url, tls, secrets, login }) => discoverEtcd(new URL(url), tls, secrets, login),
     init: {

@@ -48,7 +48,7 @@ function tlsFor(url: URL, files: DiscoveryRequest['tls']): Tls {
   return {
     ...Object.fromEntries(fromEnvironment),
     ...(serverName && { serverName }),
-    ...(skipsVerification('vault') && { rejectUnauthorized: false }),
+    ...(files.ca === undefined && skipsVerification('vault') && { rejectUnauthorized: false }),
     ...files,
   };
 }

@@ -5,6 +5,7 @@ import {
   podTlsTodo,
   type SystemDiscovery,
 } from '../discovery.js';
+import { skipsVerification } from '../locate-server.js';
 import { discoverVault, isVault } from './discover-nodes.js';
 import { vaultSetup } from './init.js';
 import { tokenRef } from './single-server.js';
@@ -29,6 +30,7 @@ export const vaultDiscovery: SystemDiscovery = {
   byAddress: {
     forms: ['a Vault address (https://host:8200)'],
     passwordVariable: 'VAULT_TOKEN',
+    skipsVerification: () => skipsVerification('vault'),
     recognizes: isVault,
     discover: discoverVault,
     init: vaultSetup,

@@ -64,9 +64,14 @@ export async function initialize(
       ? await keepCluster(questions, file, { name, spec })
       : undefined;
   const cluster = kept ?? (await saveCluster(questions, file, { name, spec }, options.overwrite));
-  if ((cluster.settings['tls'] as TlsSettings | undefined)?.rejectUnauthorized === false)
+  const tls = cluster.settings['tls'] as TlsSettings | undefined;
+  if (tls?.rejectUnauthorized === false)
     questions.tell(
-      `The certificates of the servers are not verified. To verify them, replace rejectUnauthorized with ca in settings.tls.`,
+      'The certificates of the servers are not verified. To verify them, replace rejectUnauthorized with ca in settings.tls.',
+    );
+  else if (tls?.verifyHostname === false)
+    questions.tell(
+      `Any certificate that ${tls.ca ?? ''} has signed is accepted. To verify host names too, remove settings.tls.verifyHostname.`,
     );
   for (const [path, secret] of passwords) {
     await savePassword(path, secret);

@@ -46,7 +46,13 @@ export async function keepCluster(
       document.setIn([...path, 'config'], wanted['config']);
       isChanged = true;
     }
-    if (wanted['beside'] === undefined && current['beside'] !== undefined)
+    // A cluster's only PgBouncer must follow the cutover.
+    const isOnlyPooler = routers.filter(({ kind }) => kind === 'pgbouncer').length === 1;
+    if (
+      wanted['beside'] === undefined &&
+      current['beside'] !== undefined &&
+      (isOnlyPooler || nodesOf(spec).size === 1)
+    )
       isChanged = document.deleteIn([...path, 'beside']);
   }
   const text = isChanged ? document.toString({ lineWidth: 0 }) : original;

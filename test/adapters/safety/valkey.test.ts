@@ -120,3 +120,12 @@ it('does not compare databases in cluster mode, where Redis 7 overrides it and o
   expect(facts).toHaveProperty(['setting/maxmemory']);
   expect(facts).not.toHaveProperty(['setting/databases']);
 });
+
+it.each(['redis', 'valkey'] as const)(
+  'predicts the save lines that %s loads after an include',
+  async (product) => {
+    // The sample includes a file before these lines.
+    const { sample } = await startSystem({ product, nodesEach: 2, config: ['save 900 1', 'save 300 10'] });
+    expect(await inspectRules(sample.cluster)).toMatchObject({ risks: [], notes: [] });
+  },
+);

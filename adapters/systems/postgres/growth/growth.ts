@@ -112,7 +112,9 @@ export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Pro
 
     async admit(cluster, joining, ctx) {
       const [members, baseline] = [await queryMembers(sessions, cluster), decodeBaseline(joining)];
-      if (baseline.isSlotTemporary)
+      // A worker of an earlier release may have configured the node to use the slot.
+      const joiner = members.replicas.find(({ node }) => node === joining.node);
+      if (baseline.isSlotTemporary && joiner?.settings['primary_slot_name'] === '')
         for (const member of [members.primary, ...members.replicas])
           await dropSlot(member, slotFor(joining), joining.node, ctx);
       await admitToRule(members, joining.node, baseline, ctx);

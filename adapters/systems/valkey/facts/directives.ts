@@ -27,6 +27,8 @@ export const commandLineDirectives = (command: readonly string[]): Directive[] =
 /** An `include` can contain wildcards, which need not match a file. */
 const printFiles = 'IFS=; for f in $1; do case $f in *[*?]*) ;; *) cat -- "$f" || exit 2; echo ;; esac; done';
 const maxDepth = 8;
+/** After an `include`, some versions load only the last `save` line. This makes a trial server do the same. */
+const endOfInclude = parseLine('include /dev/null');
 
 /**
  * Reads a configuration file and the files that it includes.
@@ -45,7 +47,11 @@ export async function readDirectives(
   const directives: Directive[] = [];
   for (const directive of lines.filter((line) => /^[^#]/.test(line)).map(parseLine)) {
     if (directive.name !== 'include') directives.push(directive);
-    else directives.push(...(await readDirectives(v, node, directive.value, directory, depth + 1)));
+    else
+      directives.push(
+        ...(await readDirectives(v, node, directive.value, directory, depth + 1)),
+        endOfInclude,
+      );
   }
   return directives;
 }

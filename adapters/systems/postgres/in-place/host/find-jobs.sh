@@ -8,6 +8,6 @@ mentions_version() {
 # The upgrade itself switches the units of the server.
 find "$@" -maxdepth 2 -type f -size -128k ! -path '*/systemd/system/postgresql[-@.]*' ! -path '*/systemd/system/patroni[-@.]*' 2>/dev/null |
   sort | while read -r file; do mentions_version "$file" "$file"; done
-find "$@" -maxdepth 2 -type l ! -path '*/systemd/system/*' 2>/dev/null |
+find "$@" -maxdepth 2 -type l ! -path '*/systemd/system/*' ! -path "*/postgresql/$major/*" 2>/dev/null |
   sort | while read -r link; do readlink "$link" | mentions_version "$link" -; done
 crontab -l 2>/dev/null | mentions_version "the crontab of $(id -un)" -
