@@ -10,6 +10,7 @@ const places = [
   '/etc/crontab',
   ...['d', 'hourly', 'daily', 'weekly', 'monthly'].map((period) => `/etc/cron.${period}`),
   '/etc/systemd/system',
+  '/etc/tmpfiles.d',
   '/usr/local/bin',
   '/usr/local/sbin',
   '/usr/lib/postgresql',
