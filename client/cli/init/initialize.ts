@@ -1,6 +1,5 @@
 import { RollgateError } from '../../../core/index.js';
 import type { Questions, SetupContext, SetupOptions } from '../../../adapters/discovery/setup/index.js';
-import type { TlsSettings } from '../../../adapters/systems/tls-settings.js';
 import type { Invocation } from '../cli.js';
 import { parseAddress, tlsFiles } from '../actions/discover.js';
 import { collectAccess } from '../actions/host-access.js';
@@ -64,7 +63,8 @@ export async function initialize(
       ? await keepCluster(questions, file, { name, spec })
       : undefined;
   const cluster = kept ?? (await saveCluster(questions, file, { name, spec }, options.overwrite));
-  const tls = cluster.settings['tls'] as TlsSettings | undefined;
+  const tls = cluster.settings['tls'] as
+    { ca?: string; verifyHostname?: boolean; rejectUnauthorized?: boolean } | undefined;
   if (tls?.rejectUnauthorized === false)
     questions.tell(
       'The certificates of the servers are not verified. To verify them, replace rejectUnauthorized with ca in settings.tls.',

@@ -36,10 +36,12 @@ export async function readNodeFacts(v: Valkey, node: NodeId): Promise<NodeFacts>
     allowForFileLimit(current, next, directives);
     unread.push(...allowForVersion([version, saved.version], current, next, directives));
   }
-  for (const [name, original] of await readOriginals(v, node))
-    for (const values of [current, next]) values.set(`setting/${name}`, original);
-  // Cluster mode ignores this setting, and only some versions report it as 1.
-  if (v.settings.clusterMode) for (const values of [current, next]) values.delete('setting/databases');
+  const originals = await readOriginals(v, node);
+  for (const values of [current, next]) {
+    for (const [name, original] of originals) values.set(`setting/${name}`, original);
+    // Cluster mode ignores this setting, and only some versions report it as 1.
+    if (v.settings.clusterMode) values.delete('setting/databases');
+  }
 
   const facts: Record<FactName, Fact> = renamedCommands(directives);
   for (const name of new Set([...current.keys(), ...next.keys()])) {
