@@ -18,7 +18,7 @@ export interface SystemDiscovery {
 }
 
 /** Paths on the local host. */
-export interface TlsFiles {
+interface TlsFiles {
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;

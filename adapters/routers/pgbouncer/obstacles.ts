@@ -298,7 +298,7 @@ export function missingInstanceObstacles({ nodes, routing }: ClusterSpec): Obsta
   return [
     {
       code: 'ROUTER_NOT_ON_EVERY_NODE',
-      message: `routing has no PgBouncer beside ${listed(unserved.map(({ id }) => id))}. An instance with routing.beside is never redirected, so its clients could not write after a switchover to such a node`,
+      message: `routing has no PgBouncer for ${listed(unserved.map(({ id }) => id))}. An instance with routing.beside is never redirected, so its clients could not write after a switchover to such a node`,
       remedy: `Add a PgBouncer for each node to routing, or set promote: never on the nodes without one. ${redirectHint}`,
       acceptAs: 'router-not-on-every-node',
       switchoverOnly: true,
