@@ -61,7 +61,12 @@ export function planInPlaceUpgrade(observed: InPlacePlanInput): InPlaceUpgradePl
       'InPlaceUpgrade',
       input,
       plan,
-      { target: inPlace.to, notes: isPossible ? [...notes, ...(input.backupNotes ?? [])] : [] },
+      {
+        target: inPlace.to,
+        notes: isPossible
+          ? [...(unfinished ? [] : methodNotes(layout, nodes)), ...notes, ...(input.backupNotes ?? [])]
+          : [],
+      },
       details,
     ),
     ...(hasBackupTool && { hasBackupTool }),
@@ -117,6 +122,13 @@ function findRefusals(
     ...(steps.length > 0 ? unknownStepRefusals(change.approvals.before, stepIds) : []),
   ];
 }
+
+const methodNotes = (layout: InPlaceLayout | undefined, nodes: readonly PlanNode[]): string[] => [
+  'in-place upgrades are experimental. Afterward, test your failover procedure and your backups',
+  ...(layout?.spare !== undefined && nodes.length === 2
+    ? [`no replica runs from the cutover until finalization, because ${layout.spare} is the spare`]
+    : []),
+];
 
 function conversionOf({ primary, replicas, spare, mode }: InPlaceLayout, node: NodeId): string {
   if (node === spare) return 'spare, rebuilt at finalize';

@@ -38,9 +38,9 @@ export interface ReleaseChange {
   /**
    * A `blocker` must be repaired before the upgrade, and a `task` afterward. A `risk` is a task that the operator must
    * acknowledge, because clients get wrong results or no data until it is done. A major upgrade repairs a
-   * `stale-index` itself.
+   * `stale-index` itself. A `removal` must be acknowledged, because the new version starts without a feature in use.
    */
-  readonly kind: 'blocker' | 'risk' | 'task' | 'stale-index';
+  readonly kind: 'blocker' | 'risk' | 'task' | 'stale-index' | 'removal';
   /** Completes "PostgreSQL 18 …", and is followed by the names. */
   readonly effect: string;
   /** Selects the name of each affected object, and the statement that repairs it or NULL. */
@@ -68,6 +68,17 @@ const removedSettings = (major: number, names: string): ReleaseChange => ({
   kind: 'blocker',
   effect: 'no longer has these settings of roles or databases',
   query: roleSettings(`(${names})=`),
+});
+
+/** A setting that the new configuration omits, although it changed the server's behavior. */
+const removedFeature = (major: number, setting: string, result: string, advice: string): ReleaseChange => ({
+  id: setting.replaceAll('_', '-'),
+  since: [`${major}.0`],
+  scope: 'node',
+  kind: 'removal',
+  effect: `no longer has this setting, so ${result}`,
+  query: `SELECT name, NULL FROM pg_settings WHERE name = '${setting}' AND setting <> boot_val`,
+  advice,
 });
 
 const removedNames = (major: number, names: string): ReleaseChange => ({
@@ -186,6 +197,24 @@ export const releaseChanges: readonly ReleaseChange[] = [
     advice: 'Assign the name to the cursor variable before OPEN.',
   },
   removedSettings(16, 'force_parallel_mode'),
+  removedFeature(
+    16,
+    'promote_trigger_file',
+    'creating a trigger file does not promote a replica',
+    'Make your failover scripts and procedures use pg_promote() or pg_ctl promote, and remove the setting.',
+  ),
+  removedFeature(
+    16,
+    'vacuum_defer_cleanup_age',
+    'vacuum can cancel more queries on replicas',
+    'Enable hot_standby_feedback on the replicas that serve queries, and remove the setting.',
+  ),
+  removedFeature(
+    17,
+    'old_snapshot_threshold',
+    'a long transaction keeps vacuum from removing rows',
+    'Limit such transactions with statement_timeout and idle_in_transaction_session_timeout, and remove the setting.',
+  ),
   {
     id: 'removed-extension',
     since: ['17.0'],

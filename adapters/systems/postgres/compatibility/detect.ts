@@ -117,7 +117,14 @@ export async function checkChanges(
     if (isRebuilt) notes.push(`${message}. rollgate rebuilds them`);
     else if (kind === 'task') notes.push(`${message}. ${later}`);
     else if (kind === 'blocker') obstacles.push({ code, cause: id, message, remedy: repair });
-    else obstacles.push({ code, cause: id, message, remedy: later, acceptAs: `change/${id}` });
+    else
+      obstacles.push({
+        code,
+        cause: id,
+        message,
+        remedy: kind === 'risk' ? later : repair,
+        acceptAs: `change/${id}`,
+      });
   }
   const message = `could not ${notChecked(failures, to)}`;
   // A rolling upgrade does not need access to every database.

@@ -34,6 +34,9 @@ const cases: Record<'13.23' | '17.10' | '18.4', Record<string, readonly [string,
       'ALTER DATABASE postgres SET force_parallel_mode = off',
       /^force_parallel_mode/,
     ],
+    'promote-trigger-file': ['', 'promote_trigger_file'],
+    'vacuum-defer-cleanup-age': ['', 'vacuum_defer_cleanup_age'],
+    'old-snapshot-threshold': ['', 'old_snapshot_threshold'],
     'settings-removed-in-19': [roleWith('escape_string_warning = off'), /^escape_string_warning/],
     'standard-conforming-strings': [roleWith('standard_conforming_strings = off'), /^standard_conforming/],
     'backup-function-grants': [
@@ -130,6 +133,12 @@ describe.each(['13.23', '17.10', '18.4'] as const)('on PostgreSQL %s', (version)
         obstacles: [],
         notes: [],
       });
+      await sql("ALTER SYSTEM SET promote_trigger_file = 'promote'");
+      await sql('ALTER SYSTEM SET vacuum_defer_cleanup_age = 1000');
+      await sql("ALTER SYSTEM SET old_snapshot_threshold = '1h'");
+      await real.stop('pg-1');
+      await real.start('pg-1');
+      await real.ready('pg-1');
       appendFileSync(
         (await sql('SHOW hba_file'))[0]?.['hba_file'] ?? '',
         '\n# clientcert=1\nhostssl none all all md5 clientcert=1\nhost none all all radius radiusservers=127.0.0.1 radiussecrets=s\n',
@@ -167,6 +176,19 @@ describe.each(['13.23', '17.10', '18.4'] as const)('on PostgreSQL %s', (version)
       { fresh: true },
     ),
   );
+
+  if (version === '13.23')
+    test('a removed feature that is in use must be acknowledged', async () => {
+      const { obstacles } = await checkChanges(sessions, server(), {
+        method: 'in-place',
+        from: '14.0',
+        to: '16',
+      });
+      expect(obstacles.map((o) => o.acceptAs)).toEqual([
+        'change/promote-trigger-file',
+        'change/vacuum-defer-cleanup-age',
+      ]);
+    });
 
   if (version === '17.10')
     test('a rolling upgrade reports only the changes between its releases, and a target that is too new', async () => {
