@@ -30,7 +30,10 @@ async function startServer() {
 it('does not mistake another spelling of a value for a pending edit', async () => {
   const client = await startServer();
   const file = (await scalar<string>(client, 'SHOW config_file')) ?? '';
-  await appendFile(file, "\nwal_compression = on\nlog_min_error_statement = debug\ndatestyle = 'dmy'\n");
+  await appendFile(
+    file,
+    "\nwal_compression = on\nlog_min_error_statement = debug\ndatestyle = 'dmy'\ntcp_keepalives_idle = 0\n",
+  );
   expect(await readUnloadedEdits(client)).toHaveLength(3);
   await client.query('SELECT pg_reload_conf()');
   await expect.poll(() => scalar(client, 'SHOW wal_compression'), { timeout: 60_000 }).toBe('pglz');

@@ -32,6 +32,8 @@ const aliases = ['on=pglz', 'on=md5', 'debug=debug2'];
 function isApplied({ name, current, configured, type, unit }: Entry): boolean {
   if (configured === null) return false;
   if (type === 'enum' && aliases.includes(`${canonical(configured)}=${current}`)) return true;
+  // For 0, the server displays the default of the operating system.
+  if (name.startsWith('tcp_keepalives_') && configured === '0') return true;
   if (name === 'log_directory') return posix.relative(configured, current) === '';
   // An entry can set only the format or only the field order.
   if (name === 'datestyle')
