@@ -188,8 +188,7 @@ it("upgrades Debian's layout after a rollback, although the primary's host loses
     },
     async finalize() {
       await powerLoss;
-      // Only the spare has not been switched yet.
-      expect((await failedUnits()).filter(Boolean).length).toBeLessThanOrEqual(1);
+      expect(await failedUnits()).toEqual(['', '', '']);
       // The spare must not serve outdated rows.
       await Promise.all([2, 3].map(reboot));
       expect((await onHosts(runningMajors)).sort()).toEqual(['', '18', '18']);

@@ -3,7 +3,7 @@ import type { FollowUp } from '../../../../core/ports/consumers.js';
 import { changeHost, runForLines } from '../clone/host-context.js';
 import { queryPrimary } from '../clone/members.js';
 import { requireIdentity } from '../upgrade/switchover/control-file.js';
-import { discardHost, locateNode, startAtBoot } from './host/index.js';
+import { discardHost, locateNode, refreshUnits, startAtBoot } from './host/index.js';
 import { open } from './open.js';
 import { rebuildNodes } from './rebuild.js';
 import { analyzeDuring } from './refresh.js';
@@ -13,6 +13,7 @@ import {
   hostOf,
   isHostUnreachable,
   nodeIds,
+  onAvailable,
   outOfOrder,
   readState,
   readStates,
@@ -46,6 +47,8 @@ export async function restoreRedundancy(upgrade: Upgrade): Promise<void> {
   const converted = [layout.primary, ...layout.replicas];
   await allFinished(converted.map(async (id) => startAtBoot(await locateNode(deps, job, id, ctx), 'new')));
   await resumeFailover(upgrade, 'new', [primary]);
+  const spares = layout.spare === undefined ? [] : [layout.spare];
+  await onAvailable(upgrade, spares, async (id) => refreshUnits(await locateNode(deps, job, id, ctx)));
   const others = nodeIds(upgrade).filter((id) => !converted.includes(id) && id !== layout.spare);
   const [running, pending] = [await readStates(upgrade, converted), await readStates(upgrade, others)];
   await analyzeDuring(upgrade, () => rebuildNodes(upgrade, 'new', running, pending));

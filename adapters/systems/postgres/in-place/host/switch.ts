@@ -58,8 +58,14 @@ export async function startAtBoot(node: UpgradeNode, version: 'old' | 'new'): Pr
   }
   if (wasEnabled) await old.host.majors.enable(change, version, old.ctx);
   // Until systemd has read start.conf again, `systemctl start postgresql` starts the previous selection.
-  if (startMode === 'auto' || wasEnabled) await old.host.majors.reload(change, old.ctx);
+  await refreshUnits(node);
   if (version === 'new') await old.host.majors.moveSchedules?.(change, old.ctx);
+}
+
+/** Reloads the units of a node that starts at boot, and clears the failed state that stopping it can leave. */
+export async function refreshUnits({ old, change, startMode, wasEnabled }: UpgradeNode): Promise<void> {
+  if (old.host.has('majors') && (startMode === 'auto' || wasEnabled))
+    await old.host.majors.reload(change, old.ctx);
 }
 
 /** Restores the host after a rollback. The new software remains installed, and the caller removes the new data. */
