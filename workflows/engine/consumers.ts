@@ -65,7 +65,7 @@ export async function verifyConsumers(run: Run): Promise<void> {
     failStep(
       'CONSUMER_STALLED',
       `could not verify within ${timeouts.rejoin} ms that WAL archiving and subscribers resumed after the switchover: ${stalled.join('; ')}`,
-      'Check the logs of the affected nodes and tools, and point each subscriber at the new primary. Then retry the step or roll back.',
+      'Check the logs of the affected nodes and tools, and restart them or point them at the new primary. Then retry the step or roll back.',
     );
   }
   addEvent(

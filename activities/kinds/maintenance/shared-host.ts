@@ -21,9 +21,32 @@ export const mayInterrupt = ({ reboot, update = [], exclude = [] }: TaskSpec, na
   reboot !== 'never' ||
   (update === 'all' ? !exclude.some((name) => names.test(name)) : update.some((name) => names.test(name)));
 
-/** Returns the services that must be running again before the run continues. */
-export const relatedServices = (host: HostFacts | undefined): HostFacts['services'] =>
+/** Exact names, because a session also runs client tools. It can also run a node of etcd that rollgate has started. */
+const daemons = [
+  ...Object.keys(proxies),
+  'keepalived',
+  'vip-manager',
+  'confd',
+  'repmgrd',
+  'redis-sentinel',
+  'valkey-sentinel',
+];
+const asService = (process: string): string => `process ${process}`;
+
+const relatedUnits = (host: HostFacts | undefined): HostFacts['services'] =>
   host?.services.filter(({ name }) => relatedNames.test(name)) ?? [];
+
+const unmanagedDaemons = (host: HostFacts | undefined): string[] =>
+  daemons.filter((name) => host?.sessionProcesses?.includes(name));
+
+/** Returns the names of the services that must be running again before the run continues. */
+export const relatedServices = (host: HostFacts | undefined): string[] => [
+  ...relatedUnits(host).map(({ name }) => name),
+  ...unmanagedDaemons(host).map(asService),
+];
+
+export const runsService = ({ services, processes }: HostFacts, service: string): boolean =>
+  services.some(({ name }) => name === service) || processes.map(asService).includes(service);
 
 export function assessSharedHost(
   { routing }: ClusterSpec,
@@ -47,7 +70,7 @@ export function assessSharedHost(
       remedy: 'Move the nodes to separate hosts, or maintain this host manually.',
       ...(!reboots && { acceptAs: 'host-shared' }),
     });
-  const manual = relatedServices(host)
+  const manual = relatedUnits(host)
     .filter(({ startsAtBoot }) => !startsAtBoot)
     .map(({ name }) => name);
   if (reboots && manual.length > 0)
@@ -58,6 +81,15 @@ export function assessSharedHost(
       remedy: `Run "systemctl enable ${manual.join(' ')}" as root on the host.`,
       acceptAs: 'service-disabled',
     });
+  if (reboots)
+    for (const name of unmanagedDaemons(host))
+      obstacles.push({
+        code: 'SERVICE_DISABLED',
+        node,
+        message: `${name} was started from a login session, so it may not start after a reboot of the host of ${node}`,
+        remedy: `Run ${name} as an enabled systemd service. Otherwise, start it yourself after each reboot, while the run waits for it.`,
+        acceptAs: 'service-disabled',
+      });
   // Any other service may be one that the operator starts after each boot.
   const others = host.services.filter(({ name, startsAtBoot }) => !startsAtBoot && !manual.includes(name));
   if (reboots)

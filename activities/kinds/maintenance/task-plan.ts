@@ -70,7 +70,7 @@ export async function inspectTask(
         host,
         ctx,
       );
-      const services = relatedServices(host).map((service) => service.name);
+      const services = relatedServices(host);
       const effects = [
         ...(colocated?.effects ?? []),
         ...describeTask(task),
@@ -83,6 +83,7 @@ export async function inspectTask(
     obstacles: [...failures.flat(), ...results.flatMap(({ obstacles }) => obstacles)],
     notes: [
       `on each host, task ${name} ${describeTask(task).join('; ')}`,
+      'tasks are experimental. Afterward, check the other services on each host',
       ...new Set(results.flatMap(({ notes }) => notes)),
     ],
     effects: Object.fromEntries(results.map(({ node, effects }) => [node, effects])),

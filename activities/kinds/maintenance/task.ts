@@ -1,6 +1,6 @@
 import { duration } from '../../../core/format.js';
 import { type EffectContext, type NodeHost, nodeSpec, RollgateError } from '../../../core/index.js';
-import { relatedServices } from './shared-host.js';
+import { relatedServices, runsService } from './shared-host.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
 import type { TaskTarget } from '../../../core/kinds/maintenance/activities.js';
 import { lockData } from '../../data-lock.js';
@@ -22,7 +22,7 @@ export const createTaskActivities = (deps: ActivityDependencies) => ({
           enforceRisks((await inspectTask(deps, cluster, task, [node], ctx)).obstacles, input.accept),
         ctx,
       );
-      return relatedServices(await hostOf(deps, input).tasks.inspect?.(ctx)).map(({ name }) => name);
+      return relatedServices(await hostOf(deps, input).tasks.inspect?.(ctx));
     },
 
     async verifyTaskHost(input, ctx) {
@@ -194,7 +194,7 @@ async function requireServices(
 ): Promise<string[]> {
   const host = await hostOf(deps, input).tasks.inspect?.(ctx);
   if (!host) return [];
-  const stopped = input.services.find((name) => !host.services.some((service) => service.name === name));
+  const stopped = input.services.find((name) => !runsService(host, name));
   if (stopped !== undefined) throw new NotYet(`${stopped} is not running`);
   const colocated = await interruptedService(deps, input)?.inspect(input.cluster, input.node, host, ctx);
   const reason = colocated?.whyUnhealthy(input.accept);

@@ -5,12 +5,13 @@ import { isManaged, type Sessions } from './server/sessions.js';
 import { readHealth } from './server/health.js';
 import { locatePrimary } from './server/primary.js';
 import { readFacts } from './server/facts.js';
+import { daemonChecks } from './upgrade/repmgr/health.js';
 
 const rules: SafetyDeclaration = {
   restart: { covers: 'all settings, and a trial start' },
   candidate: { covers: 'all settings, `pg_hba.conf`, slots, collations and unlogged tables' },
   attempt: { covers: 'fencing' },
-  health: { covers: 'WAL archiving and subscribers; after a switchover, the virtual IP and repmgrd' },
+  health: { covers: 'WAL archiving, subscribers and repmgrd; after a switchover, the virtual IP' },
   proof: { covers: "the probe's writes" },
 };
 
@@ -35,6 +36,9 @@ export const createSafety = (sessions: Sessions): SafetyFacet => ({
         if (sqlState(error) === insufficientPrivilege) return unprivileged;
         throw error;
       }),
-  readHealth: async (cluster, ctx, expected) =>
-    readHealth(await locatePrimary(sessions, cluster), ctx, expected),
+  async readHealth(cluster, ctx, expected) {
+    const primary = await locatePrimary(sessions, cluster);
+    const { checks } = await readHealth(primary, ctx, expected);
+    return { checks: [...checks, ...(await daemonChecks(sessions, primary, expected))] };
+  },
 });

@@ -43,6 +43,8 @@ export interface HostFacts {
   readonly addresses: readonly string[];
   /** The names of the running processes. */
   readonly processes: readonly string[];
+  /** The names of the processes that were started from a login session, so that no service starts them at boot. */
+  readonly sessionProcesses?: readonly string[];
   /** The running services, except that of the node. */
   readonly services: readonly { readonly name: string; readonly startsAtBoot: boolean }[];
 }

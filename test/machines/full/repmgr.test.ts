@@ -15,6 +15,8 @@ import { discoverCluster } from '../../../worker/index.js';
 import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { createSessions } from '../../../adapters/systems/postgres/server/sessions.js';
 import { reactivateNode } from '../../../adapters/systems/postgres/upgrade/repmgr/metadata.js';
+import { daemonChecks } from '../../../adapters/systems/postgres/upgrade/repmgr/health.js';
+import { serverOf } from '../../../adapters/systems/postgres/server/primary.js';
 import { runLog } from '../upgrade.js';
 
 const bin = '/usr/lib/postgresql/15/bin';
@@ -120,9 +122,20 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
         await expect.poll(() => query(1, 'SELECT bool_and(active) FROM repmgr.nodes')).toBe('t');
         // This fails on any difference between the metadata and the servers.
         await onMachine(1, asPostgres('repmgr cluster show'));
+        expect(state.plan?.safety?.working).toEqual(machines.map((n) => `repmgrd runs on db${n}`));
         await onMachine(Number(primary.slice(2)), `systemctl stop ${unit}`);
         await expect.poll(registeredPrimary, { interval: 1000 }).toMatch(new RegExp(`^(?!${primary})db`));
         for (const machine of machines) await onMachine(machine, 'systemctl stop repmgrd');
+        const sessions = createSessions(createSecretResolver());
+        expect(
+          await daemonChecks(sessions, serverOf(sessions, cluster, 'db1'), [
+            'repmgrd runs on db1',
+            'repmgrd runs on removed',
+          ]),
+        ).toEqual([
+          { name: 'repmgrd runs on db1', problem: expect.anything() },
+          { name: 'repmgrd runs on removed' },
+        ]);
         expect(await inPlaceCodes()).not.toContain('REPMGR_IN_PLACE');
       },
     },

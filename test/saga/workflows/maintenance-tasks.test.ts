@@ -159,6 +159,7 @@ describe.concurrent('a maintenance task', () => {
       'SERVICE_DISABLED',
       ({ facts }) => (facts['b'] = { services: [{ name: 'sentinel_26379', startsAtBoot: false }] }),
     ],
+    ['SERVICE_DISABLED', ({ facts }) => (facts['b'] = { sessionProcesses: ['bash', 'repmgr', 'repmgrd'] })],
   ])('fails the check %s', async (code, arrange) => {
     const { tasks, start } = setUp();
     arrange(tasks);

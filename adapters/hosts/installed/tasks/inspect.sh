@@ -4,6 +4,7 @@ echo "boot $boot_id"
 echo "phase $(systemctl is-system-running 2>/dev/null)"
 { ip -o address show scope global | awk '{ sub(/\/.*/, "", $4); print $4 }'; hostname -I | tr ' ' '\n'; } 2>/dev/null | sed 's/^/address /'
 ps -e -o comm= 2>/dev/null | sort -u | sed 's/^/process /'
+ps -e -o unit:64= -o comm= 2>/dev/null | awk '$1 ~ /^(session-.*\.scope|sshd?\.service)$/ { print "session", $2 }' | sort -u
 # systemctl separates units by empty lines. A disabled unit still starts at boot if another unit pulls it in.
 systemctl show -p Id -p SubState -p UnitFileState -p WantedBy -p RequiredBy '*.service' 2>/dev/null | awk -v RS= '
   /SubState=running/ {

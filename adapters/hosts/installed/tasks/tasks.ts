@@ -75,6 +75,7 @@ async function inspect(host: InstalledNode): Promise<HostFacts> {
     ],
     addresses: values('address'),
     processes: values('process'),
+    sessionProcesses: values('session'),
     services: values('service')
       .sort()
       .map((line) => ({ name: line.replace(/ .*/, ''), startsAtBoot: line.endsWith(' boot') }))

@@ -140,7 +140,9 @@ test('finds the other services and the reasons for a reboot', async () => {
     `printf 'Id=%s.service\\nWantedBy=\\nSubState=%s\\nUnitFileState=%s\\n\\n' ${units}`,
   );
   stub.write('packages', '1 libc6 installed\n9999999999 vim installed\n');
+  stub.stand('ps', "printf '%s  %s\\n' session-c3.scope repmgrd ssh.service confd haproxy.service haproxy");
   expect(await tasks.inspect?.(ctx)).toMatchObject({
+    sessionProcesses: ['confd', 'repmgrd'],
     rebootReasons: [],
     services: [
       { name: 'etcd', startsAtBoot: false },
