@@ -52,7 +52,7 @@ export const hostCodes = {
   },
   UNIT_LEFT_OVER: {
     means:
-      "Installing the package would start a second systemd unit in addition to the node's own. A common example is Debian's PostgreSQL unit for a data directory that Patroni now manages.",
+      "Installing the package or rebooting the host would start a second systemd unit in addition to the node's own. A common example is Debian's PostgreSQL unit for a data directory that Patroni now manages, or for an unused default cluster with the node's port.",
     help: 'Disable the extra unit with `systemctl disable`. For a Debian PostgreSQL cluster, set `start.conf` to `manual` instead.',
   },
   UPGRADE_UNDER_WAY: {

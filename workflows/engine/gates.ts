@@ -113,7 +113,9 @@ function failOnTimeout(
   failStep(
     'GATE_HELD',
     `timed out after ${timeoutMs} ms waiting until ${what}: ${[...unmet.map(unmetText), ...causes].join('; ')}`,
-    remedy ?? procedure.gateRemedy ?? 'Fix the problem and retry the step, or roll back or abort the run.',
+    remedy ??
+      procedure.gateRemedy ??
+      'Check the logs of the affected nodes. Fix the problem and retry the step, or roll back or abort the run.',
     node,
   );
 }

@@ -25,7 +25,12 @@ import { createNodeBinder, type InstalledNode } from './node.js';
 import { changeMode, readMode } from './mode.js';
 import { pacemakerObstacles } from './pacemaker.js';
 import { installerOf } from './package/registry.js';
-import { stopUpgradeTimers, restoreUpgradeTimers, restartObstacles } from './restarts.js';
+import {
+  stopUpgradeTimers,
+  restoreUpgradeTimers,
+  restartObstacles,
+  portConflictObstacles,
+} from './restarts.js';
 import { packagePinObstacles } from './package/pins.js';
 import { checkPermissions } from './permissions.js';
 import { enableQuickack } from './routes.js';
@@ -115,6 +120,9 @@ export function createInstalledHost({
               if (!upgrade || found.some(({ code }) => code === 'PACKAGE_SHARED')) return found;
               return [...found, ...(await sharedBinaryObstacles(host, launch, upgrade.members))];
             }),
+            ...(upgrade && host.package.kind === 'apt'
+              ? [retryOnce(() => portConflictObstacles(host, node.address))]
+              : []),
             retryOnce(() => serviceObstacles(host, launch)),
             retryOnce(() => listenerObstacles(host, launch, node.address)),
             retryOnce(() => watchdogObstacles(host, launch)),
@@ -202,7 +210,7 @@ export function createInstalledHost({
       },
       network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
       majors: createMajors(node, bind),
-      tasks: createTasks(bind),
+      tasks: createTasks(bind, node.address),
       scratch: {
         node: (name) => scratchNode(scratch, node, name),
         fetchBinaries: (version, artifact, copy, ctx) => fetchBinaries(bind(ctx), version, artifact, copy),

@@ -1,7 +1,8 @@
 import { plural } from '../../../core/format.js';
 import type { Obstacle } from '../../../core/index.js';
 import { loadScript } from '../../shell/load-script.js';
-import { taggedValues } from '../../shell/output.js';
+import { outputLines, taggedValues } from '../../shell/output.js';
+import { splitAddress } from '../../util/address.js';
 import { upgradeTimers } from './access.js';
 import { statePaths } from './data-files.js';
 import type { InstalledNode } from './node.js';
@@ -117,4 +118,19 @@ function leftoverUnitObstacle(
     message: `${node} is managed by ${manager.name}, but installing the package would also start ${unit}`,
     remedy: `To prevent ${unit} from starting, run as root on the host: ${command}`,
   };
+}
+
+const conflictScript = loadScript(import.meta.url, './find-port-conflicts.sh');
+
+/** Reports the servers that a package installation or a reboot would start on the node's port. */
+export async function portConflictObstacles(host: InstalledNode, address: string): Promise<Obstacle[]> {
+  const [, port] = splitAddress(address);
+  const output = await host.queryAsOwner('check for stopped clusters', conflictScript, [host.dataDir, port]);
+  return outputLines(output).map((line) => {
+    const fields = line.split(' ');
+    return {
+      ...leftoverUnitObstacle(host, fields),
+      message: `a package installation or a reboot would start the stopped cluster ${fields[0] ?? ''} on port ${port}, so that ${host.node} could not start`,
+    };
+  });
 }

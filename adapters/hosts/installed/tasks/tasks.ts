@@ -20,6 +20,7 @@ import { requireSuccess } from '../errors.js';
 import type { InstalledNode } from '../node.js';
 import { findPinned } from '../package/pins.js';
 import { checkPermissions, quoteCommand } from '../permissions.js';
+import { portConflictObstacles } from '../restarts.js';
 import { heldPackages, type PackageManager, taskRootCommands, updateCommands } from './commands.js';
 
 const inspectScript = loadScript(import.meta.url, './inspect.sh');
@@ -38,8 +39,8 @@ const phases: Readonly<Record<string, HostFacts['phase']>> = {
 };
 
 /** Jobs are stored in the home directory of the SSH user. */
-export const createTasks = (bind: (ctx: EffectContext) => InstalledNode): NodeTasks => ({
-  preflight: (task, ctx) => preflight(bind(ctx), task),
+export const createTasks = (bind: (ctx: EffectContext) => InstalledNode, address: string): NodeTasks => ({
+  preflight: (task, ctx) => preflight(bind(ctx), task, address),
   inspect: (ctx) => inspect(bind(ctx)),
   async startJob(id, task, part, ctx) {
     const host = bind(ctx);
@@ -110,7 +111,7 @@ async function updateJob(host: InstalledNode, task: TaskSpec): Promise<string[]>
   ];
 }
 
-async function preflight(host: InstalledNode, task: TaskSpec): Promise<Obstacle[]> {
+async function preflight(host: InstalledNode, task: TaskSpec, address: string): Promise<Obstacle[]> {
   const { node } = host;
   const managers = task.update === undefined ? [] : [await packageManager(host)];
   const obstacles = [
@@ -130,6 +131,8 @@ async function preflight(host: InstalledNode, task: TaskSpec): Promise<Obstacle[
       ),
     );
   if (task.reboot === 'never') return obstacles;
+  if (!obstacles.some(({ code }) => code === 'HOST_RIGHTS'))
+    obstacles.push(...(await portConflictObstacles(host, address)));
   if (!(await succeeds(host, 'systemctl show -p Version')))
     obstacles.push(
       cannotRun(

@@ -139,6 +139,22 @@ test("R-PLAN-5: reports leftover package units that could start on the node's da
   expect(await found()).toHaveLength(1);
 });
 
+test("R-PLAN-5: an upgrade is rejected if a stopped cluster would start on the node's port", async () => {
+  const port = node.address.split(':')[1];
+  stub.stand(
+    'pg_lsclusters',
+    `printf "%s %s %s %s postgres $desk/%s /x.log\\n" 15 main ${port} down old 14 main ${port} down,binaries_missing older 17 wiki 5433 down wiki 17 own ${port} online data`,
+  );
+  const found = async (upgrade?: { members: [] }) =>
+    (await host(node).lifecycle.preflight?.(launch, {}, ctx(), upgrade))
+      ?.filter(({ message }) => message.includes('stopped cluster'))
+      .map(({ code, remedy }) => [code, /\/etc\S+/.exec(remedy)?.[0]]);
+  expect(await found({ members: [] })).toEqual([]);
+  stub.write('active', 'postgresql\n');
+  expect(await found({ members: [] })).toEqual([['UNIT_LEFT_OVER', '/etc/postgresql/15/main/start.conf']]);
+  expect(await found()).toEqual([]);
+});
+
 test('R-PLAN-5: under Patroni, another running cluster of the same major version shares the package', async () => {
   stub.stand(
     'pg_lsclusters',

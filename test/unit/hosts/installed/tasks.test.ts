@@ -133,6 +133,15 @@ test("reboots only from the expected boot ID, and never the worker's host", asyn
   ]);
 });
 
+test("a reboot is rejected if a stopped cluster would start on the node's port", async () => {
+  const port = installedNode(stub, 'home', 'db').address.split(':')[1];
+  stub.stand('systemctl', '[ "$1" != is-active ]');
+  stub.stand('pg_lsclusters', `echo 15 main ${port} down postgres /old /x.log`);
+  expect(await tasks.preflight(parseTask({ reboot: 'always' }), ctx)).toMatchObject([
+    { code: 'UNIT_LEFT_OVER' },
+  ]);
+});
+
 test('finds the other services and the reasons for a reboot', async () => {
   const units = 'db running enabled etcd running disabled haproxy running enabled old exited enabled';
   stub.stand(
