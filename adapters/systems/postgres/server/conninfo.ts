@@ -1,5 +1,5 @@
 import { RollgateError } from '../../../../core/errors.js';
-import type { NodeSpec } from '../../../../core/index.js';
+import { type ClusterSpec, type NodeSpec, nodeSpec } from '../../../../core/index.js';
 import { splitAddress } from '../../../util/address.js';
 import type { TlsSettings } from '../../tls-settings.js';
 
@@ -107,10 +107,17 @@ export function withTargets(conninfo: Conninfo, targets: readonly Target[]): Con
  * Points a replica's connection at `upstream`. The operator's options are preserved, including a host list
  * that the replica needs for the next failover. `upstream` moves to the front of that list:
  * `target_session_attrs` would also find it, but only after waiting for any unresponsive host.
+ * @param hostName The name of the upstream's host. An entry with that name is kept, because a password file or a
+ * certificate may match only the name.
  */
-export function redirect(conninfo: Conninfo, replica: NodeSpec, upstream: NodeSpec): Conninfo {
+export function redirect(
+  conninfo: Conninfo,
+  replica: NodeSpec,
+  upstream: NodeSpec,
+  hostName?: string | null,
+): Conninfo {
   const targets = targetsOf(conninfo);
-  const existing = targets.find((t) => leadsTo(t, replica, upstream));
+  const existing = targets.find((t) => leadsTo(t, replica, upstream) || usesHostName(t, upstream, hostName));
   const { host, port } = endpointOf(upstream);
   // A single host is the previous upstream, not a failover list, so it is replaced.
   const others = targets.length === 1 ? [] : targets.filter((t) => t !== existing);
@@ -139,6 +146,12 @@ export function leadsTo(
   if ([host, hostaddr].includes(endpoint.host)) return true;
   return isLocal(hostaddr || host) && (isLocal(endpoint.host) || endpoint.host === origin.host);
 }
+
+/** Whether every host in a connection string of `node` is the address of a node. */
+export const namesNodeAddresses = (cluster: ClusterSpec, node: string, conninfo: string): boolean =>
+  targetsOf(parseConninfo(conninfo)).every((target) =>
+    cluster.nodes.some((other) => leadsTo(target, nodeSpec(cluster, node), other)),
+  );
 
 /** Selects the kernel's name of the server's host, or NULL outside Linux. */
 export const hostNameSql = `btrim(pg_read_file('/proc/sys/kernel/hostname', 0, 255, true), E'\\n')`;

@@ -1,7 +1,14 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, HostLookup, LaunchSpec, ToolRun } from '../../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
-import { formatConninfo, parseConninfo, redirect, targetsOf } from '../server/conninfo.js';
+import {
+  formatConninfo,
+  hostNameSql,
+  namesNodeAddresses,
+  parseConninfo,
+  redirect,
+  targetsOf,
+} from '../server/conninfo.js';
 import { isPrimaryServer } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
@@ -59,7 +66,11 @@ export async function repoint(
     const slot = await primarySlotName(client);
     if (slot !== undefined) await ensureSlot(upstream.client, slot);
     const conninfo = (await scalar<string>(client, "SELECT current_setting('primary_conninfo')")) ?? '';
-    const wanted = connectionTo(cluster, node, upstream.id, conninfo);
+    // The upstream's session may be busy with a promotion, so it is queried only if necessary.
+    const hostName = namesNodeAddresses(cluster, node, conninfo)
+      ? undefined
+      : await scalar<string | null>(upstream.client, `SELECT ${hostNameSql}`);
+    const wanted = connectionTo(cluster, node, upstream.id, conninfo, hostName);
     const isSame = isSameConnection(conninfo, wanted);
     // An unchanged connection string proves the upstream only if it names a single host.
     if (isSame && targetsOf(parseConninfo(conninfo)).length === 1) return;
@@ -73,8 +84,16 @@ export async function repoint(
   });
 }
 
-export const connectionTo = (cluster: ClusterSpec, node: string, upstream: string, options: string): string =>
-  formatConninfo(redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream)));
+export const connectionTo = (
+  cluster: ClusterSpec,
+  node: string,
+  upstream: string,
+  options: string,
+  hostName?: string | null,
+): string =>
+  formatConninfo(
+    redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream), hostName),
+  );
 
 const isSameConnection = (a: string, b: string): boolean =>
   formatConninfo(parseConninfo(a)) === formatConninfo(parseConninfo(b));
@@ -161,14 +180,14 @@ async function withUpstream(
   // The upstream supplies defaults for a node that has never been a replica: its connection options, and
   // whether to use a slot.
   const donor = await deps.sessions.withClient(cluster, upstream, async (client) => {
-    const { rows } = await client.query<{ conninfo: string; usesSlots: boolean }>(
-      `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('primary_slot_name') <> ''
+    const { rows } = await client.query<{ conninfo: string; hostName: string | null; usesSlots: boolean }>(
+      `SELECT current_setting('primary_conninfo') AS conninfo, ${hostNameSql} AS "hostName", current_setting('primary_slot_name') <> ''
               OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) AS "usesSlots"`,
       [slotOf(node)],
     );
     const slot = configured('primary_slot_name') || (rows[0]?.usesSlots === true ? slotOf(node) : undefined);
     if (slot !== undefined) await ensureSlot(client, slot);
-    return { conninfo: rows[0]?.conninfo, slot };
+    return { ...rows[0], slot };
   });
   const options = configured('primary_conninfo') || donor.conninfo;
   if (!options) {
@@ -178,7 +197,7 @@ async function withUpstream(
       `Set primary_conninfo on ${upstream} so that rollgate can copy the connection settings, then retry. The setting has no effect while ${upstream} is the primary.`,
     );
   }
-  const wanted = connectionTo(cluster, node, upstream, options);
+  const wanted = connectionTo(cluster, node, upstream, options, donor.hostName);
   const isCurrent = isSameConnection(configured('primary_conninfo') ?? '', wanted);
   const connected = isCurrent ? text : writeSetting(text, 'primary_conninfo', wanted);
   return donor.slot === undefined || donor.slot === configured('primary_slot_name')

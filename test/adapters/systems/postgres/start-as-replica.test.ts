@@ -1,8 +1,12 @@
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../adapters/hosts/local/layout.js';
+import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
+import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
+import { repoint } from '../../../../adapters/systems/postgres/upgrade/replica.js';
 import { realCluster } from './fixture.js';
 
 test('restarts a replica with primary_conninfo in postgresql.conf, although its primary has none', async () => {
@@ -38,6 +42,32 @@ test('keeps lines of postgresql.auto.conf that are not UTF-8 when the upstream c
     const text = await readFile(file, 'latin1');
     expect(text).toContain(nodeSpec(real.cluster, 'pg-3').address.split(':')[1]);
     expect(text).toContain('# café\n');
+  } finally {
+    await real.dispose();
+  }
+});
+
+test("keeps the primary's host name in primary_conninfo", async () => {
+  const real = await realCluster();
+  try {
+    const file = join(layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir, 'postgresql.auto.conf');
+    const original = await readFile(file, 'utf8');
+    const named = original.replace('127.0.0.1', hostname());
+    expect(named).not.toBe(original);
+    await real.stop('pg-2');
+    await writeFile(file, named);
+    await real.system.startAsReplica(real.cluster, 'pg-2', 'pg-1', real.ctx);
+    await real.start('pg-2');
+    await real.ready('pg-2');
+    const sessions = createSessions(createSecretResolver());
+    const pointAt = (id: string) =>
+      sessions.withClient(real.cluster, id, (client) =>
+        repoint(sessions, real.cluster, 'pg-2', { id, client }),
+      );
+    await pointAt('pg-1');
+    expect(await readFile(file, 'utf8')).toBe(named);
+    await pointAt('pg-3');
+    expect(await readFile(file, 'utf8')).toContain('127.0.0.1');
   } finally {
     await real.dispose();
   }

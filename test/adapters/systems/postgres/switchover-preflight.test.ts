@@ -173,6 +173,29 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
     await writeFile(file, was);
   });
 
+  it("tests the primary's address if a replica streams through another name", async () => {
+    const file = join(real.sample.directory, 'replication.pgpass');
+    const was = await readFile(file, 'utf8');
+    const [row] = await real.sql<{ was: string }>(
+      'pg-3',
+      "SELECT current_setting('primary_conninfo') AS was",
+    );
+    const use = (conninfo = '') => setting('pg-3', `SET primary_conninfo = $$${conninfo}$$`);
+    const others = ['pg-2', 'pg-3'].map((id) => nodeSpec(real.cluster, id).address);
+    await writeFile(file, ['127.1:*', ...others].map((address) => was.replace('*:*', address)).join('\n'));
+    await use(row?.was.replace('127.0.0.1', '127.1'));
+    await expect
+      .poll(() => real.sql('pg-3', "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'"))
+      .toEqual([{ sender_host: '127.1' }]);
+    await real.streaming('pg-1', ['pg-2', 'pg-3']);
+    expect(await preflight()).toMatchObject([{ code: 'REPLICATION_LOGIN', node: 'pg-3' }]);
+    await writeFile(file, was);
+    await use(row?.was);
+    await expect
+      .poll(() => real.sql('pg-3', "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'"))
+      .toEqual([{ sender_host: '127.0.0.1' }]);
+  });
+
   it("checks the password file of a service defined in the server's PGSERVICEFILE", async () => {
     const { directory } = real.sample;
     const owner = await resolveOwner(layoutOf(nodeSpec(real.cluster, 'pg-3')));

@@ -1,5 +1,5 @@
 import type { ClusterSpec, EffectContext, Obstacle } from '../../../../../core/index.js';
-import { parseConninfo, targetsOf, withTargets } from '../../server/conninfo.js';
+import { namesNodeAddresses, parseConninfo, targetsOf, withTargets } from '../../server/conninfo.js';
 import { connectionTo } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import { usesVirtualIp } from '../virtual-ip.js';
@@ -25,13 +25,17 @@ export async function checkSwitchover(
     // A primary may have no `primary_conninfo`. It then inherits the candidate's options, as it would when it
     // rejoins.
     const options = follower.conninfo || candidate.conninfo;
-    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
+    // A replica that returns to its current upstream uses that node's address.
+    const hostName = candidate.isReplica ? candidate.hostName : undefined;
+    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options, hostName));
     // Test only the first host of a list, because a fallback to another host would hide a failure.
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };
-  // A connection through the virtual IP does not prove that the login works at the primary's own address.
+  // A connection through the virtual IP or a host name does not prove that the login works at the primary's address.
   // Such replicas are removed from `standbys`, so that `replicationPairs` does not skip them.
-  const indirect = nodes.filter((n) => usesVirtualIp(cluster, n.conninfo)).map((n) => n.id.toLowerCase());
+  const indirect = nodes
+    .filter((n) => usesVirtualIp(cluster, n.conninfo) || !namesNodeAddresses(cluster, n.id, n.conninfo))
+    .map((n) => n.id.toLowerCase());
   const following = nodes
     .filter((n) => !staying.includes(n.id))
     .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
