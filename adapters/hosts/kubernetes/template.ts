@@ -173,7 +173,7 @@ export async function inspectTemplate(
     ...(writeTemplate || rollback !== 'patch'
       ? []
       : [
-          'a patched pod stays in its Services while it restarts, so some new connections fail until its readiness probe does; to avoid that, change the template before a rollback or downgrade',
+          'a patched pod stays in its Services while it restarts, so some new connections fail until its readiness probe does; with "rollback: wait", pods are evicted instead',
         ]),
   ];
   return { notes, obstacles: [] };
