@@ -239,6 +239,15 @@ export const releaseChanges: readonly ReleaseChange[] = [
       'Their partitions remain unlogged. Remove UNLOGGED from any script that creates the parent tables.',
   },
   {
+    id: 'restrict-error-code',
+    since: ['18.0'],
+    kind: 'task',
+    effect: 'reports a violation of these RESTRICT foreign keys with SQLSTATE 23001 instead of 23503',
+    query:
+      "SELECT conname, NULL FROM pg_constraint WHERE 'r' IN (confdeltype, confupdtype) AND conparentid = 0",
+    advice: 'Make applications that handle the previous code also handle the new one.',
+  },
+  {
     id: 'inherited-not-null',
     since: ['18.0'],
     kind: 'blocker',

@@ -53,6 +53,10 @@ const errorFixes: Partial<Record<string, readonly [string, string]>> = {
     'an unsupported feature',
     'Change the expression that the error names, as the release notes describe.',
   ],
+  '23001': [
+    'another error code for a RESTRICT foreign key',
+    'Make applications that handle SQLSTATE 23503 also handle 23001.',
+  ],
   '42501': ['a missing privilege', 'Grant the privilege on the new version.'],
   [connectionLost]: [
     'a lost connection',
@@ -60,13 +64,19 @@ const errorFixes: Partial<Record<string, readonly [string, string]>> = {
   ],
 };
 
+/**
+ * If both versions fail, the difference matters only if the new one cannot even analyze the code, or if it reports a
+ * constraint violation differently, because applications handle those by their code.
+ */
+const isRelevantChange = (before: string, after: string): boolean =>
+  after.startsWith('42') ? !/^(42|0A)/.test(before) : before.startsWith('23') && after.startsWith('23');
+
 export async function newError(
   trial: Trial,
   [before, { error }]: Pair<Outcome>,
 ): Promise<Difference | undefined> {
   if (!error || error.code === timedOut || error.code === before.error?.code) return undefined;
-  // If both fail, the difference matters only if the new version cannot even analyze the code.
-  if (before.error && (!error.code.startsWith('42') || /^(42|0A)/.test(before.error.code))) return undefined;
+  if (before.error && !isRelevantChange(before.error.code, error.code)) return undefined;
   const rounds = trial.traits.has('varies') && !/^(42|08)/.test(error.code) ? 10 : 1;
   for (let round = 0; round < rounds; round++) {
     const again = await runInTurn(trial);

@@ -54,6 +54,10 @@ const cases: Record<'13.23' | '17.10' | '18.4', Record<string, readonly [string,
     ],
     'removed-extension': ['CREATE EXTENSION adminpack', 'adminpack'],
     'unlogged-partitioned': ['CREATE UNLOGGED TABLE t (v int) PARTITION BY LIST (v)', 't'],
+    'restrict-error-code': [
+      'CREATE TABLE t (id int PRIMARY KEY, v int REFERENCES t ON DELETE RESTRICT, w int REFERENCES t)',
+      't_v_fkey',
+    ],
     'inherited-not-null': [
       'CREATE TABLE p (v int NOT NULL); CREATE TABLE t () INHERITS (p); ALTER TABLE t ALTER v DROP NOT NULL',
       't.v',

@@ -48,6 +48,7 @@ async function create(version: '13.23' | '18.4') {
      CREATE TABLE t (id int PRIMARY KEY, g int, f float8, "system_user" text, at timestamptz, mood mood, doc jsonb, u uuid, name text COLLATE "${isNew ? 'en-x-icu' : 'C'}");
      INSERT INTO t SELECT i, i % 7, 1.0 / i, 'u' || i, to_timestamp(1e9 + 999 * i), 'low', jsonb_build_object('k', i), md5(i::text)::uuid, chr(65 + i % 58)
        FROM generate_series(1, 500) i ORDER BY i ${isNew ? 'DESC' : ''};
+     CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree ON DELETE RESTRICT); INSERT INTO tree VALUES (1, NULL), (2, 1);
      CREATE SCHEMA tenant CREATE TABLE own (id int);
      CREATE FUNCTION coin() RETURNS boolean LANGUAGE sql AS 'SELECT random() < 0.5'; CREATE VIEW flips AS SELECT coin();
      CREATE FUNCTION clerk() RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT system_user FROM t WHERE id = 1); END';
@@ -89,6 +90,7 @@ it.each([
   ['SELECT (id !) FROM t WHERE id = 1', 'new-error'],
   ['SET force_parallel_mode = off', 'new-error'],
   ['SELECT crash()', 'new-error'],
+  ['DELETE FROM tree WHERE id = 1', 'new-error'],
   ['INSERT INTO deferred VALUES (1)', 'new-error'],
   ['SELECT extract(year FROM at)::int FROM t', 'changed-type'],
   ['SELECT cardinality(array_sort(ARRAY[2, 1, 2]))', 'changed-result'],
