@@ -10,6 +10,7 @@ import {
 } from '../../../core/index.js';
 import type { TaskPreflight } from '../../../core/kinds/maintenance/plan.js';
 import { unknownTask } from '../../../core/kinds/maintenance/state.js';
+import { experimentalNote } from '../../../core/plan/experimental.js';
 import { assessSharedHost, mayInterrupt, relatedServices } from './shared-host.js';
 import type { TaskSpec } from '../../../core/spec-tasks.js';
 import type { HostFacts } from '../../../core/ports/node/tasks.js';
@@ -83,7 +84,7 @@ export async function inspectTask(
     obstacles: [...failures.flat(), ...results.flatMap(({ obstacles }) => obstacles)],
     notes: [
       `on each host, task ${name} ${describeTask(task).join('; ')}`,
-      'tasks are experimental. Afterward, check the other services on each host',
+      experimentalNote('tasks'),
       ...new Set(results.flatMap(({ notes }) => notes)),
     ],
     effects: Object.fromEntries(results.map(({ node, effects }) => [node, effects])),

@@ -1,4 +1,5 @@
 import { duration } from '../../format.js';
+import { experimentalNote } from '../../plan/experimental.js';
 import { completePlan } from '../../plan/hash.js';
 import {
   applicableRisks,
@@ -124,7 +125,7 @@ function findRefusals(
 }
 
 const methodNotes = (layout: InPlaceLayout | undefined, nodes: readonly PlanNode[]): string[] => [
-  'in-place upgrades are experimental. Afterward, test your failover procedure and your backups',
+  experimentalNote('in-place upgrades'),
   ...(layout?.spare !== undefined && nodes.length === 2
     ? [`no replica runs from the cutover until finalization, because ${layout.spare} is the spare`]
     : []),

@@ -5,6 +5,7 @@ import type { Plan, Refusal } from '../../plan/plan.js';
 import { withApprovals, type Draft } from '../../plan/steps.js';
 import { obstacleRefusals, unknownStepRefusals } from '../../plan/refusals.js';
 import { decidePlan } from '../../plan/verdict.js';
+import { experimentalNote } from '../../plan/experimental.js';
 import { completePlan } from '../../plan/hash.js';
 import { nothingObserved } from '../../safety/kinds.js';
 import { formatBytes, listed, duration } from '../../format.js';
@@ -25,7 +26,8 @@ export function planRehearsal(
   inspection: RehearsalView | undefined,
 ): Plan {
   const { cluster, rehearsal } = spec;
-  const { layout, obstacles = [], notes = [] } = inspection ?? {};
+  const { layout, obstacles = [] } = inspection ?? {};
+  const notes = inspection ? [experimentalNote('rehearsals'), ...inspection.notes] : [];
   const input: PlanInput = {
     ...facts,
     view: { ...facts.view, obstacles },

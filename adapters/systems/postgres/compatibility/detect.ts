@@ -8,6 +8,7 @@ import { queryRows, scalar } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { type Method, type ReleaseChange, releaseChanges } from './changes.js';
 import { hasChange, unreviewedNotes, majorOfRelease } from './releases.js';
+import { experimentalNote } from '../../../../core/plan/experimental.js';
 import { capitalized } from '../../../../core/format.js';
 
 export interface VersionChange {
@@ -175,8 +176,10 @@ export async function checkMinorUpgrade(
   const primary = to === undefined ? undefined : await primaryOrError(sessions, cluster);
   if (to !== undefined && primary && !(primary instanceof RollgateError)) {
     const from = await versionOf(primary);
-    if (majorOfRelease(from) === majorOfRelease(to))
-      return checkChanges(sessions, primary, { method: 'rolling', from, to });
+    if (majorOfRelease(from) === majorOfRelease(to)) {
+      const found = await checkChanges(sessions, primary, { method: 'rolling', from, to });
+      return { ...found, notes: [experimentalNote('rolling upgrades of PostgreSQL'), ...found.notes] };
+    }
   }
   return { obstacles: [], notes: [] };
 }
