@@ -28,7 +28,7 @@ it('prepares a host for PostgreSQL 14 with a replica, a tablespace and a locale,
      ${installMajor(14)}; DEBIAN_FRONTEND=noninteractive apt-get install -y locales >/dev/null
      echo 'de_DE.UTF-8 UTF-8' >>/etc/locale.gen; locale-gen >/dev/null
      pg_createcluster 14 main --port 5432 --locale de_DE.UTF-8 >/dev/null
-     printf '%s\\n' "listen_addresses = '*'" 'vacuum_defer_cleanup_age = 1' "synchronous_standby_names = 'n2, \\"lab-a1\\"'" >${etc}/conf.d/team.conf
+     printf '%s\\n' "listen_addresses = '*'" 'trace_recovery_messages = notice' "synchronous_standby_names = 'n2, \\"lab-a1\\"'" >${etc}/conf.d/team.conf
      printf 'host %s scram-sha-256\\n' 'all postgres 10.78.0.254/32' 'replication streamer '10.78.0.{1,2}/32 >>${etc}/pg_hba.conf
      install -d -o postgres -g postgres -m 700 /srv/disk/spaces ${tablespace}
      mkdir /etc/systemd/system/postgresql@14-main.service.d

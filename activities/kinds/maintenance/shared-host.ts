@@ -21,7 +21,7 @@ export const mayInterrupt = ({ reboot, update = [], exclude = [] }: TaskSpec, na
   reboot !== 'never' ||
   (update === 'all' ? !exclude.some((name) => names.test(name)) : update.some((name) => names.test(name)));
 
-/** Exact names, because a session also runs client tools. It can also run a node of etcd that rollgate has started. */
+/** The names are exact, because sessions also run client tools. etcd is omitted, because it can be the node itself. */
 const daemons = [
   ...Object.keys(proxies),
   'keepalived',
@@ -87,7 +87,7 @@ export function assessSharedHost(
         code: 'SERVICE_DISABLED',
         node,
         message: `${name} was started from a login session, so it may not start after a reboot of the host of ${node}`,
-        remedy: `Run ${name} as an enabled systemd service. Otherwise, start it yourself after each reboot, while the run waits for it.`,
+        remedy: `Run ${name} as an enabled systemd service. Otherwise, start it yourself after each reboot, and retry the step if it has timed out.`,
         acceptAs: 'service-disabled',
       });
   // Any other service may be one that the operator starts after each boot.

@@ -121,7 +121,7 @@ export function createInstalledHost({
               return [...found, ...(await sharedBinaryObstacles(host, launch, upgrade.members))];
             }),
             ...(upgrade && host.package.kind === 'apt'
-              ? [retryOnce(() => portConflictObstacles(host, node.address))]
+              ? [retryOnce(() => portConflictObstacles(host, node.address, 'install'))]
               : []),
             retryOnce(() => serviceObstacles(host, launch)),
             retryOnce(() => listenerObstacles(host, launch, node.address)),

@@ -123,14 +123,22 @@ function leftoverUnitObstacle(
 const conflictScript = loadScript(import.meta.url, './find-port-conflicts.sh');
 
 /** Reports the servers that a package installation or a reboot would start on the node's port. */
-export async function portConflictObstacles(host: InstalledNode, address: string): Promise<Obstacle[]> {
+export async function portConflictObstacles(
+  host: InstalledNode,
+  address: string,
+  event: 'install' | 'boot',
+): Promise<Obstacle[]> {
   const [, port] = splitAddress(address);
-  const output = await host.queryAsOwner('check for stopped clusters', conflictScript, [host.dataDir, port]);
+  const output = await host.queryAsOwner('check for stopped clusters', conflictScript, [
+    host.dataDir,
+    port,
+    event,
+  ]);
   return outputLines(output).map((line) => {
     const fields = line.split(' ');
     return {
       ...leftoverUnitObstacle(host, fields),
-      message: `a package installation or a reboot would start the stopped cluster ${fields[0] ?? ''} on port ${port}, so that ${host.node} could not start`,
+      message: `${event === 'boot' ? 'a reboot' : 'installing the package'} would start the stopped cluster ${fields[0] ?? ''} on port ${port}, which would prevent ${host.node} from starting`,
     };
   });
 }

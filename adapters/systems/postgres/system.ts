@@ -115,7 +115,14 @@ export function createPostgresSystem(deps: SystemDependencies): BuiltInSystem {
       ctx: EffectContext,
     ) {
       const spec = nodeSpec(cluster, node);
-      await startAsReplica({ sessions, host: deps.host, launch }, cluster, node, upstream, ctx);
+      await startAsReplica(
+        { sessions, host: deps.host, launch },
+        cluster,
+        node,
+        upstream,
+        ctx,
+        /* isRestart */ true,
+      );
       await clearGuard(deps.host(spec), ctx);
     },
     scratch: createScratch(sessions),

@@ -88,9 +88,8 @@ export function verdictOf(results: Results): string {
   const missing =
     results.coverage && hasComparedStatements(results) ? shareAt(results.coverage, 'not-covered') : undefined;
   if (missing === undefined) return 'no findings, but no statements were compared';
-  if (results.coverage?.parts.every(({ level }) => level !== 'executed'))
-    return 'no findings, but the statements were only planned';
-  return missing > 0.05
-    ? `no findings, but ${formatShare(missing)} of the workload was not covered`
-    : 'no findings';
+  if (missing > 0.05) return `no findings, but ${formatShare(missing)} of the workload was not covered`;
+  return results.coverage?.parts.some(({ level }) => level === 'executed')
+    ? 'no findings'
+    : 'no findings, but the statements were only planned';
 }

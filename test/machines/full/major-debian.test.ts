@@ -18,8 +18,8 @@ it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, i
   try {
     await upgradeMajor((where) => createDebianPair({ ...where, content }), {
       first: async (client, sample) => {
-        // PostgreSQL 18 no longer has `vacuum_defer_cleanup_age`.
-        await runSql(1, 'app', 'ALTER SYSTEM SET vacuum_defer_cleanup_age = 1');
+        // PostgreSQL 18 no longer has `trace_recovery_messages`.
+        await runSql(1, 'app', 'ALTER SYSTEM SET trace_recovery_messages = notice');
         await runSql(1, 'app', "ALTER SYSTEM SET lock_timeout = '1min'");
         await onMachine(
           1,
@@ -50,7 +50,7 @@ it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, i
       },
       after: async ({ sample }, { state }) => {
         await expectAccepted(sample.destination, state);
-        expect(runLog(state)).toMatch(/settings on n5 .*: vacuum_defer_cleanup_age/);
+        expect(runLog(state)).toMatch(/settings on n5 .*: trace_recovery_messages/);
         expect(await customers?.finish()).toEqual([]);
         expect(customers?.confirmed()).toBeGreaterThan(0);
         for (const machine of [5, 6]) {

@@ -132,7 +132,7 @@ async function preflight(host: InstalledNode, task: TaskSpec, address: string): 
     );
   if (task.reboot === 'never') return obstacles;
   if (!obstacles.some(({ code }) => code === 'HOST_RIGHTS'))
-    obstacles.push(...(await portConflictObstacles(host, address)));
+    obstacles.push(...(await portConflictObstacles(host, address, 'boot')));
   if (!(await succeeds(host, 'systemctl show -p Version')))
     obstacles.push(
       cannotRun(

@@ -107,17 +107,10 @@ export function withTargets(conninfo: Conninfo, targets: readonly Target[]): Con
  * Points a replica's connection at `upstream`. The operator's options are preserved, including a host list
  * that the replica needs for the next failover. `upstream` moves to the front of that list:
  * `target_session_attrs` would also find it, but only after waiting for any unresponsive host.
- * @param hostName The name of the upstream's host. An entry with that name is kept, because a password file or a
- * certificate may match only the name.
  */
-export function redirect(
-  conninfo: Conninfo,
-  replica: NodeSpec,
-  upstream: NodeSpec,
-  hostName?: string | null,
-): Conninfo {
+export function redirect(conninfo: Conninfo, replica: NodeSpec, upstream: NodeSpec): Conninfo {
   const targets = targetsOf(conninfo);
-  const existing = targets.find((t) => leadsTo(t, replica, upstream) || usesHostName(t, upstream, hostName));
+  const existing = targets.find((t) => leadsTo(t, replica, upstream));
   const { host, port } = endpointOf(upstream);
   // A single host is the previous upstream, not a failover list, so it is replaced.
   const others = targets.length === 1 ? [] : targets.filter((t) => t !== existing);

@@ -8,6 +8,7 @@ import {
   parseConninfo,
   redirect,
   targetsOf,
+  usesHostName,
 } from '../server/conninfo.js';
 import { isPrimaryServer } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
@@ -66,11 +67,14 @@ export async function repoint(
     const slot = await primarySlotName(client);
     if (slot !== undefined) await ensureSlot(upstream.client, slot);
     const conninfo = (await scalar<string>(client, "SELECT current_setting('primary_conninfo')")) ?? '';
-    // The upstream's session may be busy with a promotion, so it is queried only if necessary.
-    const hostName = namesNodeAddresses(cluster, node, conninfo)
-      ? undefined
-      : await scalar<string | null>(upstream.client, `SELECT ${hostNameSql}`);
-    const wanted = connectionTo(cluster, node, upstream.id, conninfo, hostName);
+    // Hosts in different domains can share a name, so the name alone proves nothing. With `ready`, the upstream is new.
+    if (
+      !ready &&
+      (await namesUpstreamHost(cluster, node, upstream, conninfo)) &&
+      ((await streamsFrom(upstream.client, node)) || (await isDelayed(client)))
+    )
+      return;
+    const wanted = connectionTo(cluster, node, upstream.id, conninfo);
     const isSame = isSameConnection(conninfo, wanted);
     // An unchanged connection string proves the upstream only if it names a single host.
     if (isSame && targetsOf(parseConninfo(conninfo)).length === 1) return;
@@ -84,16 +88,26 @@ export async function repoint(
   });
 }
 
-export const connectionTo = (
+/** A password file or a certificate may match only the host name, so a restart must not replace it with an address. */
+async function namesUpstreamHost(
   cluster: ClusterSpec,
   node: string,
-  upstream: string,
-  options: string,
-  hostName?: string | null,
-): string =>
-  formatConninfo(
-    redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream), hostName),
+  upstream: { readonly id: string; readonly client: ClientBase },
+  conninfo: string,
+): Promise<boolean> {
+  if (namesNodeAddresses(cluster, node, conninfo)) return false;
+  const hostName = await scalar<string | null>(upstream.client, `SELECT ${hostNameSql}`);
+  return targetsOf(parseConninfo(conninfo)).some((target) =>
+    usesHostName(target, nodeSpec(cluster, upstream.id), hostName),
   );
+}
+
+/** A delayed replica does not reconnect until it has replayed the WAL that it already has. */
+export const isDelayed = (client: ClientBase): Promise<boolean> =>
+  yieldsRows(client, "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'");
+
+export const connectionTo = (cluster: ClusterSpec, node: string, upstream: string, options: string): string =>
+  formatConninfo(redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream)));
 
 const isSameConnection = (a: string, b: string): boolean =>
   formatConninfo(parseConninfo(a)) === formatConninfo(parseConninfo(b));
@@ -114,6 +128,7 @@ export const streamsFrom = (upstream: ClientBase, node: string): Promise<boolean
  * `postgresql.auto.conf`. The connection options come from the node's previous `primary_conninfo`, or else
  * from the upstream's. https://www.postgresql.org/docs/17/app-pgbasebackup.html
  * @param upstream `undefined` if there is no primary, in which case the node keeps its connection settings.
+ * @param isRestart Whether the node has been streaming with its current settings, unlike a previous primary.
  */
 export async function startAsReplica(
   deps: ReplicaDependencies,
@@ -121,12 +136,15 @@ export async function startAsReplica(
   node: string,
   upstream: string | undefined,
   ctx: EffectContext,
+  isRestart = false,
 ): Promise<void> {
   const host = deps.host(nodeSpec(cluster, node));
   const original = await host.files.read(autoConf, ctx);
   const text = original?.toString('utf8') ?? '';
   const connected =
-    upstream === undefined ? text : await withUpstream(deps, cluster, { node, upstream, text }, ctx);
+    upstream === undefined
+      ? text
+      : await withUpstream(deps, cluster, { node, upstream, text, isRestart }, ctx);
   const changed = await withoutTargets(deps, cluster, node, connected, ctx);
   // Write `standby.signal` first, so that the node can no longer start as a primary.
   if ((await host.files.read(standbySignal, ctx)) === undefined) {
@@ -170,7 +188,12 @@ export interface ReplicaDependencies {
 async function withUpstream(
   deps: ReplicaDependencies,
   cluster: ClusterSpec,
-  { node, upstream, text }: { readonly node: string; readonly upstream: string; readonly text: string },
+  {
+    node,
+    upstream,
+    text,
+    isRestart,
+  }: { readonly node: string; readonly upstream: string; readonly text: string; readonly isRestart: boolean },
   ctx: EffectContext,
 ): Promise<string> {
   // Configuration management may have put these settings in `postgresql.conf` or an included file.
@@ -180,14 +203,17 @@ async function withUpstream(
   // The upstream supplies defaults for a node that has never been a replica: its connection options, and
   // whether to use a slot.
   const donor = await deps.sessions.withClient(cluster, upstream, async (client) => {
-    const { rows } = await client.query<{ conninfo: string; hostName: string | null; usesSlots: boolean }>(
-      `SELECT current_setting('primary_conninfo') AS conninfo, ${hostNameSql} AS "hostName", current_setting('primary_slot_name') <> ''
+    const { rows } = await client.query<{ conninfo: string; usesSlots: boolean }>(
+      `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('primary_slot_name') <> ''
               OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) AS "usesSlots"`,
       [slotOf(node)],
     );
     const slot = configured('primary_slot_name') || (rows[0]?.usesSlots === true ? slotOf(node) : undefined);
     if (slot !== undefined) await ensureSlot(client, slot);
-    return { ...rows[0], slot };
+    const own = configured('primary_conninfo');
+    const isNamed =
+      isRestart && !!own && (await namesUpstreamHost(cluster, node, { id: upstream, client }, own));
+    return { conninfo: rows[0]?.conninfo, slot, isNamed };
   });
   const options = configured('primary_conninfo') || donor.conninfo;
   if (!options) {
@@ -197,8 +223,8 @@ async function withUpstream(
       `Set primary_conninfo on ${upstream} so that rollgate can copy the connection settings, then retry. The setting has no effect while ${upstream} is the primary.`,
     );
   }
-  const wanted = connectionTo(cluster, node, upstream, options, donor.hostName);
-  const isCurrent = isSameConnection(configured('primary_conninfo') ?? '', wanted);
+  const wanted = connectionTo(cluster, node, upstream, options);
+  const isCurrent = donor.isNamed || isSameConnection(configured('primary_conninfo') ?? '', wanted);
   const connected = isCurrent ? text : writeSetting(text, 'primary_conninfo', wanted);
   return donor.slot === undefined || donor.slot === configured('primary_slot_name')
     ? connected

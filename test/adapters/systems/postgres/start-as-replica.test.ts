@@ -52,8 +52,9 @@ test("keeps the primary's host name in primary_conninfo", async () => {
   try {
     const file = join(layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir, 'postgresql.auto.conf');
     const original = await readFile(file, 'utf8');
-    const named = original.replace('127.0.0.1', hostname());
-    expect(named).not.toBe(original);
+    expect(original).toContain('127.0.0.1');
+    // The name need not resolve on this host, because a delayed replica does not have to be streaming.
+    const named = `${original.replace('127.0.0.1', hostname())}recovery_min_apply_delay = 1\n`;
     await real.stop('pg-2');
     await writeFile(file, named);
     await real.system.startAsReplica(real.cluster, 'pg-2', 'pg-1', real.ctx);

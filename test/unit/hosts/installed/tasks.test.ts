@@ -135,8 +135,8 @@ test("reboots only from the expected boot ID, and never the worker's host", asyn
 
 test("a reboot is rejected if a stopped cluster would start on the node's port", async () => {
   const port = installedNode(stub, 'home', 'db').address.split(':')[1];
-  stub.stand('systemctl', '[ "$1" != is-active ]');
-  stub.stand('pg_lsclusters', `echo 15 main ${port} down postgres /old /x.log`);
+  stub.stand('systemctl', 'case $* in *@14-main) echo masked ;; esac; [ "$1" != is-active ]');
+  stub.stand('pg_lsclusters', `printf '%s main ${port} down postgres /old /x.log\\n' 14 15`);
   expect(await tasks.preflight(parseTask({ reboot: 'always' }), ctx)).toMatchObject([
     { code: 'UNIT_LEFT_OVER' },
   ]);

@@ -1,5 +1,4 @@
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../../core/index.js';
-import { hostNameSql } from '../../server/conninfo.js';
 import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
 import { queryAllNodes } from './query-nodes.js';
@@ -14,7 +13,6 @@ export interface PreflightNode {
    * activity.
    */
   readonly conninfo: string;
-  readonly hostName: string | null;
   readonly identity: string;
   readonly port: string;
   readonly pid: number;
@@ -32,7 +30,7 @@ export interface PreflightNode {
  * https://www.postgresql.org/docs/17/app-pgreceivewal.html
  */
 const statement = `
-  SELECT pg_is_in_recovery() AS "isReplica", current_setting('primary_conninfo') AS conninfo, ${hostNameSql} AS "hostName",
+  SELECT pg_is_in_recovery() AS "isReplica", current_setting('primary_conninfo') AS conninfo,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
          current_setting('port') AS port, current_setting('hba_file') AS "hbaFile",
          split_part(pg_read_file('postmaster.pid'), E'\\n', 1)::int AS pid,

@@ -25,9 +25,7 @@ export async function checkSwitchover(
     // A primary may have no `primary_conninfo`. It then inherits the candidate's options, as it would when it
     // rejoins.
     const options = follower.conninfo || candidate.conninfo;
-    // A replica that returns to its current upstream uses that node's address.
-    const hostName = candidate.isReplica ? candidate.hostName : undefined;
-    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options, hostName));
+    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
     // Test only the first host of a list, because a fallback to another host would hide a failure.
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };

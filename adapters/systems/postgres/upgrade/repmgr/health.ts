@@ -8,7 +8,7 @@ import { findRepmgr } from './metadata.js';
 const prefix = 'repmgrd runs on ';
 
 /**
- * Checks repmgrd on each node, because a node without it is neither promoted nor follows a new primary.
+ * Checks repmgrd on each node, because a failover neither promotes nor repoints a node without it.
  * @param expected The checks that passed in the plan.
  */
 export async function daemonChecks(

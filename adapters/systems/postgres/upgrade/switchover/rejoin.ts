@@ -1,11 +1,10 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { yieldsRows } from '../../server/query.js';
 import { cleanUpSlots } from '../switchover-slots.js';
 import { canCommit } from '../commits.js';
 import { saveUnarchived } from '../promotion/unarchived.js';
-import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
+import { isDelayed, pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
 import { repointDeferred } from './followers.js';
@@ -49,9 +48,7 @@ export const rejoin =
       await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, node, 'replica', limits, ctx);
     }
-    // A delayed replica does not reconnect until it has replayed the WAL that it already has.
-    const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
-    if (!(await sessions.withClient(cluster, node, (client) => yieldsRows(client, delayQuery))))
+    if (!(await sessions.withClient(cluster, node, isDelayed)))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
     await cleanUpSlots(sessions, cluster, node, staying);
     await clearGuard(host, ctx);
