@@ -87,7 +87,7 @@ export function assessSharedHost(
         code: 'SERVICE_DISABLED',
         node,
         message: `${name} was started from a login session, so it may not start after a reboot of the host of ${node}`,
-        remedy: `Run ${name} as an enabled systemd service. Otherwise, start it yourself after each reboot, and retry the step if it has timed out.`,
+        remedy: `Run ${name} as an enabled systemd service, and enable the services that it needs, such as the database. Otherwise, start it yourself after each reboot, and retry the step if it has timed out.`,
         acceptAs: 'service-disabled',
       });
   // Any other service may be one that the operator starts after each boot.

@@ -45,7 +45,7 @@ function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boo
     replicas.every((r) => names.every((name) => r.logicalSlots.some((s) => s.name === name && s.synced)));
   const setup = isSynchronizing
     ? 'Wait until the consumers have advanced. The replicas already have temporary copies of these slots, which then become permanent.'
-    : 'Drop the slots, or recreate them on the new primary and resynchronize their subscribers afterward. PostgreSQL 17 and later can synchronize slots automatically. To use this, set failover = true on each slot, and enable sync_replication_slots and hot_standby_feedback on all nodes including the primary. Every replica also needs a physical slot in primary_slot_name, and dbname in primary_conninfo.';
+    : 'Drop the slots, or recreate them on the new primary and resynchronize their subscribers afterward. PostgreSQL 17 and later can synchronize slots automatically. To use this, set the failover option of each slot with ALTER SUBSCRIPTION or the replication command ALTER_REPLICATION_SLOT, and enable sync_replication_slots and hot_standby_feedback on all nodes including the primary. Every replica also needs a physical slot in primary_slot_name, and dbname in primary_conninfo, which postgresql.auto.conf can override.';
   return [
     {
       code: 'PG_LOGICAL_SLOTS',
