@@ -20,6 +20,7 @@ import { createIcuUse } from '../../upgrade/collations.js';
 import { observe } from '../../upgrade/observe.js';
 import { connectionObstacles } from '../../upgrade/preflight/connections.js';
 import { toolFormatObstacles } from '../../clone/tool-formats.js';
+import { checkSwitchover } from '../../upgrade/preflight/switchover.js';
 import { pendingRestarts } from '../../upgrade/preflight/pending-restart.js';
 import { unloggedObstacles } from '../../upgrade/promotion/unlogged.js';
 import { checkHosts, locateNode, type UpgradeNode } from '../host/index.js';
@@ -134,6 +135,7 @@ export async function inspectInPlace(
       ...(rebuildsNodes ? await sourceObstacles(primary, primaryNode.old, { begun: [] }, {}) : []),
       ...(await slotObstacles(members, layout, primaryNode)),
       ...(await spareRisks(deps, primary, layout)),
+      ...(rebuildsNodes ? await rebuildLoginObstacles(deps, primary, layout, ctx) : []),
     );
     const compatibility = await checkNewVersion(sessions, primary, located, {
       schemas,
@@ -250,6 +252,18 @@ function synchronousRisks(primary: Member, { replicas }: InPlaceLayout): Obstacl
       acceptAs: 'asynchronous-replication',
     },
   ];
+}
+
+/** A rebuild connects to the primary's address, even if the node streams from another node or uses another name. */
+async function rebuildLoginObstacles(
+  deps: GrowthDependencies,
+  { cluster, node }: Member,
+  { replicas }: InPlaceLayout,
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  if (isManaged(cluster)) return [];
+  const obstacles = await checkSwitchover(deps, cluster, [node], ctx, /* staying */ replicas);
+  return obstacles.filter(({ code }) => code === 'REPLICATION_LOGIN');
 }
 
 async function spareRisks(

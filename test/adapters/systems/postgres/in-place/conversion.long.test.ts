@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { errorCode } from '../../../../../adapters/util/errors.js';
@@ -229,3 +229,25 @@ test('the plan rejects an inactive slot, overrides of the login gate, and a WAL 
   await f.real.ready('pg-1');
   expect(await codes()).toEqual(['PG_UPGRADE_SOURCE', 'PG_JOINER_DISK']);
 }, 120_000);
+
+test('the plan tests the login with which a cascading replica is rebuilt from the primary', async () => {
+  const f = await conversionFixture({ mode: 'link', replicas: [] }, { synchronous: null });
+  const { real } = f;
+  const [primary, upstream] = ['pg-1', 'pg-2'].map((id) => real.sample.connection(id).port);
+  await real.sql('pg-2', "SELECT pg_create_physical_replication_slot('pg_3', true)");
+  const conninfo = String(await f.value('pg-3', 'SHOW primary_conninfo'));
+  const all = readFileSync(join(real.sample.directory, 'replication.pgpass'), 'utf8');
+  await f.shell(
+    'pg-3',
+    `umask 077; echo '${all.replace('*:*', `*:${upstream}`)}' >${f.dataOf('pg-3')}/cascade.pgpass`,
+  );
+  await f.configure('pg-3', {
+    primary_conninfo: `${conninfo} port=${upstream} passfile=${f.dataOf('pg-3')}/cascade.pgpass`,
+    recovery_min_apply_delay: '1ms',
+  });
+  await real.streaming('pg-2', ['pg-3']);
+  const { obstacles } = await f.facet.inspect(f.job, f.ctx);
+  expect(obstacles.filter(({ code }) => code === 'REPLICATION_LOGIN')).toMatchObject([
+    { node: 'pg-3', remedy: expect.stringContaining(`:${primary}:`) },
+  ]);
+});
