@@ -66,14 +66,16 @@ export async function analyzeBusyTables(
   const settings = Object.entries({ ...roughSettings, synchronous_commit: 'local' })
     .map(([name, value]) => `SET LOCAL ${name} = '${value}'`)
     .join('; ');
-  const prefix = (): string | undefined => {
+  const withLimit = (statement: string): string | undefined => {
     const timeoutMs = Math.floor(deadline - performance.now());
-    return timeoutMs > 0 ? `${settings}; SET LOCAL statement_timeout = ${timeoutMs}; ` : undefined;
+    return timeoutMs > 0
+      ? `${settings}; SET LOCAL statement_timeout = ${timeoutMs}; ${statement}`
+      : undefined;
   };
   for (const [database, oids] of tables) {
     const query = `SELECT 'ANALYZE ' || oid::regclass FROM unnest('{${oids.join()}}'::oid[]) WITH ORDINALITY t (oid, position)
       JOIN pg_class USING (oid) WHERE NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = t.oid) ORDER BY position`;
-    if (performance.now() < deadline) await executeAll(inSessionOn(database), query, jobs, prefix);
+    if (performance.now() < deadline) await executeAll(inSessionOn(database), query, jobs, withLimit);
   }
 }
 

@@ -9,23 +9,24 @@ const dependentObjects = '2BP01';
 
 /**
  * Executes the statements that `query` returns, in up to `jobs` sessions.
- * @param prefix Returns the text to send before the next statement, or undefined to stop.
+ * @param wrap Returns the text to send for a statement, or undefined to stop.
  * @returns The error of each statement that failed.
  */
 export async function executeAll(
   withClient: WithClient,
   query: string,
   jobs = 1,
-  prefix: () => string | undefined = () => '',
+  wrap: (statement: string) => string | undefined = (statement) => statement,
 ): Promise<Map<string, string>> {
   const failed = new Map<string, string>();
   let queue: string[] = [];
   const drain = async (client: ClientBase): Promise<void> => {
     for (;;) {
-      const [before, statement] = [prefix(), queue.shift()];
-      if (before === undefined || statement === undefined) return;
+      const statement = queue.shift();
+      const text = statement && wrap(statement);
+      if (statement === undefined || text === undefined) return;
       try {
-        await client.query(before + statement);
+        await client.query(text);
       } catch (error) {
         if (!(error instanceof DatabaseError) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown'))
           throw error;

@@ -11,6 +11,7 @@ import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { queryValues } from '../server/query.js';
 import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
 import { outdatedJobs } from './host/jobs.js';
+import { keepingPrivileges } from './keep-privileges.js';
 import { replicationTasks } from './replication-tasks.js';
 import { defaultAnalysisJobs, keepsStatistics, roughSettings } from './busy-tables.js';
 import { executeAll, type WithClient } from './execute-all.js';
@@ -27,6 +28,7 @@ interface Pass {
   readonly code?: FollowUp['code'];
   readonly goal: string;
   readonly query: string;
+  readonly wrap?: (statement: string) => string;
   readonly settings: Readonly<Record<string, string>>;
   /** The number of sessions, unless `jobs` is set. Without it, the statements run in order. */
   readonly defaultJobs?: number;
@@ -62,6 +64,7 @@ export const extensions: Pass = {
   goal: 'update extensions',
   query: `SELECT format('ALTER EXTENSION %I UPDATE', name) FROM pg_available_extensions
            WHERE installed_version <> default_version ORDER BY name`,
+  wrap: keepingPrivileges,
   settings: { lock_timeout: '1s' },
 };
 
@@ -133,7 +136,7 @@ export async function analyzeDuring(upgrade: Upgrade, work: () => Promise<void>)
 
 async function runPass(
   { deps: { sessions }, job, clusters, ctx }: Upgrade,
-  { code, goal, query, settings, defaultJobs }: Pass,
+  { code, goal, query, wrap, settings, defaultJobs }: Pass,
 ): Promise<FollowUp[]> {
   const primary = await queryPrimary(sessions, clusters.new);
   const followUps: FollowUp[] = [];
@@ -150,6 +153,7 @@ async function runPass(
       withClient,
       query,
       defaultJobs === undefined ? 1 : (job.jobs ?? defaultJobs),
+      wrap,
     );
     if (failed.size > 0)
       followUps.push({

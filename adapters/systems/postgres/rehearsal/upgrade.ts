@@ -132,7 +132,7 @@ async function analyze(copy: Copy, tables: BusyTables): Promise<Partial<Results>
 export async function refreshCopy(copy: Copy): Promise<Results> {
   await startServers(copy);
   return mergeResults(
-    await runPass(copy, 'Update extensions', extensions.query, 'extension'),
+    await runPass(copy, 'Update extensions', extensions.query, 'extension', extensions.wrap),
     await runPass(copy, 'Update statistics', analyzeTables, 'new-error'),
   );
 }
@@ -143,6 +143,7 @@ async function runPass(
   name: string,
   query: string,
   kind: Finding['kind'],
+  wrap?: (statement: string) => string,
 ): Promise<Partial<Results>> {
   const started = performance.now();
   const findings: Finding[] = [];
@@ -150,6 +151,8 @@ async function runPass(
     for (const [statement, message] of await executeAll(
       (body) => onCopy(copy, ['new', database], body),
       query,
+      /* jobs */ 1,
+      wrap,
     ))
       findings.push({
         kind,
@@ -158,7 +161,7 @@ async function runPass(
         summary: 'fails after the upgrade',
         fix:
           kind === 'extension'
-            ? 'Drop or change the objects that prevent the update, and recreate them afterward.'
+            ? 'Remove the objects or privileges that prevent the update, and restore them afterward.'
             : 'Fix the rows or the function that the error names. Functions in indexes must use schema-qualified names.',
         evidence: { message },
       });
