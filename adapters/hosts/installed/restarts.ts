@@ -115,7 +115,7 @@ function leftoverUnitObstacle(
   return {
     code: 'UNIT_LEFT_OVER',
     node,
-    message: `${node} is managed by ${manager.name}, but installing the package would also start ${unit}`,
+    message: `${node} is managed by ${manager.name}, but a package installation or a reboot would also start ${unit}`,
     remedy: `To prevent ${unit} from starting, run as root on the host: ${command}`,
   };
 }

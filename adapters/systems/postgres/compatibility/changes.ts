@@ -47,6 +47,8 @@ export interface ReleaseChange {
   readonly query: string;
   /** Instructions in addition to the statements. */
   readonly advice?: string;
+  /** Set if the advice of a task concerns applications, which should be changed before the upgrade. */
+  readonly isForApplications?: true;
   /** The condition for `indexesWhere`, if a rebuild is the repair. */
   readonly indexes?: string;
   /** The code under which an earlier release reported the change. */
@@ -233,6 +235,7 @@ export const releaseChanges: readonly ReleaseChange[] = [
     id: 'unlogged-partitioned',
     since: ['18.0'],
     kind: 'task',
+    isForApplications: true,
     effect: 'no longer creates partitioned tables as UNLOGGED, so it marks these tables as logged',
     query: "SELECT oid::regclass::text, NULL FROM pg_class WHERE relkind = 'p' AND relpersistence = 'u'",
     advice:
@@ -242,6 +245,7 @@ export const releaseChanges: readonly ReleaseChange[] = [
     id: 'restrict-error-code',
     since: ['18.0'],
     kind: 'task',
+    isForApplications: true,
     effect: 'reports a violation of these RESTRICT foreign keys with SQLSTATE 23001 instead of 23503',
     query:
       "SELECT conname, NULL FROM pg_constraint WHERE 'r' IN (confdeltype, confupdtype) AND conparentid = 0",

@@ -112,7 +112,7 @@ export async function checkChanges(
   for (const [change, affected] of found) {
     const { id, kind, indexes, code = 'PG_RELEASE_CHANGE' } = change;
     const [message, repair] = [describe(change, affected, to), repairOf(change, affected)];
-    const later = `Repair this after the upgrade. ${repair}`;
+    const later = change.isForApplications ? repair : `Repair this after the upgrade. ${repair}`;
     const isRebuilt =
       method === 'standby' ? indexes !== undefined : method === 'in-place' && kind === 'stale-index';
     if (isRebuilt) notes.push(`${message}. rollgate rebuilds them`);
