@@ -11,7 +11,7 @@ import { databaseOn, listDatabases } from '../scratch/schema-size.js';
 import { queryValues } from '../server/query.js';
 import { isPgBackRest } from '../backup/pgbackrest/archive-command.js';
 import { outdatedJobs } from './host/jobs.js';
-import { keepingPrivileges } from './keep-privileges.js';
+import { keepingPrivileges, restoringGrants } from './keep-privileges.js';
 import { replicationTasks } from './replication-tasks.js';
 import { defaultAnalysisJobs, keepsStatistics, roughSettings } from './busy-tables.js';
 import { executeAll, type WithClient } from './execute-all.js';
@@ -226,7 +226,10 @@ export async function remainingTasks(upgrade: Upgrade): Promise<FollowUp[]> {
   for (const pass of [...(await indexPasses(upgrade)), extensions])
     for (const database of await listDatabases(primary)) {
       const statements = await databaseOn(sessions, primary, database).withClient(
-        (client) => queryValues<string>(client, pass.query),
+        async (client) => [
+          ...(await queryValues<string>(client, pass.query)),
+          ...(pass === extensions ? await queryValues<string>(client, restoringGrants) : []),
+        ],
         { fresh: true },
       );
       if (statements.length > 0)
