@@ -19,6 +19,8 @@ const GrowthBaseline = z.object({
   slots: z.record(z.string(), z.string()).default({}),
   /** Set if the joining node replicates without a slot, so that its slot only retains WAL until it has caught up. */
   isSlotTemporary: z.boolean().optional(),
+  /** The addresses that the joining node uses for other nodes, if they differ from the cluster file. */
+  aliases: z.record(z.string(), z.string()).optional(),
 });
 export type GrowthBaseline = z.infer<typeof GrowthBaseline>;
 

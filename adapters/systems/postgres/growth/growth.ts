@@ -83,7 +83,8 @@ export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Pro
       await removeWorkDir(hostCtx);
     },
 
-    async start(cluster, { node }, ctx) {
+    async start(cluster, joining, ctx) {
+      const { node } = joining;
       const hostCtx = hostContextFor(deps, cluster, node, ctx);
       const { host } = hostCtx;
       const launch = deps.launch(cluster, node);
@@ -107,6 +108,7 @@ export function createGrowth(deps: GrowthDependencies, beforeInstall?: () => Pro
       if (!(await waitUntil(isReady, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
       // The primary may have changed since the base backup.
       const primary = await locatePrimary(sessions, cluster);
+      if (decodeBaseline(joining).aliases?.[primary.node] !== undefined) return;
       await primary.withClient((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
     },
 
@@ -178,9 +180,11 @@ async function copyPrimary(
   hostCtx: HostContext,
 ): Promise<Buffer> {
   const members = await queryMembers(sessions, omitNodes(cluster, joining.node));
-  const { primary } = members;
+  const { node, spec } = members.primary;
+  const address = decodeBaseline(joining).aliases?.[node] ?? spec.address;
+  const primary = { ...members.primary, spec: { ...spec, address } };
   const { id, ctx } = hostCtx;
-  const joiner = await inspectJoiner(secrets, cluster, hostCtx, members);
+  const joiner = await inspectJoiner(secrets, cluster, hostCtx, { ...members, primary });
   if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
   const slot = slotFor(joining);
   // The callback runs before the slot is created, and only if the slot is missing or invalidated.

@@ -10,6 +10,7 @@ import { queryRows, queryValues, scalar, yieldsRows } from '../server/query.js';
 import { initdbArguments } from '../standby/new-data.js';
 import { findBusyTables } from './busy-tables.js';
 import { externalReceivers, logicalSlots } from './checks/server.js';
+import { upstreamAlias } from './upstream-alias.js';
 import { checkConfiguration, copyConfiguration, installNewVersion, locateNode } from './host/index.js';
 import { hasBackgroundWorkers } from './login-gate.js';
 import { notStreaming, relaxedRule } from './replication.js';
@@ -118,6 +119,7 @@ async function describeCluster(
     const slot = member === primary ? undefined : settings['primary_slot_name'] || undefined;
     nodes[node] = {
       upstream,
+      upstreamAlias: upstreamAlias(member),
       slots,
       slot,
       rule: rules[node],

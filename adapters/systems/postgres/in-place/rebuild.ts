@@ -70,7 +70,8 @@ async function rebuildNode(
     await moveLinksAside(hostCtx, fencedDir, record.suffix, node['wal-volume']);
     await changeHost(hostCtx, 'empty the data directory', { script: emptyScript, args: [target.dataDir] });
   }
-  const { slot, rule } = record.nodes[id] ?? {};
+  const { slot, rule, upstream, upstreamAlias } = record.nodes[id] ?? {};
+  const aliases = upstream && upstreamAlias ? { [upstream]: upstreamAlias } : {};
   // A previous primary uses a slot if its replicas did.
   const usesSlot =
     id === record.layout.primary
@@ -80,7 +81,12 @@ async function rebuildNode(
     changeHost(hostCtx, 'empty the data directory', { script: vacateScript, args: [target.dataDir] });
   const restoreFiles = () =>
     changeHost(hostCtx, "restore the node's own files", { script: restoreScript, args: [version] });
-  await supervisor.rebuild(job, { node: id, members, slot, usesSlot, vacate, restoreFiles }, version, ctx);
+  await supervisor.rebuild(
+    job,
+    { node: id, members, slot, usesSlot, aliases, vacate, restoreFiles },
+    version,
+    ctx,
+  );
   await awaitCaughtUp(deps.sessions, withOnly(clusters[version], [...members, id]), id, ctx);
   await removeWorkDir(target);
   // The node may have inherited the primary's temporary setting.

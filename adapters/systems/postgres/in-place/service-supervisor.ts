@@ -63,13 +63,19 @@ export function createServiceSupervisor(deps: GrowthDependencies): Supervisor {
         await waitUntil(() => isPrimaryServer(client), { pollMs: 20 }, ctx);
       });
     },
-    async rebuild(job, { node, members, slot, usesSlot, vacate, restoreFiles }, version, ctx) {
+    async rebuild(job, { node, members, slot, usesSlot, aliases, vacate, restoreFiles }, version, ctx) {
       const growth = withSlotLimit(createGrowth(deps, vacate), deps);
       const cluster = withOnly(clusterOf(job, version), [...members, node]);
       const slots = slot === undefined ? {} : { [node]: slot };
       const joining = {
         node,
-        before: encodeBaseline({ added: [], becomesSynchronous: false, slots, isSlotTemporary: !usesSlot }),
+        before: encodeBaseline({
+          added: [],
+          becomesSynchronous: false,
+          slots,
+          isSlotTemporary: !usesSlot,
+          aliases,
+        }),
       };
       await growth.fill(cluster, joining, ctx);
       await restoreFiles();

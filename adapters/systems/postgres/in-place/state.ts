@@ -36,6 +36,8 @@ export interface Upgrade {
 /** The replication settings of a node before the upgrade. */
 export interface NodeRecord {
   readonly upstream?: NodeId | undefined;
+  /** See upstream-alias.ts. */
+  readonly upstreamAlias?: string | undefined;
   /** The node's `primary_slot_name`. */
   readonly slot?: string | undefined;
   /** The physical slots on the node. */

@@ -54,6 +54,8 @@ export interface Supervisor {
       readonly slot: string | undefined;
       /** Whether the node keeps a slot once it has caught up. */
       readonly usesSlot: boolean;
+      /** The addresses that the node uses for other nodes, if they differ from the cluster file. */
+      readonly aliases: Readonly<Record<NodeId, string>>;
       /** Moves aside the files that were written to the data directory during a base backup to another path. */
       readonly vacate: () => Promise<unknown>;
       readonly restoreFiles: () => Promise<unknown>;

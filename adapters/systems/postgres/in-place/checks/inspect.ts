@@ -37,6 +37,7 @@ import { inactiveSlotRisks } from '../../upgrade/preflight/inactive-slots.js';
 import { locateNodes } from '../host/locate.js';
 import { checkNewVersion, rebuildRisks } from './compatibility.js';
 import { gateAndToolObstacles } from '../prerequisites.js';
+import { upstreamAlias } from '../upstream-alias.js';
 import { findStaleIndexes } from '../indexes.js';
 import { newestMajor } from '../../compatibility/releases.js';
 import { debeziumNotes } from '../../cdc/debezium.js';
@@ -135,7 +136,7 @@ export async function inspectInPlace(
       ...(rebuildsNodes ? await sourceObstacles(primary, primaryNode.old, { begun: [] }, {}) : []),
       ...(await slotObstacles(members, layout, primaryNode)),
       ...(await spareRisks(deps, primary, layout)),
-      ...(rebuildsNodes ? await rebuildLoginObstacles(deps, primary, layout, ctx) : []),
+      ...(rebuildsNodes ? await rebuildLoginObstacles(deps, members, layout, ctx) : []),
     );
     const compatibility = await checkNewVersion(sessions, primary, located, {
       schemas,
@@ -254,15 +255,24 @@ function synchronousRisks(primary: Member, { replicas }: InPlaceLayout): Obstacl
   ];
 }
 
-/** A rebuild connects to the primary's address, even if the node streams from another node or uses another name. */
+/** A rebuild connects to the primary, even if the node streams from another node or through a virtual IP. */
 async function rebuildLoginObstacles(
   deps: GrowthDependencies,
-  { cluster, node }: Member,
-  { replicas }: InPlaceLayout,
+  { primary, replicas }: Members,
+  layout: InPlaceLayout,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  const { cluster } = primary;
   if (isManaged(cluster)) return [];
-  const obstacles = await checkSwitchover(deps, cluster, [node], ctx, /* staying */ replicas);
+  const keepingAlias = replicas
+    .filter(
+      (replica) => streamingFrom(primary).includes(replica.node.toLowerCase()) && upstreamAlias(replica),
+    )
+    .map(({ node }) => node);
+  const obstacles = await checkSwitchover(deps, cluster, [primary.node], ctx, [
+    ...layout.replicas,
+    ...keepingAlias,
+  ]);
   return obstacles.filter(({ code }) => code === 'REPLICATION_LOGIN');
 }
 

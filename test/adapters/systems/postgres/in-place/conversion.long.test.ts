@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -250,4 +250,19 @@ test('the plan tests the login with which a cascading replica is rebuilt from th
   expect(obstacles.filter(({ code }) => code === 'REPLICATION_LOGIN')).toMatchObject([
     { node: 'pg-3', remedy: expect.stringContaining(`:${primary}:`) },
   ]);
+});
+
+test('a rebuilt spare keeps the name under which it reaches the primary', async () => {
+  const f = await conversionFixture(
+    { mode: 'link', replicas: [], spare: 'pg-2' },
+    { nodes: 2, synchronous: null },
+  );
+  const file = join(f.real.sample.directory, 'replication.pgpass');
+  writeFileSync(file, readFileSync(file, 'utf8').replace('*:*', '127.1:*'));
+  const conninfo = String(await f.value('pg-2', 'SHOW primary_conninfo'));
+  await f.configure('pg-2', { primary_conninfo: conninfo.replace('127.0.0.1', '127.1') });
+  await f.real.streaming('pg-1', ['pg-2']);
+  await f.run('prepare', 'convert', 'open', 'restoreRedundancy', 'finalize');
+  await f.real.streaming('pg-1', ['pg-2']);
+  expect(await f.value('pg-2', 'SHOW primary_conninfo')).toContain("host='127.1'");
 });
