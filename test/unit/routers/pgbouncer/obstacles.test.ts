@@ -174,7 +174,7 @@ test('R-ROUTE-2: requires a colocated PgBouncer on every node that can be promot
     );
   expect(found(['a', 'b'])).toEqual([]);
   expect(found(['a'])).toMatchObject([
-    { code: 'ROUTER_NOT_ON_EVERY_NODE', message: expect.stringContaining('beside b.') },
+    { code: 'ROUTER_NOT_ON_EVERY_NODE', message: expect.stringContaining('for b.') },
   ]);
 });
 
