@@ -38,7 +38,7 @@ async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
 test('R-OWN-2: the command exits with 0 if all checks pass and with 1 otherwise', async () => {
   const file = join(sample.directory, 'cluster.yaml');
   const honest = await rollgate(['adapter', 'test', '-f', file]);
-  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 1 not supported, 8 skipped\n' });
+  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '9 ok, 1 not supported, 9 skipped\n' });
 
   // This adapter reports the PID of another process.
   const { settings } = await adapterThat(
