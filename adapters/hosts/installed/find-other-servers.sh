@@ -19,5 +19,6 @@ processes=$(ps -ww -eo unit:256=,args= 2>/dev/null) || { echo '?'; exit 0; }
 # Sentinels, agents and proxies hold no data. The servers in login sessions and `rollgate` units are temporary.
 printf '%s\n' "$processes" | awk -v name="$binary_name" -v own="$own_unit" '
   $1 == own || $1 !~ /[.]service$/ || $1 ~ /^(sshd?[.@]|user@|rollgate)/ || $3 ~ /^(agent|proxy|grpc-proxy|gateway)$/ || /sentinel]|--sentinel/ { next }
-  { count = split($2, parts, "/") } $2 ~ /^\// && parts[count] == name { print $1, $2 }' | sort -u |
+  { count = split($2, parts, "/") } $2 ~ /^\// && parts[count] == name { print $1, $2 }
+' | sort -u |
   while read -r unit path; do if is_replaced "$path"; then echo "${unit%.service} $(restart_by_package "$unit")"; fi; done

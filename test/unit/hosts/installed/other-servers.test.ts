@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../adapters/hosts/installed/host.js';
@@ -21,8 +22,9 @@ beforeEach(() => {
 });
 afterEach(() => stub.remove());
 
-async function preflight() {
-  const node = installedNode(stub, 'home', 'redis-server@a');
+async function preflight(host = {}, code = 'PACKAGE_SHARED', executable = launch.executable) {
+  const standard = installedNode(stub, 'home', 'redis-server@a');
+  const node = { ...standard, host: { ...standard.host, ...host } };
   const unverified: string[] = [];
   const ctx = {
     signal: new AbortController().signal,
@@ -30,12 +32,14 @@ async function preflight() {
     runId: 'r-1',
     reportUnverified: (what: string) => void unverified.push(what),
   };
-  const found = await createInstalledHost()(node).lifecycle.preflight?.(launch, {}, ctx, { members: [node] });
-  return { shared: found?.filter(({ code }) => code === 'PACKAGE_SHARED'), unverified };
+  const found = await createInstalledHost()(node).lifecycle.preflight?.({ ...launch, executable }, {}, ctx, {
+    members: [node],
+  });
+  return { obstacles: found?.filter((obstacle) => obstacle.code === code), unverified };
 }
 
 test('R-PLAN-5: the checks of a host with apt do not run rpm, which would create a database', async () => {
-  expect(await preflight()).toEqual({ shared: [], unverified: [] });
+  expect(await preflight()).toEqual({ obstacles: [], unverified: [] });
   expect(stub.calls('rpm')).toEqual([]);
 });
 
@@ -44,7 +48,7 @@ test.each([
   ['redis-server@b', /would also replace the binary of other servers on its host: redis-server@b/],
 ])('R-PLAN-5: reports the server in %s, which uses the same package', async (unit, message) => {
   stub.stand('ps', `echo ${unit}.service /usr/bin/redis-server 127.0.0.1:6380`);
-  expect((await preflight()).shared?.map((obstacle) => obstacle.message)).toEqual([
+  expect((await preflight()).obstacles?.map((obstacle) => obstacle.message)).toEqual([
     expect.stringMatching(message),
   ]);
 });
@@ -55,5 +59,31 @@ test.each([
   ['ss', 'echo LISTEN 0 511 127.0.0.1:1', 'whether service redis-server@a runs the server of n-1'],
 ])('R-PLAN-5: a check is not verified if %s runs "%s"', async (program, script, what) => {
   stub.stand(program, script);
-  expect(await preflight()).toEqual({ shared: [], unverified: [what] });
+  expect(await preflight()).toEqual({ obstacles: [], unverified: [what] });
+});
+
+test.each([
+  { kind: 'file', path: '/opt/redis/redis-server' },
+  { kind: 'directory', link: '/opt/redis' },
+  { kind: 'dnf', name: 'redis' },
+])('R-PLAN-5: reports only the servers of the same $kind installation', async (installation) => {
+  stub.stand('rpm', 'echo /opt/redis/redis-server');
+  stub.stand('ps', 'echo b.service /opt/redis/redis-server; echo c.service /opt/redis-6/redis-server');
+  expect((await preflight({ package: installation })).obstacles?.map(({ message }) => message)).toEqual([
+    expect.stringContaining('other servers on its host: b.'),
+  ]);
+});
+
+test.each([
+  ['redis-server@a', []],
+  ['redis-server@b', [expect.stringContaining('belongs to service redis-server@b')]],
+])("R-PLAN-5: checks that the node's service has its port if %s listens there", async (unit, messages) => {
+  stub.stand('ss', `echo LISTEN 0 511 127.0.0.1:1 cgroup:/system.slice/${unit}.service`);
+  stub.stand(
+    'systemctl',
+    `case "$*" in *"-p Id"*) echo redis-server@a.service ;; *MainPID*) echo ${process.pid} ;; *) exit 1 ;; esac`,
+  );
+  const executable = readFileSync(`/proc/${process.pid}/comm`, 'utf8').trim();
+  const { obstacles } = await preflight({}, 'HOST_SERVICE', executable);
+  expect(obstacles?.map(({ message }) => message)).toEqual(messages);
 });

@@ -108,6 +108,18 @@ describe.runIf(process.platform === 'linux')('the scripts for throwaway instance
     expect(workDirs()).toEqual(['rollgate-throwaway.others']);
   });
 
+  it('distinguishes a rejected login from other failures', () => {
+    const login = (env?: Record<string, string>) => run('in-place/checks/login', [at('bin')], env);
+    expect(login().status).toBe(0);
+    expect(login({ NEEDED_KB: '999999999999' }).status).toBe(1);
+    stub.stand('psql', 'echo no pg_hba.conf entry >&2; exit 2');
+    expect(login()).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining('no pg_hba.conf entry') as unknown,
+    });
+    expect(workDirs()).toEqual([]);
+  });
+
   it('does nothing without enough disk space', () => {
     expect(restore({ NEEDED_KB: '999999999999' }).status).toBe(1);
     expect(stub.calls()).toEqual(['unshare --user --net true']);
