@@ -1,3 +1,3 @@
 module rollgate/tools/certificates
 
-go 1.26.0
+go 1.27
