@@ -1,18 +1,13 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { ClientConfig } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
-import { messageOf } from '../../../core/index.js';
 import { readColumns, rowHash } from '../../../adapters/systems/postgres/major/validation/row-hash.js';
-import { benchTables, createTables, keysOf, rowsOf } from './data.js';
+import { benchTables, createTables } from './data.js';
 import { session, type PairConnections } from './stage.js';
 
 /*
  * Baselines for the major upgrade benchmark: a copy and a hash scan without checks, bookkeeping or
- * resumability, and the third-party tool data-diff.
+ * resumability.
  */
 
 const schema = 'bench';
@@ -114,95 +109,4 @@ export async function plainCopy(
       await session(sides.destination, signal, (client) => client.query(`DROP SCHEMA ${into} CASCADE`));
     }
   }
-}
-
-/** data-diff does not run with the latest versions of its dependencies, so older ones are pinned. */
-const packages = ['data-diff==0.11.2', 'psycopg2-binary', 'dbt-core<1.9', 'pydantic<2'];
-
-/** data-diff cannot compare a table without a key. */
-const compared = benchTables.filter((table) => keysOf[table].length > 0);
-
-export interface DataDiff {
-  /**
-   * Compares the clusters table by table.
-   * @param threads the number of threads per database
-   * @returns the elapsed milliseconds, excluding process startup
-   */
-  compare(sides: PairConnections, threads: number, signal: AbortSignal): Promise<number>;
-  /** Returns how many rows data-diff compares, given the total row count. */
-  rows(all: number): number;
-}
-
-/** Installs data-diff from PyPI into a virtual environment. On failure, returns the reason as `skipReason`. */
-export async function installDataDiff(
-  directory: string,
-  say: (line: string) => void,
-  signal: AbortSignal,
-): Promise<DataDiff | { readonly skipReason: string }> {
-  const environment = join(directory, 'data-diff');
-  say(`Installing ${packages.join(', ')} from PyPI into ${environment}`);
-  const binary = (name: string): string => join(environment, 'bin', name);
-  try {
-    await captureOutput('python3', ['-m', 'venv', environment], signal);
-    const installArgs = ['install', '--quiet', '--disable-pip-version-check', '--no-input'];
-    await captureOutput(binary('pip'), [...installArgs, ...packages], signal);
-    await captureOutput(binary('data-diff'), ['--version'], signal);
-  } catch (error) {
-    signal.throwIfAborted();
-    return { skipReason: `data-diff could not be installed: ${messageOf(error)}` };
-  }
-  const timed = async (args: readonly string[], signal: AbortSignal) => {
-    const startedAt = performance.now();
-    const stdout = await captureOutput(binary('data-diff'), args, signal);
-    return { stdout, ms: performance.now() - startedAt };
-  };
-  return {
-    rows: (all) => compared.reduce((sum, table) => sum + rowsOf(table, all), 0),
-    async compare(sides, threads, signal) {
-      let ms = 0;
-      for (const table of compared) {
-        const start = await timed(['--version'], signal);
-        const result = await timed(
-          [
-            urlOf(sides.source),
-            `bench.${table}`,
-            urlOf(sides.destination),
-            `bench.${table}`,
-            ...keysOf[table].flatMap((key) => ['-k', key]),
-            '-c',
-            '%',
-            '-j',
-            String(threads),
-            '--algorithm',
-            'hashdiff',
-            '--no-tracking',
-          ],
-          signal,
-        );
-        // data-diff prefixes mismatched rows with `+` or `-`. Other lines are warnings.
-        const rows = result.stdout.split('\n').filter((line) => /^[+-] /.test(line));
-        if (rows.length > 0) {
-          throw new Error(`data-diff reported ${rows.length} false mismatches in ${table}: ${rows[0] ?? ''}`);
-        }
-        ms += result.ms - start.ms;
-      }
-      return ms;
-    },
-  };
-}
-
-const urlOf = ({ user, password, host, port, database }: ClientConfig): string =>
-  `postgresql://${user ?? ''}:${encodeURIComponent(String(password))}@${host ?? ''}:${port ?? ''}/${database ?? ''}`;
-
-/**
- * Runs a binary and returns its standard output.
- * @throws Error with the last lines of its standard error if it fails
- */
-async function captureOutput(binary: string, args: readonly string[], signal: AbortSignal): Promise<string> {
-  const child = spawn(binary, [...args], { stdio: ['ignore', 'pipe', 'pipe'], signal });
-  const [stdout, stderr] = [text(child.stdout), text(child.stderr)];
-  const [code] = (await once(child, 'close')) as [number | null];
-  if (code === 0) return stdout;
-  const reason = (await stderr).trim().split('\n').slice(-3).join(' ');
-  throw new Error(`${binary} exited with ${code ?? 'a signal'}: ${reason}`);
 }

@@ -1,6 +1,5 @@
 import { shop } from '../../postgres/shop.js';
 import { median, formatDurations, rate } from '../figures.js';
-import { installDataDiff } from './baselines.js';
 import { compareCommits } from './commits.js';
 import { benchData } from './data.js';
 import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
@@ -16,10 +15,9 @@ import { type BenchPair, type BenchStage, onBenchStage } from './stage.js';
 export async function benchMigration(signal: AbortSignal): Promise<void> {
   const { rows, rounds, cuts, switches } = benchSettings(process.env);
   await onBenchStage(signal, async (stage) => {
-    const dataDiff = await installDataDiff(stage.work, stage.say, signal);
     stage.say(`Generating ${rows} rows`);
     const small = await stage.withPair('small', benchData(rows), async (pair) => {
-      const rates = await measureRates(stage, pair, rows, rounds, dataDiff);
+      const rates = await measureRates(stage, pair, rows, rounds);
       printRates(rates, `${formatSize(pair)}, ${rows} rows`);
       return { size: formatSize(pair), ...(await measurePauses(stage, pair, { cuts, switches })) };
     });
@@ -58,7 +56,7 @@ async function measureLargePair(
 
 const formatSize = ({ bytes }: BenchPair): string => `${(bytes / 1e9).toFixed(2)} GB`;
 
-function printRates({ copy, validation, locateMs, dataDiff }: Rates, size: string): void {
+function printRates({ copy, validation, locateMs }: Rates, size: string): void {
   console.log(`median of ${copy.rollgate.length} rounds, ${size}, no write load`);
   const printComparison = (label: string, { plain, rollgate }: Rates['copy']): void =>
     console.log(
@@ -66,15 +64,6 @@ function printRates({ copy, validation, locateMs, dataDiff }: Rates, size: strin
     );
   printComparison('copy, three streams                   ', copy);
   printComparison('validation, two sessions per cluster  ', validation);
-  // Each round has two rollgate validations and one data-diff run.
-  const speedups = dataDiff.rates.map(
-    (dataDiffRate, i) => median(validation.rollgate.slice(2 * i, 2 * i + 2)) / dataDiffRate,
-  );
-  console.log(
-    dataDiff.skipReason === undefined
-      ? `  validation by data-diff, two threads      data-diff ${rate(median(dataDiff.rates))}   ratio ${median(speedups).toFixed(1)}`
-      : `  validation by data-diff: SKIPPED, ${dataDiff.skipReason}`,
-  );
   console.log(`  time to locate one mismatched row in the largest table   ${formatDurations(locateMs)}`);
 }
 

@@ -9,14 +9,6 @@ export type Fill = readonly (string | readonly string[])[];
 export const benchTables = ['customer', 'orders', 'line', 'log'] as const;
 type BenchTable = (typeof benchTables)[number];
 
-/** The key columns of each table, which data-diff requires. */
-export const keysOf: Readonly<Record<BenchTable, readonly string[]>> = {
-  customer: ['id'],
-  orders: ['id'],
-  line: ['orders', 'no'],
-  log: [],
-};
-
 /** Each table's fraction of the total row count. */
 const shareOf: Readonly<Record<BenchTable, number>> = { customer: 0.1, orders: 0.4, line: 0.4, log: 0.1 };
 

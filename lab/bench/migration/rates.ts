@@ -5,7 +5,7 @@ import { createSystems } from '../../../adapters/registry/systems.js';
 import { createSecretResolver } from '../../../adapters/registry/secrets.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
 import { type BenchRun, startRun } from './pauses.js';
-import { type DataDiff, plainCopy, plainHash } from './baselines.js';
+import { plainCopy, plainHash } from './baselines.js';
 import { type BenchPair, type BenchStage, session } from './stage.js';
 
 /** These stream counts match the defaults of the spec. */
@@ -18,7 +18,6 @@ export interface Rates {
   readonly validation: { readonly plain: number[]; readonly rollgate: number[] };
   /** The time to locate one mismatched row. */
   readonly locateMs: number[];
-  readonly dataDiff: { readonly rates: number[]; readonly skipReason?: string };
 }
 
 /**
@@ -30,17 +29,12 @@ export async function measureRates(
   pair: BenchPair,
   rows: number,
   rounds: number,
-  dataDiff: DataDiff | { readonly skipReason: string },
 ): Promise<Rates> {
   const { say, signal, client, workflows } = stage;
   const rates = {
     copy: { plain: [] as number[], rollgate: [] as number[] },
     validation: { plain: [] as number[], rollgate: [] as number[] },
     locateMs: [] as number[],
-    dataDiff: {
-      rates: [] as number[],
-      ...('skipReason' in dataDiff ? { skipReason: dataDiff.skipReason } : {}),
-    },
   };
   const measureBaselineCopy = async (): Promise<void> => {
     await checkpoint(pair, signal);
@@ -65,10 +59,6 @@ export async function measureRates(
             : validationMs(await client.validate(pair.cluster.name), rows);
         rates.validation[variant].push((1000 * rows) / ms);
       }
-    }
-    if ('compare' in dataDiff && round <= 3) {
-      const ms = await dataDiff.compare(pair.sides, validationStreams, signal);
-      rates.dataDiff.rates.push((1000 * dataDiff.rows(rows)) / ms);
     }
     rates.locateMs.push(await locateOne(stage, pair));
     await run.discard();
