@@ -21,7 +21,7 @@ const npmPackages = ['sequelize@6.37.8', 'pg@8.23.1', 'pg-hstore@2.3.4'];
 /** Returns the command of each application, to which the caller appends a local port. */
 export async function applicationCommands(): Promise<Record<string, string[]>> {
   const python = [
-    await pythonWith('django', '5.2.20', 'psycopg==3.3.11', 'psycopg-binary==3.3.11', 'pgvector==0.5.1'),
+    await pythonWith('django', '6.1.4', 'psycopg==3.3.11', 'psycopg-binary==3.3.11', 'pgvector==0.5.1'),
     '-B',
     inCheckout('lab/clients/python_client.py'),
   ];

@@ -48,8 +48,8 @@ const wagtail: Application = async (site) => {
   const run = runnerFor(site);
   const python = await pythonWith(
     'wagtail',
-    '7.4.5',
-    'django==5.2.20',
+    '8.1.1',
+    'django==6.1.4',
     'psycopg==3.3.11',
     'psycopg-binary==3.3.11',
   );

@@ -43,7 +43,7 @@ async function fetchRelease(version: string, expected: string): Promise<string> 
       `--file=${inCheckout('lab/zookeeper/pom.xml')}`,
       `-Dzookeeper.version=${version}`,
       `-DoutputDirectory=${to}`,
-      'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies',
+      'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies',
     ]);
   });
   if (sha256 !== expected) throw new Error(`${directory} has the digest ${sha256}, not ${expected}`);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""rollgate adapter for NATS JetStream, tested with 2.11 and 2.12. Requires Python 3.9 or later and no other packages.
+"""rollgate adapter for NATS JetStream, tested with 2.11 and 2.12. Requires Python 3.15 or later and no other packages.
 Supports token authentication or no authentication. TLS is not supported.
 
 JetStream has no cluster-wide primary. Each stream has its own Raft group, and a separate meta group

@@ -1,5 +1,5 @@
 """Shared code for the Valkey and Redis adapters: a RESP client and the rollgate request loop.
-Requires Python 3.9 or later and no other packages. Imports are minimal because every `observe` call starts a new process.
+Requires Python 3.15 or later and no other packages. Imports are minimal because every `observe` call starts a new process.
 
 Environment variables (`settings.secrets`): VALKEY_PASSWORD, and VALKEY_USER if the user is not `default`.
 Parameters (`settings.parameters`): `user` and `tls: {ca, cert, key}`. Each TLS path is optional; `tls: {}` uses the system CAs.

@@ -30,7 +30,7 @@ describe.each(Object.entries(applications))('the workload of %s', (name, applica
     const settings = { shared_preload_libraries: 'pg_stat_statements', log_line_prefix: '%m [%p] %q%u@%d ' };
     sample = await createSampleCluster({
       nodes: 1,
-      version: '14.23',
+      version: '15.18',
       artifacts: ['18.4'],
       synchronous: null,
       settings,
