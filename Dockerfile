@@ -1,6 +1,6 @@
 # The worker image; see docs/install.md. test/runs/package/image.long.test.ts executes these steps.
 
-FROM node:24-trixie-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm ci --ignore-scripts --no-audit --no-fund && npm run build && npm pack --ignore-scripts --silent
@@ -18,7 +18,7 @@ FROM debian:bookworm-slim AS postgresql-15
 WORKDIR /tmp
 RUN apt-get update && apt-get download postgresql-client-15 && dpkg --extract postgresql-client-15_*.deb /client
 
-FROM node:24-trixie-slim
+FROM node:26-trixie-slim
 # OpenSSH fails for a UID without a passwd entry. libnss-unknown provides an entry for any UID.
 # useradd must run first, because every UID appears to be taken afterward.
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/rollgate rollgate \

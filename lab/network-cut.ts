@@ -97,7 +97,7 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
     const server = connect({ ...target, noDelay: true });
     const pair: SocketPair = { client, server, tail: Buffer.alloc(0), closePending: false };
     pairs.add(pair);
-    client.on('data', (chunk) => {
+    client.on('data', (chunk: Buffer) => {
       if (!pair.hello) {
         pair.hello = chunk;
         apply(pair);
@@ -106,7 +106,7 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
       forward(pair, client, server, chunk);
       notifyWatchers(pair, chunk);
     });
-    server.on('data', (chunk) => {
+    server.on('data', (chunk: Buffer) => {
       delayed(() => forward(pair, server, client, chunk));
     });
     for (const [socket, peer] of [

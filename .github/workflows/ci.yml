@@ -16,14 +16,10 @@ concurrency:
 jobs:
   ci:
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     runs-on: ubuntu-24.04
     # The machine tests need Debian 12, root and namespaces. Their overlay mounts need a volume, and --init reaps killed servers.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /machines
     env:
       LAB: /machines
@@ -36,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache-dependency-path: lab/programs/*/go.sum
       - run: git config --system --add safe.directory "$PWD"
       - run: apt-get update && apt-get install -y --no-install-recommends iproute2 socat sudo

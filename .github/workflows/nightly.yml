@@ -14,7 +14,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
         part:
           - kubernetes
           - adapters
@@ -32,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The machine tests need Debian 12, root and namespaces. Their overlay mounts need a volume, and --init reaps killed servers.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /machines
     env:
       LAB: /machines
@@ -45,18 +44,24 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache-dependency-path: lab/programs/*/go.sum
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: tools
+          create-args: python=3.15 openjdk=25 maven=3.10
+          init-shell: none
+      - run: echo "$MAMBA_ROOT_PREFIX/envs/tools/bin" >>"$GITHUB_PATH"
       - run: git config --system --add safe.directory "$PWD"
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
-          default-jdk-headless fish iproute2 maven mmdebstrap nftables openssl python3-venv socat sudo zsh
+          fish iproute2 mmdebstrap nftables openssl socat sudo zsh
       - run: npm ci --no-audit --no-fund
       - run: npm run test:full -- ${{ matrix.part }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.part }}-node-${{ matrix.node }}
+          name: logs-${{ matrix.part }}
           path: ~/.cache/rollgate/tests
           include-hidden-files: true
 
@@ -69,5 +74,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci && npm test

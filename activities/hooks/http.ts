@@ -1,4 +1,4 @@
-import { Agent, type Dispatcher, EnvHttpProxyAgent, fetch, type ProxyAgent, type Response } from 'undici';
+import { type Dispatcher, EnvHttpProxyAgent, fetch, type Response } from 'undici';
 import type { Credentials } from '../../core/hooks/spec.js';
 import { messageOf, type SecretResolver } from '../../core/index.js';
 import { clipText } from '../../core/train/text.js';
@@ -50,7 +50,8 @@ export async function sendRequest(
     clipText(hidden.reduce((rest, part) => rest.replaceAll(part, '[secret]'), secrets.redact(text)));
   let dispatcher: Dispatcher | undefined;
   try {
-    dispatcher = createDispatcher();
+    // The request's signal is the only time limit.
+    dispatcher = new EnvHttpProxyAgent({ headersTimeout: 0, bodyTimeout: 0, allowH2: false });
     const response = await fetch(url, {
       dispatcher,
       method: json === undefined ? 'GET' : 'POST',
@@ -80,15 +81,6 @@ export async function sendRequest(
   } finally {
     await dispatcher?.destroy();
   }
-}
-
-function createDispatcher(): Dispatcher {
-  // The request's signal is the only time limit. Proxies commonly allow tunnels only to port 443, so plain HTTP is
-  // forwarded without one.
-  const options: Omit<ProxyAgent.Options, 'uri'> = { headersTimeout: 0, bodyTimeout: 0, proxyTunnel: false };
-  // `EnvHttpProxyAgent` prints a warning that it is experimental, so it is used only when needed.
-  const hasProxy = Object.keys(process.env).some((name) => /^https?_proxy$/i.test(name));
-  return hasProxy ? new EnvHttpProxyAgent(options) : new Agent(options);
 }
 
 async function authorizationOf(

@@ -21,7 +21,7 @@ export function createSecretResolver(env: Environment = process.env): SecretReso
     if (value.length < minRedactedLength) return value;
     for (const form of encodedForms(value)) forms.add(form);
     // Match the longest form first, because a shorter form may be a substring of it.
-    const alternatives = [...forms].sort((a, b) => b.length - a.length).map(escapeForPattern);
+    const alternatives = [...forms].sort((a, b) => b.length - a.length).map((form) => RegExp.escape(form));
     pattern = new RegExp(alternatives.join('|'), 'g');
     return value;
   };
@@ -89,5 +89,3 @@ function urlForms(value: string): string[] {
   const lowerHex = (text: string): string => text.replace(/%[0-9A-F]{2}/g, (escape) => escape.toLowerCase());
   return [component, lowerHex(component), encodeURI(value), form, lowerHex(form)];
 }
-
-const escapeForPattern = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');

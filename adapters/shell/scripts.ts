@@ -42,7 +42,7 @@ export interface ScriptRun {
   readonly script: string;
   readonly args: readonly string[];
 }
-const traced = tracingChannel<unknown, ScriptRun>(scriptChannel);
+const traced = tracingChannel<ScriptRun>(scriptChannel);
 
 const defaultTimeoutMs = 20_000;
 const idleMs = 60_000;

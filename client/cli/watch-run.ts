@@ -114,7 +114,6 @@ const retryingText = (error: RollgateError): string =>
 
 /** On a terminal, events are printed above the status table and remain in the scrollback. */
 function liveTable(invocation: Invocation): RunDisplay {
-  // log-update stays at version 6. Version 7.2 erases earlier output when the height of the table changes.
   const draw = createLogUpdate(invocation.context.stdout);
   const newEvents = createEventTracker();
   let last: RunState | undefined;

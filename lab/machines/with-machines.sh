@@ -62,7 +62,8 @@ ls "$LAB"/repo/current/postgresql-19_*.deb >/dev/null 2>&1 || "$here/mkdeb-curre
   apt-get download -q postgresql-15 postgresql-client-15 postgresql-15-repmgr libicu72 libxml2 && mv "$PWD" "$LAB/repmgr") >&2 ||
   fail 'apt-get could not download repmgr'
 python=$(printf ',python3-%s' cdiff click dateutil pkg-resources prettytable psutil urllib3 yaml psycopg2 etcd)
-export PACKAGES=postgresql-common,haproxy,pgbouncer,socat,nftables$python IDLE='haproxy pgbouncer patroni'
+# Node.js needs libatomic1 on a host that runs rollgate.
+export PACKAGES=postgresql-common,haproxy,pgbouncer,socat,nftables,libatomic1$python IDLE='haproxy pgbouncer patroni'
 DEBS="${debs[0]} $(ls "$LAB"/repo/patroni_*.deb)"; export DEBS
 if ! "$here/lab.sh" built; then
   echo 'Building the test machine image (first run only, 2 to 4 minutes)' >&2

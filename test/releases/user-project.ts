@@ -51,7 +51,7 @@ export function createUserProject(): UserProject {
     },
     async compile(...files) {
       const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node'];
-      const tsc = inCheckout('node_modules/typescript/bin/tsc');
+      const tsc = inCheckout('node_modules/.bin/tsc');
       return (await node([tsc, ...options, '--skipLibCheck', '--pretty', 'false', ...files])).stdout;
     },
     run: (module, env) => node([module], env),

@@ -16,7 +16,6 @@ import {
 } from '../../core/index.js';
 import { planRollingUpgrade } from '../../core/kinds/rolling-upgrade/plan.js';
 import { describePlan } from '../../core/plan/describe.js';
-import { inCheckout } from '../../lab/checkout.js';
 import { invokeAdapter } from '../../adapters/systems/program/adapter.js';
 import {
   type AdapterResponse,
@@ -86,15 +85,7 @@ async function verifyInDirectory(directory: string, language: string): Promise<v
   const { code, stdout } = await rollgate(['adapter', 'init', language, adapterDir, '-o', 'json']);
   expect(code).toBe(0);
   const written = JSON.parse(stdout) as { path: string; build?: string; settings: object };
-  if (written.build !== undefined) {
-    // Run the suggested build command with the checkout's compiler.
-    const tools = { PATH: `${inCheckout('node_modules/.bin')}:${process.env['PATH'] ?? ''}` };
-    const build = written.build.replace(
-      /^npx .* tsc/,
-      `tsc --typeRoots ${inCheckout('node_modules/@types')}`,
-    );
-    await run('sh', ['-c', build], { cwd: adapterDir, env: { ...process.env, ...tools } });
-  }
+  if (written.build !== undefined) await run('sh', ['-c', written.build], { cwd: adapterDir });
   // The simulated service keeps its log in `TMPDIR`.
   process.env['TMPDIR'] = adapterDir;
   const cluster = ClusterSpec.parse({

@@ -139,13 +139,8 @@ export async function supportedServerVersion(binary: string): Promise<string> {
 }
 
 async function download({ url, sha256 }: Source, signal?: AbortSignal): Promise<Buffer> {
-  const { Agent, EnvHttpProxyAgent, fetch } = await import('undici');
-  // `EnvHttpProxyAgent` prints a warning that it is experimental, so it is used only when needed.
-  const hasProxy = Object.keys(process.env).some((name) => /^https?_proxy$/i.test(name));
-  const dispatcher = new (hasProxy ? EnvHttpProxyAgent : Agent)({
-    headersTimeout: 60_000,
-    bodyTimeout: 60_000,
-  });
+  const { EnvHttpProxyAgent, fetch } = await import('undici');
+  const dispatcher = new EnvHttpProxyAgent({ headersTimeout: 60_000, bodyTimeout: 60_000 });
   try {
     const response = await fetch(url, { dispatcher, signal });
     if (!response.ok) throw new Error(`HTTP status ${response.status}`);

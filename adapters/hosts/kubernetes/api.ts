@@ -8,7 +8,7 @@ import { timeoutSignal } from '../../util/timeout-signal.js';
 
 /*
  * The client library provides the credentials, and is loaded on first use. Its generated methods are not
- * used, because they have no timeout in the last release that supports Node.js 20.
+ * used, because they take neither a timeout nor an abort signal as an argument.
  */
 
 interface Request {

@@ -79,6 +79,8 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     const agent =
       agents.get(name) ??
       new Agent({
+        // On a port that also serves gRPC, etcd's HTTP/2 support depends on its version and settings.
+        allowH2: false,
         keepAliveTimeout: 5000,
         connect: { ...readTlsOptions(tls ?? {}), timeout: 2000 },
       });

@@ -24,7 +24,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - name: Install rollgate
         run: |
           curl --fail --silent --show-error --location --output "$RUNNER_TEMP/rollgate.tgz" "$ROLLGATE_PACKAGE"
@@ -53,7 +53,7 @@ jobs:
         # Use the latest commit, so that a delayed or repeated job cannot restore old documents.
         with: { ref: main, fetch-depth: 0 }
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - name: Install rollgate
         run: |
           curl --fail --silent --show-error --location --output "$RUNNER_TEMP/rollgate.tgz" "$ROLLGATE_PACKAGE"

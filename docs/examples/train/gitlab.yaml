@@ -11,7 +11,7 @@
 #   COMMENT_TOKEN: an access token with the api scope
 #   ROLLGATE_PACKAGE: the URL of the rollgate-<version>.tgz that your workers run
 default:
-  image: node:22
+  image: node:26
   before_script:
     - curl --fail --silent --show-error --location --output /tmp/rollgate.tgz "$ROLLGATE_PACKAGE"
     - npm install -g --ignore-scripts /tmp/rollgate.tgz

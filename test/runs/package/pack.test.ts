@@ -9,7 +9,6 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:http';
-import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
@@ -136,7 +135,7 @@ describe('the published package', () => {
   });
 
   it("does not contain the build directory's path, even in its source map", () => {
-    const here = new RegExp(`(?<![\\w.-])${root.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}`);
+    const here = new RegExp(`(?<![\\w.-])${RegExp.escape(root)}`);
     const map =
       /sourceMappingURL=data:[^,]*;base64,(\S+)\s*$/.exec(textOf('dist/workflow-bundle.js'))?.[1] ?? '';
     const decoded = Buffer.from(map, 'base64').toString('utf8');
@@ -189,7 +188,7 @@ describe('the installed CLI', () => {
  * @param skipsDeclarations Saves most of the time, if another test checks the same entry points.
  */
 async function compile(file: string, { skipsDeclarations = false } = {}): Promise<string[]> {
-  const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
+  const tsc = inCheckout('node_modules/.bin/tsc');
   const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node'];
   const argv = [tsc, ...options, '--skipLibCheck', String(skipsDeclarations), '--pretty', 'false', file];
   const { stdout, stderr } = await run(process.execPath, argv).ended;

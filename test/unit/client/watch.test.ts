@@ -1,3 +1,4 @@
+import xterm from '@xterm/headless';
 import { afterAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { createEventTracker } from '../../../client/cli/run-lines.js';
@@ -46,12 +47,23 @@ describe.concurrent('watch', () => {
     expect(stdout).toContain('Outcome: completed');
   });
 
-  it('grows the table without cursor-down sequences, which do not scroll at the bottom of the screen', async () => {
+  it('keeps earlier output when the table grows and shrinks at the bottom of the screen', async () => {
     const { stdout } = await rollgate(['watch', 'orders'], {
-      client: watched(rolling(), waiting(), ended('completed')),
+      client: watched(rolling(), waiting(), rolling(), ended('completed')),
       terminal: true,
     });
-    expect(stdout).not.toMatch(/\[\d+B/);
+    const terminal = new xterm.Terminal({ rows: 24, cols: 200, convertEol: true, allowProposedApi: true });
+    const earlier = 'earlier output\n'.repeat(30);
+    await new Promise<void>((done) => terminal.write(earlier + stdout, done));
+    const { active } = terminal.buffer;
+    const lines = Array.from({ length: active.length }, (_, i) => active.getLine(i)?.translateToString(true));
+    const screen = lines.join('\n');
+    expect(screen.slice(0, earlier.length)).toBe(earlier);
+    expect(screen.match(/\[replace\/pg-2\]|NODE +STATUS|Phase|Outcome/g)).toEqual([
+      '[replace/pg-2]',
+      'Outcome',
+      'NODE  STATUS',
+    ]);
   });
 
   it('shows the location of the report unless the run wrote none', async () => {

@@ -132,8 +132,7 @@ function openLane(servers: Servers, owner: string | undefined, settings: SideSet
       else reject(error instanceof Error ? error : new Error(messageOf(error)));
     };
   });
-  let open: (sessions: CopySessions) => void = () => undefined;
-  const opened = new Promise<CopySessions>((resolve) => (open = resolve));
+  const { promise: opened, resolve: open } = Promise.withResolvers<CopySessions>();
   const copy = (config?: Login): Promise<void> =>
     longSession(
       servers.destination,

@@ -53,7 +53,11 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     const name = JSON.stringify([tls, connectMs]);
     const agent =
       agents.get(name) ??
-      new Agent({ keepAliveTimeout: 5000, connect: { timeout: connectMs, ...readTlsOptions(tls ?? {}) } });
+      new Agent({
+        allowH2: false,
+        keepAliveTimeout: 5000,
+        connect: { timeout: connectMs, ...readTlsOptions(tls ?? {}) },
+      });
     agents.set(name, agent);
     return agent;
   };

@@ -93,19 +93,15 @@ async function queryNodes(
   const firstRound: Promise<NodeFacts | undefined>[] = [];
   return Promise.all(
     cluster.nodes.map(async (spec): Promise<NodeReport> => {
-      let markRead: (facts?: NodeFacts) => void = () => undefined;
-      firstRound.push(
-        new Promise((resolve) => {
-          markRead = resolve;
-        }),
-      );
+      const read = Promise.withResolvers<NodeFacts | undefined>();
+      firstRound.push(read.promise);
       try {
         return await sessions.withClient(
           cluster,
           spec.id,
           async (client) => {
             const facts = await readFacts(client);
-            markRead(facts);
+            read.resolve(facts);
             const all = await Promise.all(firstRound);
             if (!facts.inRecovery) {
               // A replica that has just connected can be missing from the first result.
@@ -125,7 +121,7 @@ async function queryNodes(
       } catch (error) {
         return { spec, failure: secrets.redact(messageOf(error)) };
       } finally {
-        markRead();
+        read.resolve(undefined);
       }
     }),
   );

@@ -11,9 +11,9 @@ import { createSecretResolver } from '../../../../adapters/registry/secrets.js';
 import { parseSpecs } from '../../../../adapters/spec/index.js';
 
 test('the worker loads the Kubernetes client only when it is used', () => {
-  // node-fetch is a CommonJS dependency of only that client, so the module cache reveals it.
+  // stream-buffers is a CommonJS dependency of only that client, so the module cache reveals it.
   const script = `
-    const isLoaded = () => Object.keys(require.cache).some((path) => path.includes('node-fetch'));
+    const isLoaded = () => Object.keys(require.cache).some((path) => path.includes('stream-buffers'));
     import('./dist/worker/index.js').then(async () => {
       const before = isLoaded();
       await import('@kubernetes/client-node');
