@@ -28,7 +28,7 @@ export function gatewayFault(node: NodeId, error: unknown): RollgateError | unde
       'With --client-cert-auth, the gateway authenticates with the certificate in --cert-file. Reissue that certificate with the clientAuth extended key usage, or provide a separate one with --client-cert-file and --client-key-file.',
     );
   }
-  if (causeChain(error).some((e) => http2Only.test(`${errorCode(e) ?? ''} ${e.message}`))) {
+  if (causeChain(error).some((e) => http2Only.test(`${errorCode(e) ?? e.name} ${e.message}`))) {
     return fault(
       'serves only gRPC, not HTTP, at the configured address',
       'If etcd runs with --listen-client-http-urls, use that address in the cluster file and with rollgate discover.',
@@ -41,7 +41,8 @@ export function gatewayFault(node: NodeId, error: unknown): RollgateError | unde
 const internalConnectionError =
   /^(connection error: |(write|read) tcp |error reading server preface|transport: )/;
 /** Matches the errors that undici and OpenSSL raise when a server speaks only HTTP/2. */
-const http2Only = /^HPE_|^ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL|no application protocol/;
+const http2Only =
+  /^(HTTPParserError|HPE_|ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL)|no application protocol/;
 
 export const causeChain = (error: unknown): readonly Error[] =>
   error instanceof Error ? [error, ...causeChain(error.cause)] : [];
