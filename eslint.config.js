@@ -154,6 +154,8 @@ export default tseslint.config(
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
       // Zod's `z.NEVER`, and the branches that handle values from newer workers, use `never` deliberately.
       '@typescript-eslint/no-unsafe-never': 'off',
+      // Exported functions state the types of their parameters, even of those with a default value.
+      '@typescript-eslint/no-unnecessary-type-annotations': 'off',
       'import-x/no-restricted-paths': [
         'error',
         {

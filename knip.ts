@@ -42,20 +42,7 @@ const config: KnipConfig = ({ production = false }) => ({
   // A module may export an internal helper for its tests.
   ignoreExportsUsedInFile: production,
   // These are system binaries that no npm package provides.
-  ignoreBinaries: [
-    'flock',
-    'openssl',
-    'java',
-    'busctl',
-    'go',
-    'script',
-    'unshare',
-    'ip',
-    'nft',
-    'perl',
-    'mount',
-    'umount',
-  ],
+  ignoreBinaries: ['busctl', 'script', 'unshare', 'ip', 'nft', 'mount', 'umount'],
   treatConfigHintsAsErrors: true,
 });
 export default config;

@@ -15,7 +15,7 @@ import { discoveryFor, loginInAddress } from './systems.js';
 import { builtInSystems } from '../registry/systems.js';
 import type { SystemName } from '../registry/settings.js';
 
-export type { Discovered, DiscoverOptions };
+export type { Discovered };
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
 

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client, type ClientConfig, type QueryResult } from 'pg';
 import { messageOf } from '../../core/index.js';
@@ -16,7 +15,7 @@ const timeoutMs = 120_000;
 const finish = await startLoad(JSON.parse(process.argv[2] ?? '') as LoadOptions);
 process.on('disconnect', () => process.exit());
 process.send?.('served');
-await once(process, 'message');
+await new Promise((resolve) => process.once('message', resolve));
 const report = await finish();
 process.send?.(report, () => process.exit());
 

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { runWorkerProcess } from '../run.js';
 import { openRequestAuth } from './auth/index.js';
 import { log } from './child.js';
@@ -23,7 +22,7 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 const shutdown = new AbortController();
 process.on('SIGTERM', () => shutdown.abort());
 
-const [first] = (await once(process, 'message')) as [WorkerMessage];
+const first = await new Promise<WorkerMessage>((resolve) => process.once('message', resolve));
 const { setup, directory, address } = first;
 const acknowledge = (): void => void process.send?.({});
 adopt(first);

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
 import { Client, type WorkflowHandle } from '@temporalio/client';
-import { bundleWorkflowCode } from '@temporalio/worker';
+import { bundleWorkflowCode, DefaultLogger } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import { queryStatus } from '../../../adapters/temporal/executions.js';
@@ -25,6 +25,7 @@ it('tells a late query from that of an idle workflow after a task without comman
   const taskQueue = randomUUID();
   const workflowBundle = await bundleWorkflowCode({
     workflowsPath: inCheckout('test/support/client/waiting-workflow.ts'),
+    logger: new DefaultLogger('ERROR'),
   });
   const hold = async () => {
     const handle = workflow.getHandle(Context.current().info.workflowExecution?.workflowId ?? '');

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
 import { Client } from '@temporalio/client';
 import type { PayloadCodec } from '@temporalio/common';
-import { bundleWorkflowCode, Worker } from '@temporalio/worker';
+import { bundleWorkflowCode, DefaultLogger, Worker } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import type * as Liveness from '../../../worker/liveness/liveness.js';
@@ -14,6 +14,7 @@ import { connectWorker, workerOptions } from '../../support/temporal-worker.js';
 const { startLiveness } = (await import(inCheckout('dist/worker/liveness/liveness.js'))) as typeof Liveness;
 const workflowBundle = await bundleWorkflowCode({
   workflowsPath: inCheckout('test/support/client/busy-workflow.ts'),
+  logger: new DefaultLogger('ERROR'),
 });
 
 const reverse: PayloadCodec['encode'] = (payloads) =>

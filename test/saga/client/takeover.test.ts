@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { Client } from '@temporalio/client';
-import { bundleWorkflowCode } from '@temporalio/worker';
+import { bundleWorkflowCode, DefaultLogger } from '@temporalio/worker';
 import { expect, it, onTestFinished } from 'vitest';
 import { queryStatus } from '../../../adapters/temporal/executions.js';
 import { readCurrentState } from '../../../client/follow-workflow.js';
@@ -21,6 +21,7 @@ it('R-KEEP-2: a worker continues a workflow whose commands differ only in their 
     taskQueue,
     workflowBundle: await bundleWorkflowCode({
       workflowsPath: inCheckout('test/support/client/racing-workflow.ts'),
+      logger: new DefaultLogger('ERROR'),
     }),
     activities: { monitor: echo, step: echo },
     stickyQueueScheduleToStartTimeout: 1000,

@@ -55,7 +55,7 @@ export function newCommands(
 /** Patroni accepts the options of `pg_basebackup` as a list or as a mapping. */
 const withWalDir = (options: unknown, waldir: string): unknown =>
   Array.isArray(options)
-    ? [...(options as unknown[]).filter((option) => !('waldir' in Object(option))), { waldir }]
+    ? [...(options as unknown[]).filter((option) => !('waldir' in (Object(option) as object))), { waldir }]
     : { ...(options as object | undefined), waldir };
 
 function overridesFor(
