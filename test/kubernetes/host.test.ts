@@ -49,7 +49,7 @@ test('one of several runs gets the Lease, and neither a loser nor a superseded w
 });
 
 test("an address must be a name of the node's own pod", async () => {
-  await expect.poll(blockersOf).toEqual([]);
+  await expect.poll(() => blockersOf()).toEqual([]);
   await expect.poll(() => blockersOf(hostAt(hostOf(name, 'idle-1')))).toEqual(['OTHER_SERVER']);
   expect(await blockersOf(hostAt(undefined, 'idle-3'))).toEqual(['OTHER_SERVER']);
   const ip = await kubectl('get', 'pod', 'idle-0', '-o', 'jsonpath={.status.podIP}');
@@ -62,13 +62,13 @@ test("a quota without room for the image check's pod is a blocker", async ({ onT
     await kubectl('delete', 'quota', name);
   });
   await kubectl('create', 'quota', name, '--hard=pods=3');
-  await expect.poll(blockersOf).toEqual(['KUBERNETES_REFUSED']);
+  await expect.poll(() => blockersOf()).toEqual(['KUBERNETES_REFUSED']);
 });
 
 test('a pod that cannot start is a blocker', async () => {
   await setImage(name, 'missing:1');
   await kubectl('delete', 'pod', 'idle-0', '--grace-period=1');
-  await expect.poll(blockersOf, { interval: 500 }).toEqual(['HOST_START_FAILED']);
+  await expect.poll(() => blockersOf(), { interval: 500 }).toEqual(['HOST_START_FAILED']);
 });
 
 /** Discovers a StatefulSet whose pods are never scheduled. */

@@ -79,7 +79,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     const agent =
       agents.get(name) ??
       new Agent({
-        // On a port that also serves gRPC, etcd's HTTP/2 support depends on its version and settings.
+        // A port that serves only gRPC is recognized by its rejection of HTTP/1.1.
         allowH2: false,
         keepAliveTimeout: 5000,
         connect: { ...readTlsOptions(tls ?? {}), timeout: 2000 },

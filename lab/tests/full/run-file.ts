@@ -20,8 +20,7 @@ export async function runFile(
   const temporary = createSweptDirectory();
   try {
     const resultsPath = join(temporary.path, 'results.jsonl');
-    // Without the cache, the Vitest process of every file would transform all sources again.
-    const [command, ...args] = vitestCommand(part, ['--experimental.fsModuleCache', file], root);
+    const [command, ...args] = vitestCommand(part, [file], root);
     const child = spawn(command, args, {
       cwd: root,
       stdio: ['ignore', log.fd, log.fd],
