@@ -81,7 +81,8 @@ function go(binary: string, label: string, args: readonly string[], cwd: string,
   return new Promise((resolve, reject) => {
     const child = spawn(binary, args, {
       cwd,
-      env: { ...process.env, ...environment, ...env },
+      // By default, the Go of conda-forge does not download the newer toolchain that a module requires.
+      env: { GOTOOLCHAIN: 'auto', ...process.env, ...environment, ...env },
       stdio: ['ignore', 'ignore', 'pipe'],
     });
     let stderr = '';

@@ -13,7 +13,7 @@ beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'rollgate-go-module-'));
   await chmod(directory, 0o755);
   await mkdir(join(directory, 'sources'));
-  await writeFile(join(directory, 'sources', 'go.mod'), 'module rollgate/says\n\ngo 1.24.0\n');
+  await writeFile(join(directory, 'sources', 'go.mod'), 'module rollgate/says\n\ngo 1.27\n');
   await writeMain('println("one")');
   // Cache the built artifacts in the temporary directory.
   vi.stubEnv('ROLLGATE_PROGRAMS', directory);
