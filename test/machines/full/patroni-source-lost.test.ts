@@ -29,7 +29,7 @@ async function wakeUpLate(pair: Pair): Promise<void> {
 it('R-MIG-2: blocks failback to a source that lost replicated writes in a failover', async () => {
   await migrateUnderPatroni({
     migration: { cutover: { approval: false, maxWritePause: '10s' }, timeouts: { gate: '10s' } },
-    during: async ({ handle, sample, clients, until: untilRun }) => {
+    during: async ({ handle, sample, cluster, clients, until: untilRun }) => {
       await untilRun('it asks for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
       // This is the shortest TTL that Patroni accepts.
       await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
@@ -57,9 +57,8 @@ it('R-MIG-2: blocks failback to a source that lost replicated writes in a failov
       // The failover has lost the audit slot and broken reverse replication, so only an operator can vouch for the source.
       const unverified = await untilRun('finalization is blocked', (s) => s.status.kind === 'blocked');
       expect(currentFailure(unverified), runLog(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
-      expect(await runLocally(['confirm', 'source-checked'], [sample.cluster], '--yes')).toMatchObject({
-        code: 0,
-      });
+      const { code, stderr } = await runLocally(['confirm', 'source-checked'], [cluster], '--yes');
+      expect(code, stderr).toBe(0);
       await handle.retry({ by: 'the test' });
     },
     after: async ({ cluster: source, destination, clients }, { state }) => {
