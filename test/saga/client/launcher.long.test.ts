@@ -3,6 +3,7 @@ import { errorCatalogue } from '../../../core/index.js';
 import { resolveRequest } from '../../../activities/launch/resolve.js';
 import { causeChain } from '../../../adapters/temporal/errors.js';
 import * as workflowTypes from '../../../workflows/index.js';
+import type { Operation } from '../../../core/api/launch.js';
 import { publicWorkflows } from '../../../core/api/workflow-types.js';
 import { damage, exampleRequests } from '../../support/client/example-requests.js';
 import { setUpLauncher } from '../../support/client/launcher.js';
@@ -44,27 +45,28 @@ it.each(['cancel', 'terminate', 'approve'] as const)(
   },
 );
 
-const operations: Readonly<Record<string, string>> = {
+const operations: Readonly<Record<string, Operation>> = {
   ...publicWorkflows,
   inspectCluster: 'RollingUpgrade',
   inspectFormation: 'ClusterFormation',
-  nodeDrain: 'RollingUpgrade',
 };
 const failureTypes = [...Object.keys(errorCatalogue), 'failed', 'aborted', 'rolled-back'];
+
+function parsedExample(operation: Operation): unknown {
+  // A drain has no document, so its request names a node of another example's cluster.
+  const isDrain = operation === 'NodeDrain';
+  const { document, stages, context } =
+    exampleRequests.findLast((example) => example.operation === (isDrain ? 'Switchover' : operation)) ??
+    expect.unreachable(`no example for ${operation}`);
+  const request = isDrain ? { cluster: document.spec['cluster'], node: 'pg-2' } : [document, ...stages];
+  return resolveRequest(operation, request, context).input;
+}
 
 it('never fails a workflow task on damaged parsed input', async () => {
   const { start } = await setUpLauncher(temporal.address);
   let seed = 0;
   for (const type of Object.keys(workflowTypes)) {
-    const example = exampleRequests.findLast(
-      ({ operation }) => operation === (operations[type] ?? 'StorageMigration'),
-    );
-    if (!example) throw new Error(`no example for ${type}`);
-    const { input } = resolveRequest(
-      example.operation,
-      [example.document, ...example.stages],
-      example.context,
-    );
+    const input = parsedExample(operations[type] ?? 'StorageMigration');
     for (let i = 0; i < 8; i++) {
       const label = `${type}, seed ${++seed}`;
       const handle = await start(type, damage(input, seed));
