@@ -62,13 +62,15 @@ function parsedExample(operation: Operation): unknown {
   return resolveRequest(operation, request, context).input;
 }
 
-it('never fails a workflow task on damaged parsed input', async () => {
-  const { start } = await setUpLauncher(temporal.address);
-  let seed = 0;
-  for (const type of Object.keys(workflowTypes)) {
+const seedsPerType = 8;
+
+it.each(Object.keys(workflowTypes).map((type, index) => ({ type, first: index * seedsPerType + 1 })))(
+  '$type never fails a workflow task on damaged parsed input',
+  async ({ type, first }) => {
+    const { start } = await setUpLauncher(temporal.address);
     const input = parsedExample(operations[type] ?? 'StorageMigration');
-    for (let i = 0; i < 8; i++) {
-      const label = `${type}, seed ${++seed}`;
+    for (let seed = first; seed < first + seedsPerType; seed++) {
+      const label = `seed ${seed}`;
       const handle = await start(type, damage(input, seed));
       // Harmless damage leaves a valid run, which would wait for an operator.
       if (!type.startsWith('plan')) await handle.cancel();
@@ -85,5 +87,5 @@ it('never fails a workflow task on damaged parsed input', async () => {
         ).toBe(true);
       });
     }
-  }
-});
+  },
+);
