@@ -194,7 +194,7 @@ describe.concurrent('rejoining a drained node', () => {
     await run.update('rejoin', { node: 'b', withinMs: 200 });
     const behind = await run.until(
       'the new reason',
-      (s) => currentFailure(s)?.message.includes('b is 9 ') === true,
+      (s) => drainedNode(s) === 'b' && currentFailure(s)?.message.includes('b is 9 ') === true,
     );
     expect(behind.nodes.find((n) => n.id === 'b')?.status).toBe('drained');
     expect(model.node('b').routed).toBe(false);
