@@ -197,7 +197,9 @@ describe.concurrent('operations on a StatefulSet', () => {
       clusters: [...specs.clusters.values()],
     });
     const progress = async () => (await handle.status()).progress;
-    await expect.poll(async () => (await progress()).status, { interval: 1000 }).toMatch(/completed|halted/);
+    await context.expect
+      .poll(async () => (await progress()).status, { interval: 1000 })
+      .toMatch(/completed|halted/);
     expect((await progress()).status, JSON.stringify(await progress())).toBe('completed');
     for (const each of [name, 'hosts']) await expectOutcome(await client.get(each), 'completed');
     expect(await versionsOf(name)).toEqual(all('3.6.16'));

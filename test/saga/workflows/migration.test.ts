@@ -156,7 +156,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('R-MIG-3: turns asynchronous while the run is paused', async () => {
+  it('R-MIG-3: turns asynchronous while the run is paused', async (context) => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, {
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
@@ -168,7 +168,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     await run.until('paused', (s) => s.status.kind === 'paused');
     expect(model.synchronous).toBe(true);
     model.copies.streams.back.stalled = true;
-    await expect.poll(() => model.synchronous).toBe(false);
+    await context.expect.poll(() => model.synchronous).toBe(false);
     model.copies.streams.back.stalled = false;
     await run.update('resume');
     await approve(run, 'accept');
